@@ -45,14 +45,16 @@ export function parseCheckpoint(
   { from }: ParsedConnector,
   isResync: boolean,
 ): ConnectorCheckpoint {
-  const stored = text === undefined ? undefined : checkpoint.safeParse(tryParseJson(text)).data;
-  if (text !== undefined && !stored && !isResync) {
+  const stored = text === undefined ? undefined : tryParseCheckpoint(text);
+  const isDamaged = text !== undefined && stored === undefined;
+  if (isDamaged && !isResync) {
     throw new RumeurError('TARGET_INVALID', 'the stored checkpoint is damaged', {
       hint: 'run "connector resync"',
     });
   }
   const isSource = createBucketFilter(from.bucket);
-  const positions = [...(stored?.positions ?? [])].filter(([bucket]) => isSource(bucket));
+  const storedPositions = stored ? [...stored.positions] : [];
+  const positions = storedPositions.filter(([bucket]) => isSource(bucket));
   const deferredSweeps = stored?.deferredSweeps?.filter(isSource);
   if (stored?.prefix === from.prefix && !isResync) {
     return { ...stored, positions: new Map(positions), deferredSweeps };
@@ -65,9 +67,9 @@ export function parseCheckpoint(
   };
 }
 
-function tryParseJson(text: string): unknown {
+function tryParseCheckpoint(text: string): ConnectorCheckpoint | undefined {
   try {
-    return JSON.parse(text);
+    return checkpoint.parse(JSON.parse(text));
   } catch {
     return undefined;
   }

@@ -41,11 +41,10 @@ export class ClaimedState {
     const options = { consistency: 'linearizable', signal: this.#signal } as const;
     const stored = await this.#bucket.entry(toCheckpointKey(name), options);
     this.#version = stored?.version ?? null;
-    this.record = {
-      ...this.record,
-      ...claimRecord.safeParse(stored?.value).data,
-      ...(isTakeover && this.record),
-    };
+    const newScope = this.record.scope;
+    const storedRecord = claimRecord.safeParse(stored?.value).data;
+    if (storedRecord) this.record = storedRecord;
+    if (isTakeover) this.record.scope = newScope;
     await this.#commit([]);
     for await (const { value } of this.#bucket.entries({ prefix: toDeadLetterPrefix(name), ...options })) {
       const letter = deadLetter.safeParse(value).data;
@@ -87,10 +86,12 @@ export class ClaimedState {
   async removeDeadLetters(keys: readonly RecordKey[]): Promise<void> {
     if (this.deadLetters.size === 0) return;
     for (const key of keys) this.retries.remove(key);
-    const removed = keys.map(toKeyText).filter((text) => this.deadLetters.delete(text));
-    if (removed.length > 0) {
-      await this.#commit(removed.map((text) => ({ key: this.#toKey(text), deleted: true })));
+    const deletes: KeyChange[] = [];
+    for (const text of keys.map(toKeyText)) {
+      const wasDeadLetter = this.deadLetters.delete(text);
+      if (wasDeadLetter) deletes.push({ key: this.#toKey(text), deleted: true });
     }
+    if (deletes.length > 0) await this.#commit(deletes);
   }
 
   #remember(letter: DeadLetter): void {
@@ -107,11 +108,13 @@ export class ClaimedState {
 
   async #commit(changes: readonly KeyChange[]): Promise<void> {
     const key = toCheckpointKey(this.#connector.name);
-    for (let i = 0; i === 0 || i < changes.length; i += MAX_CHANGES_PER_COMMIT) {
+    const remaining = [...changes];
+    // The claim record is written even if there are no changes.
+    do {
       const guard = { key, value: this.record, ifVersion: this.#version };
-      const batch = [guard, ...changes.slice(i, i + MAX_CHANGES_PER_COMMIT)];
+      const batch = [guard, ...remaining.splice(0, MAX_CHANGES_PER_COMMIT)];
       const [result] = await this.#bucket.batch(batch, { signal: this.#signal });
       this.#version = result?.version ?? null;
-    }
+    } while (remaining.length > 0);
   }
 }

@@ -25,14 +25,17 @@ const MAX_STATUS_AGE_MS = 30_000;
 /** Lists the connectors that have run in the cluster, sorted by name. */
 export async function listConnectors(db: Database, options: AbortOption = {}): Promise<ConnectorStatus[]> {
   const bucket = await findStateBucket(db, options);
-  const rows = (await bucket?.entries({ prefix: toStatusKey(''), ...options }).toArray()) ?? [];
-  return rows
-    .flatMap(({ value }) => connectorStatus.safeParse(value).data ?? [])
-    .map((status) => {
-      const age = Math.round(Date.now() - status.updatedAt);
-      if (age <= MAX_STATUS_AGE_MS && status.state !== 'stopped') return status;
-      return { ...status, state: 'stopped', lagMs: status.lagMs + Math.max(0, age), recordsPerSecond: 0 };
-    });
+  if (!bucket) return [];
+  const rows = await bucket.entries({ prefix: toStatusKey(''), ...options }).toArray();
+  const statuses = rows.map(({ value }) => connectorStatus.safeParse(value).data);
+  return statuses.filter((status) => status !== undefined).map(accountForAge);
+}
+
+/** Marks an outdated status as stopped. The lag of a stopped connector grows with the age of its status. */
+function accountForAge(status: ConnectorStatus): ConnectorStatus {
+  const age = Math.round(Date.now() - status.updatedAt);
+  if (age <= MAX_STATUS_AGE_MS && status.state !== 'stopped') return status;
+  return { ...status, state: 'stopped', lagMs: status.lagMs + Math.max(0, age), recordsPerSecond: 0 };
 }
 
 /** Returns the status of one connector. @throws `NOT_FOUND` if it has never run */
@@ -41,10 +44,10 @@ export async function getConnector(
   name: string,
   options?: AbortOption,
 ): Promise<ConnectorStatus> {
-  const all = await listConnectors(db, options);
-  const status = all.find((one) => one.name === name);
+  const connectors = await listConnectors(db, options);
+  const status = connectors.find((connector) => connector.name === name);
   if (status) return status;
-  const names = all.map((one) => one.name);
+  const names = connectors.map((connector) => connector.name);
   throw new RumeurError('NOT_FOUND', `no connector named ${JSON.stringify(name)} has run in this cluster`, {
     hint:
       names.length > 0 ? `the connectors are: ${names.join(', ')}` : 'add it to "connectors" in the config',
@@ -67,17 +70,20 @@ export async function listDeadLetters(
 ): Promise<DeadLetter[]> {
   const bucket = await openState(db, name, options);
   const rows = await bucket.entries({ prefix: toDeadLetterPrefix(name), ...options }).toArray();
-  return rows.flatMap(({ value }) => deadLetter.safeParse(value).data ?? []);
+  const letters = rows.map(({ value }) => deadLetter.safeParse(value).data);
+  return letters.filter((letter) => letter !== undefined);
 }
 
 /** Requests a pause, which also lasts across restarts. @throws `NOT_FOUND`, the errors of `set` */
 export async function pauseConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
-  await (await openState(db, name, options)).set(toRequestKey(name, 'pause'), true, options);
+  const bucket = await openState(db, name, options);
+  await bucket.set(toRequestKey(name, 'pause'), true, options);
 }
 
 /** Ends a pause. @throws `NOT_FOUND`, the errors of `delete` */
 export async function resumeConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
-  await (await openState(db, name, options)).delete(toRequestKey(name, 'pause'), options);
+  const bucket = await openState(db, name, options);
+  await bucket.delete(toRequestKey(name, 'pause'), options);
 }
 
 /**
@@ -85,12 +91,14 @@ export async function resumeConnector(db: Database, name: string, options: Abort
  * target that another cluster has used. @throws `NOT_FOUND`, the errors of `set`
  */
 export async function resyncConnector(db: Database, name: string, options: AbortOption = {}): Promise<void> {
-  await (await openState(db, name, options)).set(toRequestKey(name, 'resync'), 'takeover', options);
+  const bucket = await openState(db, name, options);
+  await bucket.set(toRequestKey(name, 'resync'), 'takeover', options);
 }
 
 /** Requests another delivery of each dead letter's key. @throws `NOT_FOUND`, the errors of `set` */
 export async function retryDeadLetters(db: Database, name: string, options: AbortOption = {}): Promise<void> {
-  await (await openState(db, name, options)).set(toRequestKey(name, 'retry'), true, options);
+  const bucket = await openState(db, name, options);
+  await bucket.set(toRequestKey(name, 'retry'), true, options);
 }
 
 /**

@@ -17,6 +17,8 @@ import type { TargetSession } from './target.js';
 
 /** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
 const MAX_RETAIN_INTERVAL_MS = 10_000;
+/** A short retention is renewed this many times before it would expire. */
+const RENEWALS_PER_RETENTION = 4;
 const MAX_REFRESHED_KEYS = 100;
 /** How often an idle runner checks whether the sink has caught up or a retry is due, in milliseconds. */
 const SINK_POLL_MS = 1_000;
@@ -35,8 +37,15 @@ export interface DeliveryContext extends SourceContext {
   readonly checkLock: () => void;
 }
 
-function isRejection(given: unknown): boolean {
-  const { record, error } = Object(given) as Partial<RejectedRecord>;
+interface CommitOptions {
+  /** Whether any record was read outside the feed. The checkpoint must then cover that read. */
+  readonly hasReads?: boolean;
+  /** Receives the ambiguous failures, which otherwise become dead letters at once. */
+  readonly held?: HeldRecords;
+}
+
+function isRejection(item: unknown): boolean {
+  const { record, error } = Object(item) as Partial<RejectedRecord>;
   return typeof record?.key === 'string' && typeof error?.message === 'string';
 }
 
@@ -88,9 +97,11 @@ export class SinkDelivery {
         const isSweepDue = this.#listDueSweeps(feeds.readable).size > 0;
         if (feeds.hasStarted && this.#held.size === 0) {
           monitor.state = isCopying || isSweepDue ? 'copying' : 'streaming';
-          if (isProbe || (isSweepDue && !isCopying)) return feeds;
+          if (isProbe) return feeds;
+          if (isSweepDue && !isCopying) return feeds;
           // Stopping discards the queued pages, so retries wait until these feeds have made progress.
-          if ((takenAt > 0 || feeds.isEmpty) && state.retries.isDue) return feeds;
+          const hasProgressed = takenAt > 0 || feeds.isEmpty;
+          if (hasProgressed && state.retries.isDue) return feeds;
           if (feeds.isEmpty && !isCopying) {
             monitor.behindSince = undefined;
             monitor.recordRecovery();
@@ -98,10 +109,13 @@ export class SinkDelivery {
         }
         // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
-        const delayMs = feeds.isFull ? 0 : takenAt + connector.batch.maxDelayMs - Date.now();
+        const { maxDelayMs } = connector.batch;
+        const delayMs = feeds.isFull ? 0 : takenAt + maxDelayMs - Date.now();
+        // A delay above the maximum means that the clock has gone back.
+        const waitsForMore = delayMs > 0 && delayMs <= maxDelayMs;
         if (isProbe || feeds.isEmpty) {
           await this.#waitForWork(feeds);
-        } else if (delayMs > 0 && delayMs <= connector.batch.maxDelayMs) {
+        } else if (waitsForMore) {
           await waitAtMost(feeds.whenChanged(), delayMs);
         } else {
           const takesAllChanges = !feeds.isFull && !isCopying;
@@ -121,9 +135,9 @@ export class SinkDelivery {
       if (remainingMs <= 0) throw this.#held.toTargetError();
       return waitAtMost(feeds.whenChanged(), remainingMs);
     }
-    if (!this.#checkpoint.deferredSweeps?.length && this.#context.state.retries.isEmpty) {
-      return feeds.whenChanged();
-    }
+    const { deferredSweeps = [] } = this.#checkpoint;
+    const mustPoll = deferredSweeps.length > 0 || !this.#context.state.retries.isEmpty;
+    if (!mustPoll) return feeds.whenChanged();
     return waitAtMost(feeds.whenChanged(), SINK_POLL_MS);
   }
 
@@ -135,8 +149,9 @@ export class SinkDelivery {
 
   async #deleteExtraKeys(buckets: ReadonlySet<string>, cursors: DeliveredCursors): Promise<void> {
     const { source, records, target } = this.#context;
-    for await (const deletes of target.findExtraKeys(source, records, (name) => buckets.has(name), cursors)) {
-      if (deletes.length > 0) await this.commit(deletes, true);
+    const extraKeys = target.findExtraKeys(source, records, (name) => buckets.has(name), cursors);
+    for await (const deletes of extraKeys) {
+      if (deletes.length > 0) await this.commit(deletes, { hasReads: true });
     }
   }
 
@@ -161,7 +176,10 @@ export class SinkDelivery {
 
   #listDueSweeps(readable: ReadonlySet<string>): Set<string> {
     const { positions, deferredSweeps = [] } = this.#checkpoint;
-    const due = new Set([...readable].filter((bucket) => positions.get(bucket)?.phase === 'sweep'));
+    const due = new Set<string>();
+    for (const bucket of readable) {
+      if (positions.get(bucket)?.phase === 'sweep') due.add(bucket);
+    }
     if (this.#context.sink.isBehind === true) return due;
     // A bucket without a position has been deleted.
     for (const bucket of deferredSweeps) {
@@ -196,22 +214,23 @@ export class SinkDelivery {
     retries.pauseAfter(performance.now() - startedAt);
   }
 
-  async #deliverCurrent(given: readonly RecordKey[], readable: ReadonlySet<string>): Promise<void> {
+  async #deliverCurrent(requested: readonly RecordKey[], readable: ReadonlySet<string>): Promise<void> {
     const { waiting } = this.#context.monitor;
     const { source, records, state, connector } = this.#context;
     const isSourceBucket = createBucketFilter(connector.from.bucket);
     const isSource = ({ bucket, key }: RecordKey): boolean =>
       isSourceBucket(bucket) && key.startsWith(connector.from.prefix);
     // A dead letter can be older than a narrower `from`.
-    await state.removeDeadLetters(given.filter((key) => !isSource(key)));
+    await state.removeDeadLetters(requested.filter((key) => !isSource(key)));
     // A source bucket that is neither readable nor waiting has been deleted.
-    const keys = [...new Map(given.map((key) => [toKeyText(key), key])).values()].filter(
-      (key) => isSource(key) && (readable.has(key.bucket) || !waiting.has(key.bucket)),
-    );
+    const canRead = ({ bucket }: RecordKey): boolean => readable.has(bucket) || !waiting.has(bucket);
+    const distinct = new Map(requested.map((key) => [toKeyText(key), key]));
+    const keys = [...distinct.values()].filter((key) => isSource(key) && canRead(key));
     const findCopy = (bucket: string): string | undefined => this.#checkpoint.positions.get(bucket)?.copy;
     for (let i = 0; i < keys.length; i += MAX_REFRESHED_KEYS) {
       const states = await readStates(source, keys.slice(i, i + MAX_REFRESHED_KEYS), this.#checkpoint);
-      await this.commit(await records.build(states, findCopy), true);
+      const current = await records.build(states, findCopy);
+      await this.commit(current, { hasReads: true });
     }
   }
 
@@ -226,12 +245,15 @@ export class SinkDelivery {
     const isPattern = connector.from.bucket.includes('*');
     const latest = new Map<string, PreparedRecord>();
     for (const { bucket, records, position } of pages) {
-      for (const record of records) latest.set(isPattern ? toKeyText(record) : record.key, record);
+      for (const record of records) {
+        const uniqueKey = isPattern ? toKeyText(record) : record.key;
+        latest.set(uniqueKey, record);
+      }
       if (position) this.#checkpoint.positions.set(bucket, position);
       else this.#checkpoint.positions.delete(bucket);
     }
     const hasReads = pages.some((page) => page.hasReads);
-    await this.commit([...latest.values()], hasReads, this.#held);
+    await this.commit([...latest.values()], { hasReads, held: this.#held });
     // The target works, so a held record that fails again becomes a dead letter.
     if (this.#held.isTargetWorking) await this.commit(this.#held.takeAll());
     if (this.#held.size > 0) {
@@ -242,12 +264,11 @@ export class SinkDelivery {
     for (const { bucket } of pages) this.#renewRetention(bucket);
   }
 
-  /**
-   * Writes records with distinct keys, and the current checkpoint.
-   * @param hasReads whether any record was read outside the feed. The checkpoint must then cover that read.
-   * @param held receives the ambiguous failures, which otherwise become dead letters at once
-   */
-  async commit(records: readonly PreparedRecord[], hasReads = false, held?: HeldRecords): Promise<void> {
+  /** Writes records with distinct keys, and the current checkpoint. */
+  async commit(
+    records: readonly PreparedRecord[],
+    { hasReads = false, held }: CommitOptions = {},
+  ): Promise<void> {
     const { sink, source, state, connector, monitor } = this.#context;
     if (hasReads || this.#checkpoint.session !== undefined) this.#checkpoint.session = source.sessionToken();
     if (sink.isBehind === true) {
@@ -262,11 +283,15 @@ export class SinkDelivery {
     if (sink.storesCheckpoint === true) {
       await this.#write(valid, checkpoint);
     } else {
-      const size = Math.max(1, Math.min(connector.batch.maxRecords, sink.maxBatchRecords ?? Infinity));
+      const { maxBatchRecords = Infinity } = sink;
+      const size = Math.max(1, Math.min(connector.batch.maxRecords, maxBatchRecords));
       for (let i = 0; i < valid.length; i += size) {
-        const isComplete = i + size >= valid.length && this.#held.size === 0;
-        await this.#write(valid.slice(i, i + size), isComplete ? checkpoint : this.#committed, held);
-        if (held && !held.isTargetWorking && held.size > connector.maxDeadLetters) throw held.toTargetError();
+        const isLastPart = i + size >= valid.length;
+        // The new checkpoint must not pass a record that is unsent or held.
+        const partCheckpoint = isLastPart && this.#held.size === 0 ? checkpoint : this.#committed;
+        await this.#write(valid.slice(i, i + size), partCheckpoint, held);
+        if (!held || held.isTargetWorking) continue;
+        if (held.size > connector.maxDeadLetters) throw held.toTargetError();
       }
       if (this.#held.size > 0) return;
       if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
@@ -277,7 +302,8 @@ export class SinkDelivery {
 
   async #write(records: readonly PreparedRecord[], checkpoint: string, held?: HeldRecords): Promise<void> {
     const { sink, target, state, monitor, checkLock } = this.#context;
-    if (records.length === 0 && (sink.storesCheckpoint !== true || checkpoint === this.#committed)) return;
+    const needsCheckpoint = sink.storesCheckpoint === true && checkpoint !== this.#committed;
+    if (records.length === 0 && !needsCheckpoint) return;
     checkLock();
     const result: unknown = await target.call(() => sink.write({ records, checkpoint }));
     const rejected = Array.isArray(result) ? (result as RejectedRecord[]) : [];
@@ -289,7 +315,8 @@ export class SinkDelivery {
     }
     const keys = new Set(rejected.filter(isRejection).map(({ record }) => toKeyText(record)));
     const rest = records.filter((record) => !keys.has(toKeyText(record)));
-    if (records.length - rest.length !== keys.size || !rejected.every(isRejection)) {
+    const areAllFromBatch = records.length - rest.length === keys.size;
+    if (!areAllFromBatch || !rejected.every(isRejection)) {
       throw new RumeurError('TARGET_FAILED', 'the sink returned a list that is not a rejection of records', {
         hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',
       });
@@ -298,12 +325,14 @@ export class SinkDelivery {
     const withoutDeadLetters = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
     held?.observe(withoutDeadLetters, rejected);
     await this.#reject(rejected.filter(({ record }) => !this.#held.has(record)));
-    return this.#write(rest, this.#held.size > 0 ? this.#committed : checkpoint);
+    const restCheckpoint = this.#held.size > 0 ? this.#committed : checkpoint;
+    return this.#write(rest, restCheckpoint);
   }
 
   async #reject(rejected: readonly RejectedRecord[]): Promise<void> {
     const { state, monitor } = this.#context;
-    const letters = rejected.map(({ record: { bucket, key }, error }) => {
+    const letters = rejected.map(({ record, error }) => {
+      const { bucket, key } = record;
       const hint = 'correct the value or the transform, then run "connector retry"';
       const named =
         error instanceof RumeurError ? error : new RumeurError('RECORD_REJECTED', error.message, { hint });
@@ -312,7 +341,11 @@ export class SinkDelivery {
     const [first] = letters;
     if (!first) return;
     monitor.counts.failures++;
-    await state.addDeadLetters(letters).finally(() => (monitor.counts.deadLetters = state.deadLetters.size));
+    try {
+      await state.addDeadLetters(letters);
+    } finally {
+      monitor.counts.deadLetters = state.deadLetters.size;
+    }
     const what = letters.length === 1 ? 'a dead letter' : `${letters.length} dead letters, the first`;
     monitor.log('warn', `stored ${what} in bucket '${first.bucket}': ${formatWriteError(first.error)}`);
   }
@@ -321,9 +354,13 @@ export class SinkDelivery {
   #renewRetention(bucket: string): void {
     const { connector, monitor, signal } = this.#context;
     const cursor = this.#checkpoint.positions.get(bucket)?.cursor;
-    if (cursor === undefined) return void this.#retainedAt.delete(bucket);
-    const age = performance.now() - (this.#retainedAt.get(bucket) ?? -Infinity);
-    if (age < Math.min(MAX_RETAIN_INTERVAL_MS, connector.retentionMs / 4)) return;
+    if (cursor === undefined) {
+      this.#retainedAt.delete(bucket);
+      return;
+    }
+    const retainedAt = this.#retainedAt.get(bucket) ?? -Infinity;
+    const intervalMs = Math.min(MAX_RETAIN_INTERVAL_MS, connector.retentionMs / RENEWALS_PER_RETENTION);
+    if (performance.now() - retainedAt < intervalMs) return;
     this.#retainedAt.set(bucket, performance.now());
     retainCursor(this.#context, bucket, cursor).catch((thrown: unknown) => {
       if (!signal.aborted) {

@@ -49,9 +49,9 @@ export function encodeExact(value: unknown): string {
   if (isStoredBytes(stored) || !LONG_NUMBER.test(stored)) return stored;
   // Node.js 20 lacks `JSON.rawJSON`, so a random mark identifies the strings that must lose their quotes.
   const mark = randomUUID();
-  const marked = JSON.stringify(value, function (this: Record<string, unknown>, name, member: unknown) {
+  const marked = JSON.stringify(value, function (this: Record<string, unknown>, name, converted: unknown) {
     const original = this[name];
-    return original instanceof LongNumber ? `${mark}${original.toString()}${mark}` : member;
+    return original instanceof LongNumber ? `${mark}${original.toString()}${mark}` : converted;
   });
   return marked.replaceAll(`"${mark}`, '').replaceAll(`${mark}"`, '');
 }
@@ -63,6 +63,8 @@ export function toRecordContent(stored: string | undefined): Pick<SinkRecord, 'v
   return isStoredBytes(stored) ? { value } : { value, json: stored };
 }
 
-/** Adds members, each given as the text `"name":value`, to the JSON text of an object that is not empty. */
-export const stringifyWith = (object: object, members: readonly string[]): string =>
-  `${[JSON.stringify(object).slice(0, -1), ...members].join()}}`;
+/** Adds properties, each given as the text `"name":value`, to the JSON text of an object that is not empty. */
+export function stringifyWith(object: object, properties: readonly string[]): string {
+  const withoutClosingBrace = JSON.stringify(object).slice(0, -1);
+  return [withoutClosingBrace, ...properties].join() + '}';
+}

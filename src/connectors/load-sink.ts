@@ -8,29 +8,40 @@ import type { Sink } from '../contract/connectors/sink.js';
 export async function loadSink({ to }: ParsedConnector): Promise<Sink> {
   if (isSink(to)) return to;
   switch (to.type) {
-    case 'postgres':
-      return new (await import('./sinks/postgres.js')).PostgresSink(to);
-    case 'redis':
-      return new (await import('./sinks/redis.js')).RedisSink(to);
-    case 'nats':
-      return (await import('./sinks/nats.js')).createNatsSink(to);
-    case 'webhook':
-      return new (await import('./sinks/webhook.js')).WebhookSink(to);
-    case 'rumeur':
-      return new (await import('./sinks/rumeur.js')).RumeurSink(to);
+    case 'postgres': {
+      const { PostgresSink } = await import('./sinks/postgres.js');
+      return new PostgresSink(to);
+    }
+    case 'redis': {
+      const { RedisSink } = await import('./sinks/redis.js');
+      return new RedisSink(to);
+    }
+    case 'nats': {
+      const { createNatsSink } = await import('./sinks/nats.js');
+      return createNatsSink(to);
+    }
+    case 'webhook': {
+      const { WebhookSink } = await import('./sinks/webhook.js');
+      return new WebhookSink(to);
+    }
+    case 'rumeur': {
+      const { RumeurSink } = await import('./sinks/rumeur.js');
+      return new RumeurSink(to);
+    }
     case 'module':
       return loadUserSink(to.module, to.options);
   }
 }
 
 /** @throws `CONFIG_INVALID` */
-export const loadTransform = async ({
-  transform,
-}: ParsedConnector): Promise<ConnectorTransform | undefined> =>
-  typeof transform === 'string' ? ((await importFunction(transform)) as ConnectorTransform) : transform;
+export async function loadTransform({ transform }: ParsedConnector): Promise<ConnectorTransform | undefined> {
+  if (typeof transform !== 'string') return transform;
+  return (await importFunction(transform)) as ConnectorTransform;
+}
 
 async function loadUserSink(path: string, options: object): Promise<Sink> {
-  const sink = await (await importFunction(path))(options);
+  const createSink = await importFunction(path);
+  const sink = await createSink(options);
   if (isSink(sink)) return sink;
   throw new RumeurError('CONFIG_INVALID', `the default export of ${path} did not return a sink`, {
     hint: 'return an object with a "write" method',

@@ -41,7 +41,8 @@ export class ConnectorMonitor {
     const described = this.secrets.describe(error);
     const { code, message, hint } = described;
     if (message !== previous?.message) {
-      this.log('warn', `${what}: ${code}: ${message}${hint ? ` (${hint})` : ''}`);
+      const advice = hint ? ` (${hint})` : '';
+      this.log('warn', `${what}: ${code}: ${message}${advice}`);
     }
     return { ...described, at: Date.now() };
   }
@@ -66,27 +67,44 @@ export class ConnectorMonitor {
     return current.at - at;
   }
 
+  #describeState(): Pick<ConnectorStatus, 'state' | 'lastError'> {
+    const { state, failure } = this;
+    if (state === 'paused' || state === 'stopped') return { state, lastError: null };
+    if (failure) return { state: 'retrying', lastError: failure };
+    const [wait] = this.waiting.values();
+    if (wait) return { state: 'waiting', lastError: wait };
+    return { state, lastError: null };
+  }
+
+  #measureLagMs(now: number): number {
+    const [wait] = this.waiting.values();
+    const waitingSince = wait?.at ?? now;
+    const behindSince = this.behindSince ?? now;
+    return now - Math.min(now, waitingSince, behindSince);
+  }
+
   buildStatus(): ConnectorStatus {
     const { name, from, to } = this.#connector;
     const now = { ...this.counts, at: Date.now() };
-    this.#samples = [...this.#samples.filter(({ at }) => at <= now.at && now.at - at < RATE_WINDOW_MS), now];
+    // A sample is in the future if the clock has gone back.
+    const recent = this.#samples.filter(({ at }) => at <= now.at && now.at - at < RATE_WINDOW_MS);
+    this.#samples = [...recent, now];
     const [first = now] = this.#samples;
     const successes = now.successes - first.successes;
     const attempts = successes + now.failures - first.failures;
-    const [wait] = this.waiting.values();
-    const isActive = this.state !== 'paused' && this.state !== 'stopped';
-    const lastError = isActive ? (this.failure ?? wait ?? null) : null;
+    const seconds = Math.max(1, (now.at - first.at) / 1000);
+    const recordsPerSecond = (now.delivered - first.delivered) / seconds;
+    const { state, lastError } = this.#describeState();
     return {
       name,
-      state: lastError ? (this.failure ? 'retrying' : 'waiting') : this.state,
+      state,
       runner: this.#runner,
       from: from.bucket,
       to: isSink(to) ? 'module' : to.type,
-      lagMs: Math.max(0, now.at - Math.min(this.behindSince ?? now.at, wait?.at ?? now.at)),
+      lagMs: this.#measureLagMs(now.at),
       delivered: now.delivered,
       copies: now.copies,
-      recordsPerSecond:
-        Math.round((1e5 * (now.delivered - first.delivered)) / Math.max(1000, now.at - first.at)) / 100,
+      recordsPerSecond: Math.round(100 * recordsPerSecond) / 100,
       successRate: attempts > 0 ? successes / attempts : null,
       deadLetters: now.deadLetters,
       lastError,

@@ -84,7 +84,8 @@ export class RetrySchedule {
   get isDue(): boolean {
     if (this.isEmpty) return false;
     const now = performance.now();
-    return now >= this.#pausedUntil && [...this.#retries.values()].some(({ dueAt }) => dueAt <= now);
+    if (now < this.#pausedUntil) return false;
+    return [...this.#retries.values()].some(({ dueAt }) => dueAt <= now);
   }
 
   add(key: RecordKey): void {

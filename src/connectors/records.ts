@@ -46,9 +46,9 @@ export async function listSourceBuckets(
   signal?: AbortSignal,
 ): Promise<string[]> {
   if (!pattern.includes('*')) return [pattern];
-  return Object.keys(await db.buckets({ signal }))
-    .map(toUserName)
-    .filter(createBucketFilter(pattern));
+  const buckets = await db.buckets({ signal });
+  const names = Object.keys(buckets).map(toUserName);
+  return names.filter(createBucketFilter(pattern));
 }
 
 /** The positions up to which the feeds have delivered. */
@@ -70,10 +70,8 @@ export async function readStates(
     const absent = { bucket, key, version: '', timestamp: '' };
     const since = delivered?.positions.get(bucket)?.cursor;
     try {
-      return {
-        ...absent,
-        ...(await openStoredText(db, bucket).entry(key, { since, prefix: delivered?.prefix })),
-      };
+      const entry = await openStoredText(db, bucket).entry(key, { since, prefix: delivered?.prefix });
+      return { ...absent, ...entry };
     } catch (thrown) {
       const error = toRumeurError(thrown);
       if (error.code === 'VALUE_TOO_LARGE') return { ...absent, error };
@@ -84,7 +82,9 @@ export async function readStates(
   };
   const states: SourceState[] = [];
   for (let i = 0; i < keys.length; i += MAX_CONCURRENT_READS) {
-    states.push(...(await Promise.all(keys.slice(i, i + MAX_CONCURRENT_READS).map(read))));
+    const group = keys.slice(i, i + MAX_CONCURRENT_READS);
+    const groupStates = await Promise.all(group.map(read));
+    states.push(...groupStates);
   }
   return states;
 }
@@ -98,7 +98,7 @@ export class RecordBuilder {
   constructor(
     connector: ParsedConnector,
     transform: ConnectorTransform | undefined,
-    hasIds: boolean,
+    { hasIds }: { readonly hasIds: boolean },
     signal: AbortSignal = new AbortController().signal,
   ) {
     this.#connector = connector;
@@ -109,18 +109,14 @@ export class RecordBuilder {
 
   /** Rejects only if the signal is aborted. @param findCopy returns the id of a bucket's latest full copy */
   async build(
-    given: readonly SourceState[],
+    originals: readonly SourceState[],
     findCopy?: (bucket: string) => string | undefined,
   ): Promise<PreparedRecord[]> {
-    const states = this.#transform ? await this.#transformAll(this.#transform, given) : given;
-    return states.map(({ bucket, key, value, version, timestamp, expiresAt, tags, error }, i) => {
-      // The version alone does not identify a state: an expiry, a renewal or a merged counter can repeat it.
-      const parts = this.#hasIds && [findCopy?.(bucket), bucket, key, version, timestamp, expiresAt];
-      // An ephemeral key can disappear and return with one version. A receiver must not drop that as a repeat.
-      if (parts && given[i]?.ephemeral) parts.push(randomUUID());
-      // A key that was read as missing has no version, so its deletes would otherwise all share one id.
-      if (parts && version === '') parts.push(randomUUID());
-      const id = parts ? hash('sha256', JSON.stringify(parts) + (value ?? ''), 'base64url') : '';
+    const states = this.#transform ? await this.#transformAll(this.#transform, originals) : originals;
+    return states.map((state, i) => {
+      const { bucket, key, value, version, expiresAt, tags, error } = state;
+      const isEphemeral = originals[i]?.ephemeral ?? false;
+      const id = this.#hasIds ? computeRecordId(state, findCopy?.(bucket), isEphemeral) : '';
       const record = { id, bucket, key, version, expiresAt, tags, ...readContent(value) };
       return error ? { ...record, error } : record;
     });
@@ -131,10 +127,15 @@ export class RecordBuilder {
     const { transformTimeoutMs } = this.#connector;
     const results = new Array<SourceState | undefined>(states.length);
     this.#signal.throwIfAborted();
-    const calls = states.map(async (state, i) => (results[i] = await applyTransform(transform, state)));
+    const calls = states.map(async (state, i) => {
+      results[i] = await applyTransform(transform, state);
+    });
     let cancel: (() => void) | undefined;
-    const aborted = new Promise<void>((resolve) => (cancel = whenAborted(this.#signal, resolve)));
-    await waitAtMost(Promise.race([Promise.allSettled(calls), aborted]), transformTimeoutMs);
+    const aborted = new Promise<void>((resolve) => {
+      cancel = whenAborted(this.#signal, resolve);
+    });
+    const finishedOrAborted = Promise.race([Promise.allSettled(calls), aborted]);
+    await waitAtMost(finishedOrAborted, transformTimeoutMs);
     cancel?.();
     this.#signal.throwIfAborted();
     return states.map(
@@ -143,6 +144,22 @@ export class RecordBuilder {
     );
   }
 }
+
+/** @param copy the id of the bucket's latest full copy */
+function computeRecordId(state: SourceState, copy: string | undefined, isEphemeral: boolean): string {
+  const { bucket, key, value = '', version, timestamp, expiresAt } = state;
+  // The version alone does not identify a state: an expiry, a renewal or a merged counter can repeat it.
+  const parts = [copy, bucket, key, version, timestamp, expiresAt];
+  // An ephemeral key can disappear and return with one version. A receiver must not drop that as a repeat.
+  if (isEphemeral) parts.push(randomUUID());
+  // A key that was read as missing has no version, so its deletes would otherwise all share one id.
+  if (version === '') parts.push(randomUUID());
+  return hash('sha256', JSON.stringify(parts) + value, 'base64url');
+}
+
+/** Whether `text` differs from the stored text only because it was parsed and encoded again. */
+const isRespelling = (text: string, stored: string): boolean =>
+  text !== stored && text === encodeExact(decodeExact(stored));
 
 function readContent(stored: string | undefined): Pick<PreparedRecord, 'value' | 'json' | 'error'> {
   try {
@@ -172,7 +189,7 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
     // A value that is not JSON would otherwise fail the whole batch in the sink.
     let text = encodeExact(record.value);
     // A filter returns the value unchanged, which then keeps its spelling, such as 1.10.
-    if (record.value === value && text !== stored && text === encodeExact(decodeExact(stored))) text = stored;
+    if (record.value === value && isRespelling(text, stored)) text = stored;
     return { bucket, key, value: text, version, timestamp, expiresAt: record.expiresAt ?? undefined, tags };
   } catch (thrown) {
     return failTransform(state, `failed: ${toRumeurError(thrown).message}`);

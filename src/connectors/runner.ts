@@ -43,6 +43,9 @@ const STATUS_HEARTBEAT_MS = 5000;
 
 const recordKeys = z.array(z.object({ bucket: z.string(), key: z.string() }));
 
+/** The pending requests of a connector, as rows of the state bucket. */
+type Requests = ReadonlyMap<ConnectorRequestKind, KeyValue<unknown>>;
+
 /** The options of `runConnector`. Abort `signal` to stop the runner. */
 export interface RunConnectorOptions extends AbortOption {
   /** The name of this runner in the status. Default: the host name and the process id. */
@@ -91,6 +94,12 @@ export async function runConnector(
 const pause = (ms: number, signal: AbortSignal): Promise<void> =>
   sleep(ms, undefined, { signal }).catch(() => undefined);
 
+/** Returns the delay that the target has requested, or 0. */
+function getRetryAfterMs({ details }: RumeurError): number {
+  const requestedMs = Number(details?.['retryAfterMs']);
+  return Number.isNaN(requestedMs) ? 0 : Math.min(requestedMs, MAX_RETRY_AFTER_MS);
+}
+
 /** Runs a connector until it loses the lock. Each attempt opens the sink and resumes from the checkpoint. */
 class Runner {
   readonly #db: Database;
@@ -124,10 +133,12 @@ class Runner {
   async run(): Promise<void> {
     this.#monitor.log('info', 'is now running here');
     const tasks = [this.#watchRequests(), this.#publishStatus(), this.#repeatAttempts()];
-    await Promise.all(tasks.map((task) => task.catch((thrown: unknown) => this.#ending.abort(thrown))));
+    const stopAll = (thrown: unknown): void => this.#ending.abort(thrown);
+    await Promise.all(tasks.map((task) => task.catch(stopAll)));
     this.#monitor.state = 'stopped';
     if (!this.#lock.signal.aborted) {
-      await waitAtMost(this.#writeStatus(this.#monitor.buildStatus()), STATUS_COUNTS_MS);
+      const status = this.#monitor.buildStatus();
+      await waitAtMost(this.#writeStatus(status), STATUS_COUNTS_MS);
     }
     this.#ending.signal.throwIfAborted();
   }
@@ -137,7 +148,10 @@ class Runner {
     const { name } = this.#connector;
     const options = { prefix: toRequestKey(name, ''), since: 'start', signal: this.#ending.signal };
     for await (const { key, deleted } of this.#bucket.changes(options)) {
-      if (key !== undefined && (!deleted || key === toRequestKey(name, 'pause'))) this.#attempt?.abort();
+      if (key === undefined) continue;
+      // The runner deletes the requests that it has handled. Only a deleted pause is a new request.
+      const isHandled = deleted && key !== toRequestKey(name, 'pause');
+      if (!isHandled) this.#attempt?.abort();
     }
   }
 
@@ -149,7 +163,8 @@ class Runner {
       const summary = [status.state, status.lastError?.message, status.deadLetters].join();
       const counts = [status.delivered, status.lagMs].join();
       const intervalMs = counts === last.counts ? STATUS_HEARTBEAT_MS : STATUS_COUNTS_MS;
-      if (summary !== last.summary || performance.now() - last.at >= intervalMs) {
+      const isDue = performance.now() - last.at >= intervalMs;
+      if (isDue || summary !== last.summary) {
         last = { at: performance.now(), summary, counts };
         await unlessAborted(this.#lock.signal, () => this.#writeStatus(status, signal));
         const oldest = await findStateBucket(this.#db, { signal }).catch(() => this.#bucket);
@@ -169,7 +184,8 @@ class Runner {
   async #repeatAttempts(): Promise<void> {
     let failures = 0;
     while (!this.#ending.signal.aborted) {
-      const attempt = (this.#attempt = createChildController(this.#ending.signal));
+      const attempt = createChildController(this.#ending.signal);
+      this.#attempt = attempt;
       try {
         await this.#runAttempt(attempt.signal);
       } catch (thrown) {
@@ -179,8 +195,8 @@ class Runner {
         const backoffMs = addJitter(getBackoffMs(BACKOFF, failures));
         this.#monitor.recordFailure(error);
         this.#isTargetFull = error.details?.['isFull'] === true;
-        const retryAfterMs = Math.min(Number(error.details?.['retryAfterMs']) || 0, MAX_RETRY_AFTER_MS);
-        await pause(Math.max(backoffMs, retryAfterMs), attempt.signal);
+        const delayMs = Math.max(backoffMs, getRetryAfterMs(error));
+        await pause(delayMs, attempt.signal);
       } finally {
         attempt.abort();
       }
@@ -191,24 +207,28 @@ class Runner {
   async #runAttempt(signal: AbortSignal): Promise<void> {
     const connector = this.#connector;
     const monitor = this.#monitor;
-    const prefix = toRequestKey(connector.name, '');
-    const rows = await this.#bucket.entries({ prefix, consistency: 'linearizable', signal }).toArray();
-    const requests = new Map(rows.map((row) => [row.key.slice(prefix.length) as ConnectorRequestKind, row]));
+    const requests = await this.#readRequests(signal);
     const resync = requests.get('resync');
-    const isTakeover =
-      monitor.failure?.code === 'CONNECTOR_FENCED' &&
-      (resync?.value === 'takeover' ||
-        (await removeRivalClaims(this.#db, this.#bucket, connector.name, signal)));
+    const isTakeover = await this.#decideTakeover(requests, signal);
     const state = new ClaimedState(this.#bucket, connector, signal);
     await state.claim(isTakeover);
     monitor.counts.deadLetters = state.deadLetters.size;
     monitor.state = requests.has('pause') ? 'paused' : 'starting';
     monitor.behindSince ??= Date.now();
-    if (requests.has('pause')) return unlessAborted(signal, () => new Promise(() => undefined));
+    if (requests.has('pause')) {
+      const forever = new Promise<void>(() => undefined);
+      return unlessAborted(signal, () => forever);
+    }
 
-    const sink = (this.#sink ??= await unlessAborted(signal, () => loadSink(connector)));
+    this.#sink ??= await unlessAborted(signal, () => loadSink(connector));
+    const sink = this.#sink;
     const transform = await unlessAborted(signal, () => loadTransform(connector));
-    const records = new RecordBuilder(connector, transform, sink.storesCheckpoint !== true, signal);
+    const records = new RecordBuilder(
+      connector,
+      transform,
+      { hasIds: sink.storesCheckpoint !== true },
+      signal,
+    );
     const target = new TargetSession(sink, connector, signal);
     const checkLock = (): void => this.#lock.signal.throwIfAborted();
     try {
@@ -223,11 +243,8 @@ class Runner {
       const committed = sink.storesCheckpoint === true ? atTarget : state.record.checkpoint;
       // The target may hold keys that a runner with another state bucket has delivered, so it needs a sweep.
       const hasRival = committed === undefined && (await hasRivalClaim(this.#db, connector.name, signal));
-      const checkpoint = parseCheckpoint(
-        committed,
-        connector,
-        resync !== undefined || isTakeover || hasRival,
-      );
+      const isResync = resync !== undefined || isTakeover || hasRival;
+      const checkpoint = parseCheckpoint(committed, connector, isResync);
       const source = this.#resumeSession(checkpoint.session);
       const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };
       const delivery = new SinkDelivery(context, checkpoint, committed);
@@ -237,22 +254,44 @@ class Runner {
         await this.#finishRequest(resync, signal);
       }
       await this.#makeRoomIfDue(delivery);
-      const retry = requests.get('retry');
-      const repair = requests.get('repair');
-      if (retry ?? repair) {
-        const keys = [
-          ...(retry ? state.deadLetters.values() : []),
-          ...(recordKeys.safeParse(repair?.value).data ?? []),
-        ];
-        await delivery.refresh(keys);
-        for (const request of [retry, repair]) {
-          if (request) await this.#finishRequest(request, signal);
-        }
-      }
+      await this.#refreshRequestedKeys(requests, state, delivery, signal);
       await delivery.run();
     } finally {
       await target.close();
     }
+  }
+
+  async #readRequests(signal: AbortSignal): Promise<Requests> {
+    const prefix = toRequestKey(this.#connector.name, '');
+    const rows = await this.#bucket.entries({ prefix, consistency: 'linearizable', signal }).toArray();
+    const getKind = (key: string): ConnectorRequestKind => key.slice(prefix.length) as ConnectorRequestKind;
+    return new Map(rows.map((row) => [getKind(row.key), row]));
+  }
+
+  /** Returns whether this attempt may replace a fence of another scope at the target. */
+  async #decideTakeover(requests: Requests, signal: AbortSignal): Promise<boolean> {
+    if (this.#monitor.failure?.code !== 'CONNECTOR_FENCED') return false;
+    // An operator has requested the takeover.
+    if (requests.get('resync')?.value === 'takeover') return true;
+    // The fence may be from a runner of this cluster that used another state bucket.
+    return removeRivalClaims(this.#db, this.#bucket, this.#connector.name, signal);
+  }
+
+  /** Delivers the dead letters for a `retry` request, and the keys that a `repair` request lists. */
+  async #refreshRequestedKeys(
+    requests: Requests,
+    state: ClaimedState,
+    delivery: SinkDelivery,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const retry = requests.get('retry');
+    const repair = requests.get('repair');
+    if (!retry && !repair) return;
+    const retriedKeys = retry ? [...state.deadLetters.values()] : [];
+    const repairedKeys = recordKeys.safeParse(repair?.value).data ?? [];
+    await delivery.refresh([...retriedKeys, ...repairedKeys]);
+    if (retry) await this.#finishRequest(retry, signal);
+    if (repair) await this.#finishRequest(repair, signal);
   }
 
   async #makeRoomIfDue(delivery: SinkDelivery): Promise<void> {

@@ -7,11 +7,16 @@ const MAX_MESSAGE_CHARACTERS = 1000;
 /** A secret file that keeps changing must not grow the list without limit. */
 const MAX_SECRETS = 256;
 const MAX_OPTION_DEPTH = 8;
+const SECRET_OPTION_NAME = /(url|secret|password|token|key)$/i;
+/** Matches the `://user:password@` of a URL. */
+const URL_CREDENTIALS = /:\/\/[^\s/]*@/g;
 
-const isPlainObject = (given: unknown): given is object =>
-  typeof given === 'object' &&
-  given !== null &&
-  Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) === null;
+function isPlainObject(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  // `Object.prototype`, of any realm, has no prototype itself.
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
 
 /** Collects the credentials of a connector, and removes them from its errors. */
 export class SecretFilter {
@@ -27,7 +32,7 @@ export class SecretFilter {
     if (depth === 0 || seen.has(options)) return;
     seen.add(options);
     for (const [name, value] of Object.entries(options) as [string, unknown][]) {
-      if (typeof value === 'string' && /(url|secret|password|token|key)$/i.test(name)) this.#add(value);
+      if (typeof value === 'string' && SECRET_OPTION_NAME.test(name)) this.#add(value);
       else if (Array.isArray(value) || isPlainObject(value)) this.#collect(value, seen, depth - 1);
     }
   }
@@ -56,19 +61,20 @@ export class SecretFilter {
     const { code, message, hint } = toRumeurError(error);
     // Readers skip a status or a dead letter with an unknown code, which a sink in JavaScript can invent.
     const isKnown = ERROR_CODES.includes(code);
+    const text = isKnown ? message : `${code}: ${message}`;
     return {
       code: isKnown ? code : 'TARGET_FAILED',
-      message: this.#redact(isKnown ? message : `${code}: ${message}`),
+      message: this.#redact(text),
       ...(hint !== undefined && { hint: this.#redact(hint) }),
     };
   }
 
   #redact(text: string): string {
-    return this.#secrets
-      .toSorted((a, b) => b.length - a.length)
-      .reduce((rest, secret) => rest.replaceAll(secret, '***'), text)
-      .replace(/:\/\/[^\s/]*@/g, '://***@')
-      .slice(0, MAX_MESSAGE_CHARACTERS)
-      .toWellFormed();
+    // A secret may contain a shorter one, as a URL contains its password.
+    const longestFirst = this.#secrets.toSorted((a, b) => b.length - a.length);
+    let redacted = text;
+    for (const secret of longestFirst) redacted = redacted.replaceAll(secret, '***');
+    redacted = redacted.replace(URL_CREDENTIALS, '://***@');
+    return redacted.slice(0, MAX_MESSAGE_CHARACTERS).toWellFormed();
   }
 }

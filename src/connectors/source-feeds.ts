@@ -53,7 +53,8 @@ export async function retainCursor(
   since: string,
 ): Promise<string> {
   const options = { bucket, prefix: connector.from.prefix, since, ttlMs: connector.retentionMs, signal };
-  return (await source.retainChanges(`connector/${connector.name}`, options)).cursor;
+  const { cursor } = await source.retainChanges(`connector/${connector.name}`, options);
+  return cursor;
 }
 
 /**
@@ -92,10 +93,8 @@ export class SourceFeeds {
   /** Whether the feed of every source bucket has either responded or failed. */
   get hasStarted(): boolean {
     const { waiting } = this.#context.monitor;
-    return (
-      this.#hasListed &&
-      [...this.#followed].every((bucket) => this.readable.has(bucket) || waiting.has(bucket))
-    );
+    if (!this.#hasListed) return false;
+    return [...this.#followed].every((bucket) => this.readable.has(bucket) || waiting.has(bucket));
   }
 
   get isEmpty(): boolean {
@@ -109,15 +108,20 @@ export class SourceFeeds {
 
   /** Resolves when any property may have changed. */
   whenChanged(): Promise<void> {
-    return (this.#change ??= new Promise((resolve) => (this.#resolveChange = resolve)));
+    this.#change ??= new Promise((resolve) => {
+      this.#resolveChange = resolve;
+    });
+    return this.#change;
   }
 
   /** Removes the pages of the next batch. A marker is committed alone, before any later record. */
   take(): SourcePage[] {
     const markerAt = this.#pages.findIndex(({ marker }) => marker);
     const all = this.#pages;
-    const count = markerAt < 0 ? Infinity : Math.max(1, markerAt);
-    [this.#pages, this.#queued] = [[], { pages: 0, records: 0 }];
+    // Take the pages before the first marker, or only the marker if it comes first.
+    const count = markerAt < 0 ? all.length : Math.max(1, markerAt);
+    this.#pages = [];
+    this.#queued = { pages: 0, records: 0 };
     for (const page of all.slice(count)) this.#enqueue(page);
     this.#notify();
     return all.slice(0, count);
@@ -129,7 +133,8 @@ export class SourceFeeds {
 
   #notify(): void {
     this.#resolveChange?.();
-    this.#change = this.#resolveChange = undefined;
+    this.#change = undefined;
+    this.#resolveChange = undefined;
   }
 
   #enqueue(page: SourcePage): void {
@@ -154,19 +159,15 @@ export class SourceFeeds {
     copy: string,
     position: SourcePosition | undefined,
   ): Promise<void> {
-    const marker = this.#context.sink.mark && { type, bucket, id: `${copy}-${type}` };
+    const marker = this.#context.sink.mark ? { type, bucket, id: `${copy}-${type}` } : undefined;
     return this.#push({ bucket, records: [], position, marker });
   }
 
   async #discover(): Promise<void> {
-    const {
-      source,
-      connector: { from },
-      monitor,
-    } = this.#context;
+    const { source, connector, monitor } = this.#context;
     const { signal } = this;
     for (;;) {
-      const names = await listSourceBuckets(source, from.bucket, signal);
+      const names = await listSourceBuckets(source, connector.from.bucket, signal);
       const buckets = new Set([...names, ...this.positions.keys()]);
       for (const bucket of monitor.waiting.keys()) {
         if (!buckets.has(bucket)) monitor.waiting.delete(bucket);
@@ -188,10 +189,17 @@ export class SourceFeeds {
     this.#followed.add(bucket);
     let position = this.positions.get(bucket) ?? createCopy(this.#firstPhase);
     for (;;) {
-      const error = await this.#read(bucket, position).then(() => undefined, toRumeurError);
+      let error: RumeurError | undefined;
+      try {
+        await this.#read(bucket, position);
+      } catch (thrown) {
+        error = toRumeurError(thrown);
+      }
       if (this.signal.aborted) return;
       this.readable.delete(bucket);
-      if (!error || !(await this.#needsCopy(bucket, error))) break;
+      if (!error) break;
+      const needsCopy = await this.#needsCopy(bucket, error);
+      if (!needsCopy) break;
       position = createCopy('recopy');
       if (error.code !== 'BUCKET_UNKNOWN') continue;
       // This fails only if the feeds have stopped.
@@ -209,17 +217,21 @@ export class SourceFeeds {
     if (this.signal.aborted) return false;
     if (cause !== 'lost') {
       const waitedMs = monitor.recordWait(bucket, error);
-      if (cause !== 'behind' || waitedMs < connector.retentionMs) return false;
+      if (cause === 'other') return false;
+      // The peer may still catch up while the deletes are retained.
+      if (waitedMs < connector.retentionMs) return false;
     }
     if (error.code.startsWith('SESSION_')) source.resetSession();
-    const limit = (sink.scan ?? sink.mark) ? '' : ', but its sink cannot sweep deleted keys';
+    const canSweep = sink.scan !== undefined || sink.mark !== undefined;
+    const limit = canSweep ? '' : ', but its sink cannot sweep deleted keys';
     monitor.report(`copies bucket '${bucket}' again${limit}`, error);
     return true;
   }
 
   /** Finds out whether a feed has failed because its position is `lost`, or because the peer is `behind` it. */
   async #diagnose(bucket: string, { code, details }: RumeurError): Promise<'lost' | 'behind' | 'other'> {
-    if (code.startsWith('SESSION_')) return code === 'SESSION_BEHIND' ? 'behind' : 'lost';
+    if (code === 'SESSION_BEHIND') return 'behind';
+    if (code.startsWith('SESSION_')) return 'lost';
     if (code !== 'BUCKET_UNKNOWN' && code !== 'CURSOR_EXPIRED') return 'other';
     const position = this.positions.get(bucket);
     // The target has nothing from this bucket yet.
@@ -236,7 +248,9 @@ export class SourceFeeds {
       // Only the catalog's record of a delete distinguishes a deleted bucket from one that is not known yet.
       return error.details?.['reason'] === 'deleted' ? 'lost' : 'behind';
     }
-    return code === 'BUCKET_UNKNOWN' || details?.['reason'] === 'behind' ? 'behind' : 'lost';
+    // Nothing shows that the bucket was deleted, so the feed's peer does not know it yet.
+    if (code === 'BUCKET_UNKNOWN') return 'behind';
+    return details?.['reason'] === 'behind' ? 'behind' : 'lost';
   }
 
   /** A deleted bucket is delivered as an empty copy. */
@@ -244,7 +258,8 @@ export class SourceFeeds {
     const { copy } = position;
     this.#markReadable(bucket);
     await this.#pushMarker('copyStarted', bucket, copy, position);
-    await this.#pushMarker('copyFinished', bucket, copy, this.#context.sink.scan && { copy, phase: 'sweep' });
+    const next: SourcePosition | undefined = this.#context.sink.scan ? { copy, phase: 'sweep' } : undefined;
+    await this.#pushMarker('copyFinished', bucket, copy, next);
   }
 
   #markReadable(bucket: string): void {
@@ -254,8 +269,8 @@ export class SourceFeeds {
   }
 
   /** Queues the start of a copy if it is due. Its id and cursor are committed before its marker. */
-  async #startCopy(bucket: string, given: SourcePosition): Promise<SourcePosition> {
-    let position = given;
+  async #startCopy(bucket: string, initial: SourcePosition): Promise<SourcePosition> {
+    let position = initial;
     if (position.cursor === undefined) {
       const definition = await this.#context.source.showBucket(bucket, { signal: this.signal });
       const cursor = await retainCursor(this.#context, toQualifiedName(definition), 'start');
@@ -274,9 +289,10 @@ export class SourceFeeds {
     return started;
   }
 
-  async #read(bucket: string, given: SourcePosition): Promise<void> {
+  async #read(bucket: string, initial: SourcePosition): Promise<void> {
     const { source, connector, sink, records: builder } = this.#context;
-    const { copy, bucketId, cursor: since, ...start } = await this.#startCopy(bucket, given);
+    const start = await this.#startCopy(bucket, initial);
+    const { copy, bucketId, cursor: since } = start;
     let { phase } = start;
     // The option `signal` would add a promise and a listener to each item.
     const feed = openStoredText(source, bucket).changes({ prefix: connector.from.prefix, since });
@@ -289,13 +305,16 @@ export class SourceFeeds {
         // Waiting for the end of an atomic batch could take as much memory as the bucket.
         const cursor = item.cursor ?? item.partialCursor;
         if (cursor === undefined) continue;
-        const hasReads = changes.some(({ member }) => member !== undefined);
+        // The changes of a set name single elements, so the whole sets must be read.
+        const hasReads = changes.some((change) => change.member !== undefined);
         const states = hasReads ? await readSets(this.#context, changes, bucket, cursor) : changes;
         const records = await builder.build(states, () => copy);
         changes = [];
         if (!this.readable.has(bucket)) this.#markReadable(bucket);
-        if (item.upToDate && (phase === 'copy' || phase === 'recopy')) {
-          phase = phase === 'recopy' && sink.scan ? 'sweep' : undefined;
+        const isCopying = phase === 'copy' || phase === 'recopy';
+        if (item.upToDate && isCopying) {
+          const needsSweep = phase === 'recopy' && sink.scan !== undefined;
+          phase = needsSweep ? 'sweep' : undefined;
           await this.#pushMarker('copyFinished', bucket, copy, { copy, bucketId, cursor, phase });
         } else {
           await this.#push({ bucket, records, position: { copy, bucketId, cursor, phase }, hasReads });
@@ -314,7 +333,8 @@ async function readSets(
   bucket: string,
   cursor: string,
 ): Promise<SourceState[]> {
-  const latest = [...new Map(changes.map((change) => [change.key, change])).values()];
+  const latestByKey = new Map(changes.map((change) => [change.key, change]));
+  const latest = [...latestByKey.values()];
   const delivered: DeliveredCursors = {
     prefix: connector.from.prefix,
     positions: new Map([[bucket, { cursor }]]),

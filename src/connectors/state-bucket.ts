@@ -9,6 +9,8 @@ import { toQualifiedName } from '../model/placement/stored-names.js';
 /** Before it creates the state bucket, a runner waits this long per peer with a lower id, up to a maximum. */
 const CREATE_DELAY_MS = 2000;
 const MAX_CREATE_DELAY_MS = 10_000;
+/** The first peer also waits a little, because it may not have received the list of buckets yet. */
+const FIRST_CREATE_DELAY_MS = 1000;
 const POLL_MS = 100;
 
 export type ConnectorRequestKind = 'pause' | 'resync' | 'retry' | 'repair';
@@ -25,7 +27,8 @@ export async function findStateBucket(
   options: AbortOption,
 ): Promise<Bucket<unknown> | undefined> {
   try {
-    return db.bucket<unknown>(toQualifiedName(await db.showBucket(CONNECTORS_BUCKET, options)));
+    const oldest = await db.showBucket(CONNECTORS_BUCKET, options);
+    return db.bucket<unknown>(toQualifiedName(oldest));
   } catch (thrown) {
     if (toRumeurError(thrown).code === 'BUCKET_UNKNOWN') return undefined;
     throw thrown;
@@ -42,11 +45,12 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
   for (;;) {
     const bucket = await findStateBucket(db, { signal });
     if (bucket) return bucket;
-    const own = (ownId ??= (await db.status({ signal })).id);
+    if (ownId === undefined) {
+      const status = await db.status({ signal });
+      ownId = status.id;
+    }
     const peers = await db.getPeers({ signal });
-    // The first peer also waits a little, because it may not have received the list of buckets yet.
-    const turn = peers.filter(({ id }) => id === null || id < own).length + (peers.length > 0 ? 0.5 : 0);
-    if (performance.now() - startedAt >= Math.min(turn * CREATE_DELAY_MS, MAX_CREATE_DELAY_MS)) {
+    if (performance.now() - startedAt >= computeCreateDelayMs(ownId, peers)) {
       try {
         await db.createBucket(CONNECTORS_BUCKET, { policy: 'leader', signal });
         continue;
@@ -58,13 +62,21 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
   }
 }
 
+function computeCreateDelayMs(ownId: string, peers: readonly { readonly id: string | null }[]): number {
+  if (peers.length === 0) return 0;
+  // An id that is still unknown may be lower.
+  const earlierPeers = peers.filter(({ id }) => id === null || id < ownId);
+  return Math.min(FIRST_CREATE_DELAY_MS + earlierPeers.length * CREATE_DELAY_MS, MAX_CREATE_DELAY_MS);
+}
+
 /** Whether a connector has run with a newer definition of the state bucket. */
 export async function hasRivalClaim(db: Database, name: string, signal: AbortSignal): Promise<boolean> {
   const { conflicts } = await db.showBucket(CONNECTORS_BUCKET, { signal });
   const claims = conflicts.map((rival) =>
     db.has(toCheckpointKey(name), { bucket: toQualifiedName(rival), signal }),
   );
-  return (await Promise.all(claims)).includes(true);
+  const results = await Promise.all(claims);
+  return results.includes(true);
 }
 
 /**
@@ -82,5 +94,6 @@ export async function removeRivalClaims(
   const removals = oldest.conflicts.map((rival) =>
     db.delete(toCheckpointKey(name), { bucket: toQualifiedName(rival), signal }),
   );
-  return (await Promise.all(removals)).some(({ found }) => found);
+  const results = await Promise.all(removals);
+  return results.some(({ found }) => found);
 }

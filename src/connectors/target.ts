@@ -23,10 +23,8 @@ export function createChildController(...parents: readonly AbortSignal[]): Abort
     child.abort(aborted.reason);
   } else {
     for (const parent of parents) {
-      whenAborted(
-        child.signal,
-        whenAborted(parent, () => child.abort(parent.reason)),
-      );
+      const stopListening = whenAborted(parent, () => child.abort(parent.reason));
+      whenAborted(child.signal, stopListening);
     }
   }
   return child;
@@ -45,14 +43,14 @@ export class TargetSession {
   }
 
   open(
-    session: Pick<SinkSession, 'source' | 'readSecret' | 'fence' | 'isTakeover'>,
+    fields: Pick<SinkSession, 'source' | 'readSecret' | 'fence' | 'isTakeover'>,
   ): Promise<string | undefined> {
     const { name: connector, from } = this.#connector;
     const hasSeveralBuckets = from.bucket.includes('*');
     const timeoutMs = Math.ceil(TARGET_TIME_SHARE * this.#connector.timeoutMs);
     return this.call(() =>
       this.sink.open?.({
-        ...session,
+        ...fields,
         connector,
         from,
         hasSeveralBuckets,
@@ -68,17 +66,15 @@ export class TargetSession {
     const { signal } = this.#ending;
     const fail = (message: string): RumeurError =>
       new RumeurError('TARGET_FAILED', message, { hint: 'check that the target is running and reachable' });
-    const timer = setTimeout(
-      () => this.#ending.abort(fail(`the target did not respond within ${timeoutMs} ms`)),
-      timeoutMs,
-    );
+    const timer = setTimeout(() => {
+      this.#ending.abort(fail(`the target did not respond within ${timeoutMs} ms`));
+    }, timeoutMs);
     try {
       return await unlessAborted(signal, async () => await work());
     } catch (thrown) {
       signal.throwIfAborted();
-      throw thrown instanceof RumeurError
-        ? thrown
-        : fail(`the target failed: ${toRumeurError(thrown).message}`);
+      if (thrown instanceof RumeurError) throw thrown;
+      throw fail(`the target failed: ${toRumeurError(thrown).message}`);
     } finally {
       clearTimeout(timer);
     }
@@ -94,14 +90,20 @@ export class TargetSession {
     includes = createBucketFilter(this.#connector.from.bucket),
     delivered?: DeliveredCursors,
   ): AsyncGenerator<PreparedRecord[]> {
-    const pages = await this.call(() => this.sink.scan?.()[Symbol.asyncIterator]());
-    while (pages) {
+    const pages = await this.call(() => {
+      if (!this.sink.scan) return undefined;
+      const scan = this.sink.scan();
+      return scan[Symbol.asyncIterator]();
+    });
+    if (!pages) return;
+    for (;;) {
       const page = await this.call(() => pages.next());
       if (page.done === true) return;
       const keys = page.value.filter(
         ({ bucket, key }) => includes(bucket) && key.startsWith(this.#connector.from.prefix),
       );
-      const current = await records.build(await readStates(source, keys, delivered));
+      const states = await readStates(source, keys, delivered);
+      const current = await records.build(states);
       yield current.filter(({ value, error }) => value === undefined && !error);
     }
   }
@@ -109,10 +111,8 @@ export class TargetSession {
   /** Never rejects, because the caller needs the error that ended the session. */
   async close(): Promise<void> {
     this.#ending.abort();
-    const closing = async (): Promise<void> => await this.sink.close?.();
-    await waitAtMost(
-      closing().catch(() => undefined),
-      MAX_CLOSE_MS,
-    );
+    const closeSink = async (): Promise<void> => await this.sink.close?.();
+    const closed = closeSink().catch(() => undefined);
+    await waitAtMost(closed, MAX_CLOSE_MS);
   }
 }

@@ -87,15 +87,17 @@ export async function verifyConnector(
     }
   } catch (thrown) {
     signal?.throwIfAborted();
-    const { code, message, ...hint } = secrets.describe(thrown as Error);
-    throw new RumeurError(code, message, hint);
+    const { code, message, ...errorOptions } = secrets.describe(thrown as Error);
+    throw new RumeurError(code, message, errorOptions);
   } finally {
     await target.close();
   }
   const differences = [...pass.found.values()].slice(0, MAX_LISTED_DIFFERENCES);
   const isRepaired = options.repair === true && pass.count > 0;
   if (isRepaired) {
-    await repair(db, name, pass.count > differences.length ? undefined : differences, { signal });
+    const areAllListed = pass.count <= differences.length;
+    const keys = areAllListed ? differences : undefined;
+    await repair(db, name, keys, { signal });
   }
   return { checked: pass.checked, differenceCount: pass.count, differences, isRepaired };
 }
@@ -115,12 +117,15 @@ async function compareAll(
   { signal, onProgress }: VerifyConnectorOptions,
   previous?: Pass,
 ): Promise<Pass> {
-  const builder = new RecordBuilder(connector, await loadTransform(connector), false, signal);
+  const transform = await loadTransform(connector);
+  const builder = new RecordBuilder(connector, transform, { hasIds: false }, signal);
   const pass: Pass = { checked: 0, count: 0, found: new Map() };
   const add = ({ bucket, key, version }: SinkRecord, kind: TargetDifference['kind']): void => {
     const id = `${version} ${toKeyText({ bucket, key })}`;
-    if (pass.found.has(id) || previous?.found.has(id) === false) return;
-    if (pass.count++ < MAX_RECHECKED) pass.found.set(id, { bucket, key, kind });
+    if (pass.found.has(id)) return;
+    if (previous && !previous.found.has(id)) return;
+    pass.count++;
+    if (pass.count <= MAX_RECHECKED) pass.found.set(id, { bucket, key, kind });
   };
   const compare = async (states: readonly SourceState[]): Promise<void> => {
     const all = await builder.build(states);
@@ -128,15 +133,22 @@ async function compareAll(
       if (record.error) add(record, 'different');
     }
     const records = all.filter(({ value, error }) => value !== undefined && !error);
-    const wrong = records.length > 0 ? await target.call(() => target.sink.compare?.(records)) : [];
-    for (const { record, isMissing } of wrong ?? []) add(record, isMissing ? 'missing' : 'different');
+    if (records.length > 0) {
+      const wrong = await target.call(() => target.sink.compare?.(records));
+      for (const { record, isMissing } of wrong ?? []) {
+        const kind = isMissing ? 'missing' : 'different';
+        add(record, kind);
+      }
+    }
     pass.checked += states.length;
     onProgress?.(pass.checked);
   };
   for (const bucket of await listSourceBuckets(db, connector.from.bucket, signal)) {
     const page: SourceState[] = [];
-    for await (const entry of openStoredText(db, bucket).entries({ prefix: connector.from.prefix, signal })) {
-      if (page.push({ ...entry, bucket }) === PAGE_RECORDS) await compare(page.splice(0));
+    const entries = openStoredText(db, bucket).entries({ prefix: connector.from.prefix, signal });
+    for await (const entry of entries) {
+      page.push({ ...entry, bucket });
+      if (page.length === PAGE_RECORDS) await compare(page.splice(0));
     }
     await compare(page);
   }
@@ -154,15 +166,24 @@ async function repair(
   options: AbortOption,
 ): Promise<void> {
   const bucket = await openState(db, name, options);
-  const key = toRequestKey(name, keys ? 'repair' : 'resync');
+  const kind = keys ? 'repair' : 'resync';
+  const key = toRequestKey(name, kind);
   await bucket.set(key, keys ?? 'copy', options);
   const deadline = Date.now() + MAX_FAILING_MS;
   let acceptedAt: number | undefined;
   for (;;) {
-    if (!(await bucket.has(key, { consistency: 'linearizable', ...options }))) acceptedAt ??= Date.now();
+    const isPending = await bucket.has(key, { consistency: 'linearizable', ...options });
+    if (!isPending) acceptedAt ??= Date.now();
     const { state, updatedAt, lastError } = await getConnector(db, name, options);
-    if (acceptedAt !== undefined && (keys || (state === 'streaming' && updatedAt > acceptedAt))) return;
-    if (state === 'paused' || state === 'stopped' || (lastError && Date.now() > deadline)) {
+    if (acceptedAt !== undefined) {
+      // The runner deletes a repair request after it has delivered the keys.
+      if (keys) return;
+      // It deletes a resync request before the copy, which has ended once a later status is `streaming`.
+      if (state === 'streaming' && updatedAt > acceptedAt) return;
+    }
+    const isInactive = state === 'paused' || state === 'stopped';
+    const keepsFailing = lastError !== null && Date.now() > deadline;
+    if (isInactive || keepsFailing) {
       throw new RumeurError('INVALID_STATE', `connector '${name}' is ${state}, so the repair is pending`, {
         hint: 'the runner makes the repair when it continues; see "connector status"',
       });

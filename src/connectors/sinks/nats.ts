@@ -38,8 +38,8 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
   };
   return {
     maxBatchRecords: 1000,
-    async open(session) {
-      publisher = await connectPublisher(options, session);
+    async open(sinkSession) {
+      publisher = await connectPublisher(options, sinkSession);
       return undefined;
     },
     async write({ records }) {
@@ -54,7 +54,8 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
           return [{ record, error }];
         }
       });
-      return (await Promise.all(results)).flat();
+      const rejections = await Promise.all(results);
+      return rejections.flat();
     },
     // An encoded key contains no "$", so a marker never has the subject of a key.
     mark: ({ id, type, bucket }) =>
@@ -67,12 +68,19 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
   };
 }
 
-async function connectPublisher(options: NatsSinkOptions, session: SinkSession): Promise<NatsPublisher> {
-  const nats = await import('@nats-io/transport-node').catch(rejectMissingDriver('@nats-io/transport-node'));
-  const { jetstream } = await import('@nats-io/jetstream').catch(rejectMissingDriver('@nats-io/jetstream'));
-  const url = await readTargetUrl(options, session, ['nats:', 'tls:']);
+/** A user name without a password is a token. */
+function readCredentials(url: URL): { token?: string; user?: string; pass?: string } {
   const user = decodeURIComponent(url.username);
   const pass = decodeURIComponent(url.password);
+  if (user === '') return {};
+  return pass === '' ? { token: user } : { user, pass };
+}
+
+async function connectPublisher(options: NatsSinkOptions, sinkSession: SinkSession): Promise<NatsPublisher> {
+  const nats = await import('@nats-io/transport-node').catch(rejectMissingDriver('@nats-io/transport-node'));
+  const { jetstream } = await import('@nats-io/jetstream').catch(rejectMissingDriver('@nats-io/jetstream'));
+  const url = await readTargetUrl(options, sinkSession, ['nats:', 'tls:']);
+  const credentials = readCredentials(url);
   const tls = await readTlsOptions(url, options);
   const handshakeFirst = options.tlsFirst === true;
   if (handshakeFirst && !tls) {
@@ -80,23 +88,25 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
       hint: 'start it with tls://',
     });
   }
-  const { signal } = session;
-  const connect = (dialing: AbortSignal): ReturnType<typeof nats.connect> =>
-    nats.connect({
+  const { signal } = sinkSession;
+  const connect = (dialing: AbortSignal): ReturnType<typeof nats.connect> => {
+    const tlsOptions = tls ? { tls: { ...tls, handshakeFirst, signal: dialing } } : {};
+    return nats.connect({
       servers: url.host,
-      name: `rumeur-${session.connector}`,
+      name: `rumeur-${sinkSession.connector}`,
       // The client would otherwise buffer messages during an outage. The runner reconnects instead.
       reconnect: false,
-      ...(user !== '' && (pass === '' ? { token: user } : { user, pass })),
-      ...(tls && { tls: Object.assign(tls, { handshakeFirst, signal: dialing }) }),
+      ...credentials,
+      ...tlsOptions,
     });
+  };
   const connection = await dialAbortably(signal, connect).catch((cause: unknown) =>
     throwNatsError(cause, options),
   );
   if (signal.aborted) await connection.close();
   signal.throwIfAborted();
   const cancel = whenAborted(signal, () => void connection.close());
-  const stream = jetstream(connection, { timeout: session.timeoutMs });
+  const stream = jetstream(connection, { timeout: sinkSession.timeoutMs });
   return {
     publish({ id, suffix, fields, body }) {
       const headers = nats.headers();
@@ -104,7 +114,7 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
         if (value !== undefined) headers.set(name, value);
       }
       // A stream deduplicates across all of its subjects, and two connectors may share it.
-      const msgID = `${session.connector}:${id}`;
+      const msgID = `${sinkSession.connector}:${id}`;
       return stream.publish(`${options.subject}.${suffix}`, body, { msgID, headers });
     },
     close() {
@@ -115,6 +125,7 @@ async function connectPublisher(options: NatsSinkOptions, session: SinkSession):
 }
 
 function toNatsMessage({ id, bucket, key, value, json, version, expiresAt }: SinkRecord): NatsMessage {
+  // In a subject, a dot separates tokens and an asterisk is a wildcard.
   const token = encodeURIComponent(key).replaceAll('.', '%2E').replaceAll('*', '%2A');
   const suffix = `${bucket}.${token}`;
   if (value === undefined) return { id, suffix, fields: { 'Rumeur-Event': 'delete' } };
@@ -130,7 +141,8 @@ function toNatsMessage({ id, bucket, key, value, json, version, expiresAt }: Sin
 function mayBeCausedByRecord({ code, message, cause }: RumeurError): boolean {
   if (code === 'RECORD_REJECTED') return true;
   if (/permissions violation for publish/i.test(message)) return true;
-  return (Object(cause) as { code?: unknown }).code === STORE_FAILED_CODE;
+  const driverError = Object(cause) as { code?: unknown };
+  return driverError.code === STORE_FAILED_CODE;
 }
 
 function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {

@@ -24,9 +24,11 @@ const TEXT_TYPES = ['character varying', 'bpchar', 'name', '"char"'];
 const TIME_TYPE = /^(date|interval|time(stamp)? with(out)? time zone)$/;
 /** Even the wide types drop these parts of a time, so the check searches the text of the field for them. */
 const BELOW_MICROSECONDS = '[.][0-9]{6}0*[1-9]';
+/** A sign after the time, followed by an offset that is not zero. */
 const OFFSET_FROM_UTC = ':[0-9. a-z]+[+-] *[0:]*[1-9]';
 /** A word after the time names a zone, unless it means UTC, a half of the day or an era. */
 const ZONE_NAME = ':[0-9. ]+([ap]m *)?(?!(z|zulu|(etc/)?(utc?|gmt)|[ap]m|ad|bc)(?![a-z]))[a-z]';
+/** Three parts with dashes or slashes between them, such as `2026-01-31` or `31/jan/2026`. */
 const CALENDAR_DATE = '[0-9][-/][0-9a-z]+[-/][0-9]';
 
 export const quote = (name: string): string => `"${name.replaceAll('"', '""')}"`;
@@ -36,7 +38,10 @@ export const selectShape = (table: string): string =>
   `(SELECT array_agg((attname, atttypid, atttypmod, attnotnull, atthasdef) ORDER BY attnum)::text
     FROM pg_attribute WHERE attrelid = ${table}::regclass AND attnum > 0)`;
 
-/** Selects a `PostgresColumn` for each column of the table `$1`. */
+/**
+ * Selects a `PostgresColumn` for each column of the table `$1`. The recursion unwraps domains (`typtype` 'd') and
+ * arrays (`typcategory` 'A') until it reaches the base type.
+ */
 export const SELECT_COLUMNS = `WITH RECURSIVE types (attnum, id, "isArray") AS (
     SELECT attnum, atttypid, false FROM pg_attribute WHERE attrelid = $1::regclass AND attnum > 0
     UNION ALL
@@ -55,8 +60,10 @@ function widen(baseType: string): string {
   return baseType === 'date' ? 'timestamp without time zone' : baseType;
 }
 
-export const toWideType = ({ baseType, isArray }: PostgresColumn): string =>
-  widen(baseType) + (isArray ? '[]' : '');
+export function toWideType({ baseType, isArray }: PostgresColumn): string {
+  const wideType = widen(baseType);
+  return isArray ? `${wideType}[]` : wideType;
+}
 
 export const canChangeValue = (column: PostgresColumn): boolean =>
   column.type !== toWideType(column) || column.isComposite || TIME_TYPE.test(column.baseType);
@@ -69,7 +76,7 @@ export function buildFitCheck(column: PostgresColumn): string {
   // The options allow only word characters in the name of a column.
   const { name, baseType } = column;
   const stored = `wide.${quote(name)}::${column.type}`;
-  // The members of a composite type have no wide form.
+  // The attributes of a composite type have no wide form.
   if (column.isComposite) {
     return `coalesce(to_jsonb(${stored}), 'null') @> coalesce(source.fields -> '${name}', 'null')`;
   }

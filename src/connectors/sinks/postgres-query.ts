@@ -26,11 +26,12 @@ export function createTimedQuery(client: Client, BaseQuery: typeof Query, timeou
       const query = new BaseQuery(config);
       const submitStatement = query.submit.bind(query);
       query.submit = (connection: Connection) => {
+        const hasMoreMessages = true;
         connection.stream.cork();
-        connection.parse({ name: '', text: LOCAL_SETTINGS, types: [] }, true);
-        connection.bind({ values: [String(timeoutMs)] }, true);
-        connection.describe({ type: 'P' }, true);
-        connection.execute({}, true);
+        connection.parse({ name: '', text: LOCAL_SETTINGS, types: [] }, hasMoreMessages);
+        connection.bind({ values: [String(timeoutMs)] }, hasMoreMessages);
+        connection.describe({ type: 'P' }, hasMoreMessages);
+        connection.execute({}, hasMoreMessages);
         submitStatement(connection);
         connection.stream.uncork();
       };

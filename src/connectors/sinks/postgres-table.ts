@@ -59,15 +59,17 @@ async function readColumns(
   const written = rows.filter(({ name }) => needed.includes(name) || OPTIONAL_COLUMNS.includes(name));
   const types = new Map(written.map(({ name, type }) => [name, type]));
   const missing = needed.filter((name) => !types.has(name));
-  const problems = [
-    ...(missing.length > 0 ? [`it has no column ${missing.map(quote).join(', ')}`] : []),
-    ...['bucket', 'key']
-      .filter((name) => (types.get(name) ?? 'text') !== 'text')
-      .map((name) => `the column "${name}" must have the type text`),
-    ...rows
-      .filter(({ name, isRequired }) => isRequired && !types.has(name))
-      .map(({ name }) => `the column "${name}" needs a default, because the connector does not write it`),
-  ];
+  const problems: string[] = [];
+  if (missing.length > 0) problems.push(`it has no column ${missing.map(quote).join(', ')}`);
+  for (const name of ['bucket', 'key']) {
+    const type = types.get(name);
+    if (type !== undefined && type !== 'text') problems.push(`the column "${name}" must have the type text`);
+  }
+  for (const { name, isRequired } of rows) {
+    if (isRequired && !types.has(name)) {
+      problems.push(`the column "${name}" needs a default, because the connector does not write it`);
+    }
+  }
   if (problems.length === 0) return written;
   const message = `the table "${table}" has the wrong shape: ${problems.join('; ')}`;
   throw new RumeurError('TARGET_INVALID', message, {
@@ -84,10 +86,13 @@ export async function readStatements(
 ): Promise<PostgresStatements> {
   const { target, checkpoints } = quoteTables(options.table);
   const columns = await readColumns(query, options);
-  const fields = columns.filter(({ name }) => (options.columns ?? ['value']).includes(name));
+  const fieldNames = options.columns ?? ['value'];
+  const fields = columns.filter(({ name }) => fieldNames.includes(name));
   return {
     target,
     shape: columns[0]?.shape ?? '',
+    // Within a scope ($3), the token ($4) must not decrease. Another scope needs a takeover ($6), which discards
+    // the checkpoint.
     fence: `INSERT INTO ${checkpoints} AS stored (target, connector, scope, token, session)
       VALUES ($1::regclass, $2, $3, $4, $5) ON CONFLICT (target, connector) DO UPDATE
       SET scope = $3, token = $4, session = $5,
@@ -106,6 +111,9 @@ function joinWideRow(columns: readonly PostgresColumn[]): string {
 /**
  * The statement writes nothing if the runner is fenced, if the table has another shape than `$7`, or if a column
  * would change a field. It holds a lock on the table, so the shape cannot change after the check.
+ *
+ * Its parameters are the rows ($1), the buckets and keys to delete ($2, $3), the checkpoint ($4), the table ($5),
+ * the id of the connection ($6) and the expected shape ($7).
  */
 function buildWrite(
   table: string,

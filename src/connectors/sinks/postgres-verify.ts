@@ -11,6 +11,7 @@ import type { PostgresSinkOptions } from '../../contract/connectors/sink-options
 import { type PostgresColumn, quote, SELECT_COLUMNS } from './postgres-columns.js';
 import type { PostgresQuery } from './postgres-query.js';
 
+/** Matches an escape sequence, a quote or a number in JSON text. */
 const ESCAPE_QUOTE_OR_NUMBER = /\\.|"|-?\d[\d.eE+-]*/g;
 /** PostgreSQL stores times in microseconds. */
 const MAX_FRACTION_DIGITS = 6;
@@ -30,7 +31,9 @@ export async function createRowVerifier(
   { columns: names }: PostgresSinkOptions,
 ): Promise<RowVerifier> {
   const columns = await query<PostgresColumn>(SELECT_COLUMNS, [target]);
-  const conditions = columns.flatMap((column) => matchColumn(column, names) ?? []);
+  const conditions = columns
+    .map((column) => matchColumn(column, names))
+    .filter((condition) => condition !== undefined);
   const selectPresent = `SELECT bucket, key FROM ${target}
     WHERE (bucket, key) IN (SELECT * FROM unnest($1::text[], $2::text[]))`;
   const selectEqual = `SELECT bucket, key
@@ -41,16 +44,21 @@ export async function createRowVerifier(
     findPresent(records) {
       // No row can have a key with a NUL character.
       const storable = records.filter(({ key }) => !key.includes('\0'));
-      return query(selectPresent, [storable.map(({ bucket }) => bucket), storable.map(({ key }) => key)]);
+      const buckets = storable.map(({ bucket }) => bucket);
+      const keys = storable.map(({ key }) => key);
+      return query(selectPresent, [buckets, keys]);
     },
-    findEqual: (records) =>
-      query(selectEqual, [
-        records.map(({ bucket }) => bucket),
-        records.map(({ key }) => key),
-        records.map(({ json }) => (names ? pickFields(json ?? 'null', names) : json)),
-        records.map(({ value }) => (ArrayBuffer.isView(value) ? value : undefined)),
-        records.map(({ expiresAt }) => expiresAt),
-      ]),
+    findEqual(records) {
+      const buckets = records.map(({ bucket }) => bucket);
+      const keys = records.map(({ key }) => key);
+      const values = records.map(({ json }) => {
+        if (!names) return json;
+        return pickFields(json ?? 'null', names);
+      });
+      const bytes = records.map(({ value }) => (ArrayBuffer.isView(value) ? value : undefined));
+      const expiries = records.map(({ expiresAt }) => expiresAt);
+      return query(selectEqual, [buckets, keys, values, bytes, expiries]);
+    },
   };
 }
 
@@ -63,14 +71,17 @@ function pickFields(json: string, names: readonly string[]): string | undefined 
   const mark = randomUUID();
   let isInString = false;
   const marked = json.replace(ESCAPE_QUOTE_OR_NUMBER, (token) => {
-    if (token !== '"') return isInString ? token : `"${mark}${token}"`;
-    isInString = !isInString;
-    return token;
+    const isQuote = token === '"';
+    if (isQuote) isInString = !isInString;
+    const isNumber = !isQuote && !isInString;
+    return isNumber ? `"${mark}${token}"` : token;
   });
   const value: unknown = JSON.parse(marked);
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   const fields = Object.entries(value).filter(([name]) => names.includes(name));
-  return JSON.stringify(Object.fromEntries(fields)).replace(new RegExp(`"${mark}(.+?)"`, 'g'), '$1');
+  const picked = JSON.stringify(Object.fromEntries(fields));
+  const markedNumber = new RegExp(`"${mark}(.+?)"`, 'g');
+  return picked.replace(markedNumber, '$1');
 }
 
 /** Returns the condition that a column has the right content, or `undefined` if any content is right. */
@@ -78,7 +89,8 @@ function matchColumn(column: PostgresColumn, names: readonly string[] | undefine
   const { name, baseType } = column;
   // The options allow only word characters in these names.
   if (names?.includes(name)) {
-    return `source.value IS NOT NULL AND ${matchField(column, `(source.value -> '${name}')`)}`;
+    const field = `(source.value -> '${name}')`;
+    return `source.value IS NOT NULL AND ${matchField(column, field)}`;
   }
   if (!names && name === 'value') return matchField(column, 'source.value');
   if (!names && name === 'bytes') return 'stored.bytes::bytea IS NOT DISTINCT FROM source.bytes';
@@ -95,11 +107,11 @@ function matchField({ name, baseType, isArray, isComposite }: PostgresColumn, fi
   return matchNullOr(stored, field, matchScalar(baseType, stored, field));
 }
 
-/** `IS NULL` would also accept a composite value whose members are all `NULL`. */
+/** `IS NULL` would also accept a composite value whose attributes are all `NULL`. */
 const matchNullOr = (stored: string, field: string, condition: string): string =>
   `CASE WHEN nullif(${field}, 'null') IS NULL THEN num_nulls(${stored}) = 1 ELSE ${condition} END`;
 
-/** The row has each member of the field, and its other members are `NULL`. */
+/** The row has each property of the field, and its other attributes are `NULL`. */
 const matchComposite = (stored: string, field: string): string =>
   `${field} <@ to_jsonb(${stored}) AND jsonb_strip_nulls(to_jsonb(${stored})) = jsonb_strip_nulls(${field})`;
 
@@ -114,8 +126,9 @@ function matchArray(type: string, stored: string, field: string): string {
     WHERE CASE WHEN dimension <= array_ndims(${stored}) THEN array_length(${stored}, dimension) <> ANY (
       SELECT jsonb_array_length(part) FROM ${listItemsAt('dimension - 1')} AS parts (part)) END`;
   const isSameItem = matchNullOr('actual', 'expected', matchScalar(type, 'actual', 'expected'));
+  const expectedItems = listItemsAt(`array_ndims(${stored})`);
   const wrongItems = `SELECT
-    FROM ROWS FROM (unnest(${stored}), ${listItemsAt(`array_ndims(${stored})`)}) AS items (actual, expected)
+    FROM ROWS FROM (unnest(${stored}), ${expectedItems}) AS items (actual, expected)
     WHERE (${isSameItem}) IS NOT TRUE`;
   return `CASE WHEN cardinality(${stored}) > 0 THEN NOT EXISTS (${wrongLengths}) AND NOT EXISTS (${wrongItems})
     ELSE to_jsonb(${stored}) = ${array} END`;
@@ -158,6 +171,7 @@ function matchScalar(type: string, stored: string, field: string): string {
   }
 }
 
+/** Counts the digits of the fraction of a second, without trailing zeros. */
 const fitsMicroseconds = (text: string): string =>
   `coalesce(length(substring(${text} FROM '[.]([0-9]*[1-9])')), 0) <= ${MAX_FRACTION_DIGITS}`;
 
@@ -171,5 +185,6 @@ function hasNoOffset(text: string, type: 'time' | 'timestamp'): string {
   const zoned = `${text}::${type}tz`;
   const isUtc = `(${zoned} AT TIME ZONE 'UTC')::${type} = ${local}`;
   // PostgreSQL reads a time without a zone in the zone of the session.
-  return `(${isUtc} OR ${zoned} = ${local}::${type}tz AND ${text} !~ ':.*[+-]')`;
+  const hasNoZone = `${zoned} = ${local}::${type}tz AND ${text} !~ ':.*[+-]'`;
+  return `(${isUtc} OR ${hasNoZone})`;
 }

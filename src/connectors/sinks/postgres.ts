@@ -16,6 +16,7 @@ import type {
   SinkSession,
 } from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
+import { toKeyText } from '../records.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import { createTimedQuery, type PostgresQuery } from './postgres-query.js';
 import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
@@ -33,6 +34,12 @@ const ROW_ERROR = /^(21|22|23|54|P0)/;
 const ROW_ROUTINES: readonly unknown[] = ['ExecWithCheckOptions', 'exec_stmt_raise'];
 /** The SQLSTATE classes of connections, conflicts, resources and the server's state. */
 const SERVER_ERROR = /^(08|25|40|53|55|57|58)/;
+/** What an altered table causes: an invalid statement (SQLSTATE class 42), or a failed check of the shape. */
+const SHAPE_ERROR = /^(42|CONNECTOR_FENCED)/;
+/** A refused login (SQLSTATE class 28), an unknown database (3D) or a malformed URL. */
+const URL_ERROR = /^(28|3D|ERR_INVALID_URL)/;
+/** An invalid statement or a missing grant (SQLSTATE class 42), an unknown schema (3F) or feature (0A). */
+const TABLE_ERROR = /^(42|3F|0A)/;
 const QUERY_CANCELED = '57014';
 
 export class PostgresSink implements Sink {
@@ -56,23 +63,24 @@ export class PostgresSink implements Sink {
   }: SinkSession): Promise<string | undefined> {
     const { url = '', urlFile, table } = this.#options;
     const { default: pg } = await import('pg').catch(rejectMissingDriver('pg'));
-    const givenUrl = urlFile === undefined ? url : await readSecret(urlFile);
-    const connectionString = await addTlsFiles(givenUrl, this.#options);
+    const configuredUrl = urlFile === undefined ? url : await readSecret(urlFile);
+    const connectionString = await addTlsFiles(configuredUrl, this.#options);
     signal.throwIfAborted();
     try {
       const client = new pg.Client({ connectionString, application_name: `rumeur ${connector}` });
       // After an error on an idle connection, the next query fails.
-      this.#client = client.on('error', () => undefined);
+      client.on('error', () => undefined);
+      this.#client = client;
       this.#abortListener = addAbortListener(signal, () => client.connection.stream.destroy());
       await client.connect();
       const query = createTimedQuery(client, pg.Query, timeoutMs);
       if (fence) await createTables(query, this.#options);
       const sql = await readStatements(query, this.#options);
       // The token alone would admit a delayed write from this runner's previous connection.
-      const session = randomUUID();
-      this.#connection = { client, query, sql, session, timeoutMs };
+      const connectionId = randomUUID();
+      this.#connection = { client, query, sql, connectionId, timeoutMs };
       if (!fence) return undefined;
-      const values = [sql.target, connector, fence.scope, fence.token, session, isTakeover];
+      const values = [sql.target, connector, fence.scope, fence.token, connectionId, isTakeover];
       const [stored] = await query<{ checkpoint: string | null }>(sql.fence, values);
       if (stored) return stored.checkpoint ?? undefined;
       throw new RumeurError('CONNECTOR_FENCED', `a newer runner or another cluster writes to ${table}`, {
@@ -89,16 +97,21 @@ export class PostgresSink implements Sink {
       await this.#apply(connection, records, checkpoint);
       return undefined;
     } catch (error) {
-      const mayBeOutdated = isRowError(error) || /^(42|CONNECTOR_FENCED)/.test(readCode(error));
-      if (mayBeOutdated && (await this.#refreshShape(connection))) return this.write({ records, checkpoint });
-      const rejected = isRowError(error) ? await this.#dryRun(connection, records).catch(rethrow) : [];
-      return rejected.length > 0 ? rejected : rethrow(error);
+      const mayBeOutdated = isRowError(error) || SHAPE_ERROR.test(readCode(error));
+      if (!mayBeOutdated) throw explainError(error);
+      const wasAltered = await this.#refreshShape(connection);
+      if (wasAltered) return this.write({ records, checkpoint });
+      if (!isRowError(error)) throw explainError(error);
+      const rejected = await this.#dryRun(connection, records).catch(rethrow);
+      if (rejected.length === 0) throw explainError(error);
+      return rejected;
     }
   }
 
   async *scan(): AsyncGenerator<RecordKey[]> {
     const { query, sql } = this.#requireConnection();
-    for (let last: RecordKey | undefined = { bucket: '', key: '' }; last;) {
+    let last: RecordKey | undefined = { bucket: '', key: '' };
+    while (last) {
       const page: RecordKey[] = await query<RecordKey>(sql.scan, [last.bucket, last.key]).catch(rethrow);
       last = page.at(-1);
       if (last) yield page;
@@ -111,23 +124,26 @@ export class PostgresSink implements Sink {
     const { query, sql } = connection;
     const verifier = await createRowVerifier(query, sql.target, this.#options).catch(rethrow);
     const presentKeys = await verifier.findPresent(records).catch(rethrow);
-    const present = new Set(presentKeys.map(identify));
-    const isPresent = (record: SinkRecord): boolean => present.has(identify(record));
+    const present = new Set(presentKeys.map(toKeyText));
+    const isPresent = (record: SinkRecord): boolean => present.has(toKeyText(record));
     const equal = new Set<string>();
     // A record that PostgreSQL cannot store is not equal to any row.
     await findRejected(records.filter(isPresent), async (part) => {
-      for (const key of await verifier.findEqual(part)) equal.add(identify(key));
+      for (const key of await verifier.findEqual(part)) equal.add(toKeyText(key));
     }).catch(rethrow);
-    return records
-      .filter((record) => (record.value === undefined ? isPresent(record) : !equal.has(identify(record))))
-      .map((record) => ({ record, isMissing: !isPresent(record) }));
+    const isWrong = (record: SinkRecord): boolean => {
+      if (isDelete(record)) return isPresent(record);
+      return !equal.has(toKeyText(record));
+    };
+    return records.filter(isWrong).map((record) => ({ record, isMissing: !isPresent(record) }));
   }
 
   close(): Promise<void> {
     this.#abortListener?.[Symbol.dispose]();
     // `client.end()` would wait for a server that does not respond.
     this.#client?.connection.stream.destroy();
-    this.#client = this.#connection = undefined;
+    this.#client = undefined;
+    this.#connection = undefined;
     return Promise.resolve();
   }
 
@@ -144,13 +160,13 @@ export class PostgresSink implements Sink {
   }
 
   async #apply(
-    { query, sql, session }: PostgresConnection,
+    { query, sql, connectionId }: PostgresConnection,
     records: readonly SinkRecord[],
     checkpoint: string,
   ): Promise<void> {
-    const [buckets, keys] = toKeyArrays(records.filter(({ value }) => value === undefined));
+    const [buckets, keys] = toKeyArrays(records.filter(isDelete));
     const rows = encodeRows(records, this.#options.columns);
-    const values = [rows, buckets, keys, checkpoint, sql.target, session, sql.shape];
+    const values = [rows, buckets, keys, checkpoint, sql.target, connectionId, sql.shape];
     const [result] = await query<{ isWritten: boolean; changedField: string | null }>(sql.write, values);
     if (result?.changedField) {
       const message = `the field "${result.changedField}" is too long or too precise for its column`;
@@ -168,7 +184,8 @@ export class PostgresSink implements Sink {
     // The timeout releases the fence's row if this process freezes.
     await client.query(`BEGIN; SET LOCAL idle_in_transaction_session_timeout = '10s';
       SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT part`);
-    const deletesFirst = records.toSorted((a, b) => +(b.value === undefined) - +(a.value === undefined));
+    const upserts = records.filter((record) => !isDelete(record));
+    const deletesFirst = [...records.filter(isDelete), ...upserts];
     const attempt = async (part: readonly SinkRecord[]): Promise<void> => {
       await client.query('ROLLBACK TO part');
       await this.#apply(connection, part, '');
@@ -185,7 +202,7 @@ export class PostgresSink implements Sink {
 interface PostgresConnection {
   readonly client: Client;
   readonly query: PostgresQuery;
-  readonly session: string;
+  readonly connectionId: string;
   readonly timeoutMs: number;
   sql: PostgresStatements;
 }
@@ -201,7 +218,8 @@ async function addTlsFiles(url: string, { caFile, certFile, keyFile }: PostgresS
   }
   if (parameters.size === 0) return url;
   parameters.set('sslmode', 'verify-full');
-  return `${url}${url.includes('?') ? '&' : '?'}${parameters.toString()}`;
+  const separator = url.includes('?') ? '&' : '?';
+  return `${url}${separator}${parameters.toString()}`;
 }
 
 /** Bisects the records until `attempt` accepts a part or rejects a single record. */
@@ -223,17 +241,15 @@ async function findRejected(
       const hint = 'correct the value, the transform or the table, then run "connector retry"';
       return [{ record, error: new RumeurError('RECORD_REJECTED', message, { hint }) }];
     }
-    const middle = records.length >> 1;
+    const middle = Math.floor(records.length / 2);
     const first = await findRejected(records.slice(0, middle), attempt, limit, deadline);
     if (first.length > 0 && performance.now() > deadline) return first;
-    return [
-      ...first,
-      ...(await findRejected(records.slice(middle), attempt, limit - first.length, deadline)),
-    ];
+    const second = await findRejected(records.slice(middle), attempt, limit - first.length, deadline);
+    return [...first, ...second];
   }
 }
 
-const identify = ({ bucket, key }: RecordKey): string => `${bucket}/${key}`;
+const isDelete = ({ value }: SinkRecord): boolean => value === undefined;
 
 /** Returns the buckets and the keys. It omits a key with a NUL character, because no row can have it. */
 function toKeyArrays(records: readonly RecordKey[]): [buckets: string[], keys: string[]] {
@@ -246,7 +262,8 @@ const readCode = (error: unknown): string => (error as { code?: string }).code ?
 function isRowError(error: unknown): boolean {
   const code = readCode(error);
   if (code === 'RECORD_REJECTED' || ROW_ERROR.test(code)) return true;
-  return ROW_ROUTINES.includes((error as { routine?: string }).routine) && !SERVER_ERROR.test(code);
+  const { routine } = error as { routine?: string };
+  return ROW_ROUTINES.includes(routine) && !SERVER_ERROR.test(code);
 }
 
 function describeError(error: unknown): string {
@@ -272,12 +289,12 @@ function explainError(error: unknown): RumeurError {
       hint: 'look for a lock or a slow trigger on the table, or raise "timeoutMs"; the connector retries',
     });
   }
-  if (/^(28|3D|ERR_INVALID_URL)/.test(readCode(error)) || message.includes('SASL')) {
+  if (URL_ERROR.test(readCode(error)) || message.includes('SASL')) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'check the user, the password and the database in the URL',
     });
   }
-  if (/^(42|3F|0A)/.test(readCode(error))) {
+  if (TABLE_ERROR.test(readCode(error))) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'correct the table or the grants of the user; see docs/guides/sinks.md',
     });

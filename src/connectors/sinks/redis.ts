@@ -25,6 +25,13 @@ import { readTargetUrl } from './target-url.js';
 const DEFAULT_MAX_VALUE_BYTES = 512 * 2 ** 20;
 /** The lowest value of that setting. */
 const ALWAYS_ACCEPTED_BYTES = 2 ** 20;
+/** What `PEXPIRETIME` returns for a key without a TTL. */
+const NO_EXPIRY = -1;
+/** Splits `<bucket>:<key>` at the first colon. */
+const BUCKET_AND_KEY = /^(.*?):(.+)$/s;
+/** The replies that need an operator: wrong credentials or permissions, a cluster, or an old server. */
+const REFUSAL =
+  /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/;
 
 /** The first line of a script. A full Redis refuses the whole script, unless it has `allow-oom`. */
 const NEEDS_MEMORY = '#!lua\n';
@@ -74,17 +81,18 @@ export class RedisSink implements Sink {
     this.#options = options;
   }
 
-  async open(session: SinkSession): Promise<string | undefined> {
-    const { connector, from, fence, isTakeover } = session;
+  async open(sinkSession: SinkSession): Promise<string | undefined> {
+    const { connector, from, fence, isTakeover } = sinkSession;
     this.#prefix = this.#options.keyPrefix ?? `${connector}:`;
     // No bucket name contains "#", so this key cannot belong to a record.
     this.#stateKey = `${this.#prefix}#connector:${connector}`;
     this.#scanPattern = `${escapeGlob(this.#prefix)}${from.bucket}:${escapeGlob(from.prefix)}*`;
-    await this.#connect(session);
+    await this.#connect(sinkSession);
     if (!fence) return undefined;
     this.#fenceArguments = [fence.scope, String(fence.token), randomUUID()];
     const command = ['EVAL', OPEN, '1', this.#stateKey, ...this.#fenceArguments, String(isTakeover)];
-    return (await this.#send<Buffer | null>(command))?.toString();
+    const checkpoint = await this.#send<Buffer | null>(command);
+    return checkpoint?.toString();
   }
 
   async write({ records, checkpoint }: SinkBatch): Promise<RejectedRecord[]> {
@@ -94,8 +102,7 @@ export class RedisSink implements Sink {
     const args: RedisArgument[] = [...this.#fenceArguments, checkpoint];
     for (const record of records) {
       keys.push(this.#toRedisKey(record));
-      args.push(record.value === undefined ? 'delete' : String(toExpiry(record) ?? 'keep'));
-      args.push(isByteArray(record.value) ? Buffer.from(record.value) : (record.json ?? ''));
+      args.push(toExpiryArgument(record), toValueArgument(record));
     }
     const header = records.some(({ value }) => value !== undefined) ? NEEDS_MEMORY : RUNS_WHEN_FULL;
     try {
@@ -112,8 +119,8 @@ export class RedisSink implements Sink {
     const large = records.filter((record) => measureValue(record) > ALWAYS_ACCEPTED_BYTES);
     if (large.length === 0) return [];
     // Hosted servers often disable CONFIG. The default limit applies then.
-    const setting = await this.#send<Buffer[]>(['CONFIG', 'GET', 'proto-max-bulk-len']).catch(() => []);
-    const maxBytes = Number(setting[1] ?? DEFAULT_MAX_VALUE_BYTES);
+    const [, setting] = await this.#send<Buffer[]>(['CONFIG', 'GET', 'proto-max-bulk-len']).catch(() => []);
+    const maxBytes = Number(setting ?? DEFAULT_MAX_VALUE_BYTES);
     const message = `the value exceeds the limit of Redis, which is ${maxBytes} bytes`;
     const hint = 'raise proto-max-bulk-len, or shorten the value in a transform; then retry the record';
     const error = new RumeurError('RECORD_REJECTED', message, { hint });
@@ -134,7 +141,8 @@ export class RedisSink implements Sink {
         return [{ record, error: toRumeurError(thrown) }];
       }
     });
-    return (await Promise.all(results)).flat();
+    const rejections = await Promise.all(results);
+    return rejections.flat();
   }
 
   async *scan(): AsyncIterable<RecordKey[]> {
@@ -144,7 +152,8 @@ export class RedisSink implements Sink {
       const [next, names] = await this.#send<[Buffer, Buffer[]]>(command);
       cursor = next.toString();
       yield names.flatMap((name) => {
-        const [, bucket, key = ''] = /^(.*?):(.+)$/s.exec(name.toString().slice(this.#prefix.length)) ?? [];
+        const unprefixed = name.toString().slice(this.#prefix.length);
+        const [, bucket, key = ''] = BUCKET_AND_KEY.exec(unprefixed) ?? [];
         return isBucketName(bucket) ? [{ bucket, key }] : [];
       });
     } while (cursor !== '0');
@@ -155,33 +164,34 @@ export class RedisSink implements Sink {
       // Calling the writer's `toRedisKey` would hide a bug in it.
       const key = `${this.#prefix}${record.bucket}:${record.key}`;
       // Unlike GET, MGET does not fail on a key of another type.
-      const [[stored], expiry] = await Promise.all([
+      const [values, expiry] = await Promise.all([
         this.#send<[Buffer | null]>(['MGET', key]),
         this.#send<number>(['PEXPIRETIME', key]),
       ]);
-      const isLive = record.value !== undefined && (record.expiresAt ?? Infinity) > Date.now();
-      if (stored === null) return isLive ? [{ record, isMissing: true }] : [];
-      const hasValue = isByteArray(record.value)
-        ? stored.equals(record.value)
-        : isUtf8(stored) && stored.toString() === record.json;
-      return hasValue && expiry === (record.expiresAt ?? -1) ? [] : [{ record, isMissing: false }];
+      const [stored] = values;
+      if (stored === null) return isLive(record) ? [{ record, isMissing: true }] : [];
+      const expectedExpiry = record.expiresAt ?? NO_EXPIRY;
+      const isEqual = hasSameValue(stored, record) && expiry === expectedExpiry;
+      return isEqual ? [] : [{ record, isMissing: false }];
     });
-    return (await Promise.all(results)).flat();
+    const differences = await Promise.all(results);
+    return differences.flat();
   }
 
   close(): Promise<void> {
     this.#disconnect?.();
-    this.#disconnect = this.#sendCommand = undefined;
+    this.#disconnect = undefined;
+    this.#sendCommand = undefined;
     return Promise.resolve();
   }
 
-  async #connect(session: SinkSession): Promise<void> {
+  async #connect(sinkSession: SinkSession): Promise<void> {
     const { createClient, RESP_TYPES } = await import('redis').catch(rejectMissingDriver('redis'));
-    const url = await readTargetUrl(this.#options, session, ['redis:', 'rediss:']);
+    const url = await readTargetUrl(this.#options, sinkSession, ['redis:', 'rediss:']);
     const tls = await readTlsOptions(url, this.#options);
-    session.signal.throwIfAborted();
+    sinkSession.signal.throwIfAborted();
     // The runner reconnects through `open`, because a restarted server may have an older checkpoint.
-    const plain = { reconnectStrategy: false, signal: session.signal } as const;
+    const plain = { reconnectStrategy: false, signal: sinkSession.signal } as const;
     const socket = tls ? { ...plain, ...tls, tls: true as const } : plain;
     const client = createClient({ url: url.href, RESP: 2, socket });
     // The pending or next command reports the failure.
@@ -189,7 +199,7 @@ export class RedisSink implements Sink {
     const destroy = (): void => {
       if (client.isOpen) client.destroy();
     };
-    const cancel = whenAborted(session.signal, destroy);
+    const cancel = whenAborted(sinkSession.signal, destroy);
     this.#disconnect = () => {
       cancel();
       destroy();
@@ -209,6 +219,7 @@ export class RedisSink implements Sink {
   }
 }
 
+/** Puts a backslash before each character that has a meaning in the pattern of `SCAN`. */
 const escapeGlob = (text: string): string => text.replace(/[\\*?[\]]/g, '\\$&');
 
 const measureValue = ({ value, json = '' }: SinkRecord): number =>
@@ -216,9 +227,24 @@ const measureValue = ({ value, json = '' }: SinkRecord): number =>
 
 const isForbidden = (thrown: unknown): boolean => toRumeurError(thrown).message.includes('NOPERM');
 
-/** Returns a time that Redis accepts. A script has no rollback, so none of its commands may fail. */
-const toExpiry = ({ expiresAt }: SinkRecord): number | undefined =>
-  expiresAt === undefined ? undefined : Math.min(Math.max(Math.ceil(expiresAt), 1), Number.MAX_SAFE_INTEGER);
+const isLive = ({ value, expiresAt = Infinity }: SinkRecord): boolean =>
+  value !== undefined && expiresAt > Date.now();
+
+function hasSameValue(stored: Buffer, { value, json }: SinkRecord): boolean {
+  if (isByteArray(value)) return stored.equals(value);
+  return isUtf8(stored) && stored.toString() === json;
+}
+
+const toValueArgument = ({ value, json = '' }: SinkRecord): RedisArgument =>
+  isByteArray(value) ? Buffer.from(value) : json;
+
+function toExpiryArgument({ value, expiresAt }: SinkRecord): string {
+  if (value === undefined) return 'delete';
+  if (expiresAt === undefined) return 'keep';
+  // Use a time that Redis accepts. A script has no rollback, so none of its commands may fail.
+  const positive = Math.max(Math.ceil(expiresAt), 1);
+  return String(Math.min(positive, Number.MAX_SAFE_INTEGER));
+}
 
 function throwRedisError(cause: unknown): never {
   const { message } = toRumeurError(cause);
@@ -238,11 +264,7 @@ function throwRedisError(cause: unknown): never {
       hint: 'choose another "keyPrefix", or run "connector resync" to take the keys over',
     });
   }
-  if (
-    /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/.test(
-      message,
-    )
-  ) {
+  if (REFUSAL.test(message)) {
     throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
       hint: "check the URL and its user's permissions; the server must be Redis 7 or later, not a cluster",
       cause,

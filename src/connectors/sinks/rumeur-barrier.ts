@@ -58,7 +58,8 @@ export class TargetBarrier {
   }
 
   #extendSession(db: Database): Database {
-    const session = addRows(parseSession(db.sessionToken()), [this.#row]);
-    return db.session(toToken(session));
+    const current = parseSession(db.sessionToken());
+    const extended = addRows(current, [this.#row]);
+    return db.session(toToken(extended));
   }
 }

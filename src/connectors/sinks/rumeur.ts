@@ -37,9 +37,16 @@ const INVALID_TARGET = /^(UNAUTHENTICATED|FORBIDDEN|PEER_REFUSED|BUCKET_UNKNOWN|
 /** The errors after which the records of a batch can still be written one at a time. */
 const BATCH_ERRORS: readonly ErrorCode[] = ['CROSS_SHARD', 'BATCH_TOO_LARGE'];
 
+/** One step of the path that a value has taken through connectors. */
+interface Hop {
+  readonly connector: string;
+  readonly bucket: string;
+  readonly holder: string;
+}
+
 interface OpenTarget {
   db: Database;
-  readonly session: SinkSession;
+  readonly sinkSession: SinkSession;
   /** The ids of the peers that hold the target bucket. */
   readonly holders: readonly string[];
   /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
@@ -60,69 +67,78 @@ export class RumeurSink implements Sink {
   }
 
   get isBehind(): boolean {
-    return this.#opened?.barrier?.isWaiting === true;
+    const barrier = this.#opened?.barrier;
+    return barrier?.isWaiting ?? false;
   }
 
-  async open(session: SinkSession): Promise<undefined> {
-    const client = await connectTarget(this.#options, session).catch(throwTargetError);
+  async open(sinkSession: SinkSession): Promise<undefined> {
+    const client = await connectTarget(this.#options, sinkSession).catch(throwTargetError);
     // The runner may have given up on this call, and closed the sink already.
-    if (session.signal.aborted) await client?.close();
-    session.signal.throwIfAborted();
+    if (sinkSession.signal.aborted) await client?.close();
+    sinkSession.signal.throwIfAborted();
     this.#client = client;
     // The session keeps the reads and writes in order across the peers of the target.
-    const db = (client ?? session.source).session();
+    const targetDb = client ?? sinkSession.source;
+    const db = targetDb.session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
     const { name, policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
     const consistency = getPolicy(policy).usesConsensus ? 'linearizable' : undefined;
     const barrier = consistency === undefined ? new TargetBarrier(name) : undefined;
-    session.signal.throwIfAborted();
-    this.#opened = { db, session, holders, consistency, barrier };
-    if (barrier) await waitAtMost(barrier.wait(db, this.#options, session.signal), BARRIER_WAIT_MS);
+    sinkSession.signal.throwIfAborted();
+    this.#opened = { db, sinkSession, holders, consistency, barrier };
+    if (barrier) await waitAtMost(barrier.wait(db, this.#options, sinkSession.signal), BARRIER_WAIT_MS);
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
     this.#applyBarrier();
-    const { db, session } = this.#state;
-    const { bucket, acks } = this.#options;
+    const { db, sinkSession } = this.#state;
+    const { source, signal } = sinkSession;
     const sourceHolders = new Map<string, string | undefined>();
-    for (const name of new Set(records.filter(({ value }) => value !== undefined).map((one) => one.bucket))) {
-      sourceHolders.set(name, (await listHolders(session.source, name))[0]);
+    for (const { bucket, value } of records) {
+      if (value === undefined || sourceHolders.has(bucket)) continue;
+      const [holder] = await listHolders(source, bucket);
+      sourceHolders.set(bucket, holder);
     }
-    const toChange = async (record: SinkRecord): Promise<KeyChange<string>[]> => {
-      const key = this.#toKey(record);
-      const { expiresAt } = record;
-      const value = isByteArray(record.value) ? bytesToJson(record.value) : record.json;
-      if (value === undefined) return (await this.#readOwn(record)) ? [{ key, deleted: true }] : [];
-      return [{ key, value, expiresAt, tags: this.#extendPath(record, sourceHolders.get(record.bucket)) }];
-    };
-    const apply = async (some: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
+    const { bucket: targetBucket, acks } = this.#options;
+    const apply = async (part: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
-        const changes = (await Promise.all(some.map(toChange))).flat();
-        if (changes.length > 0) {
-          await openStoredText(db, bucket).batch(changes, { acks, signal: session.signal });
-        }
+        const conversions = part.map((record) => this.#toChange(record, sourceHolders.get(record.bucket)));
+        const converted = await Promise.all(conversions);
+        const changes = converted.filter((change) => change !== undefined);
+        if (changes.length > 0) await openStoredText(db, targetBucket).batch(changes, { acks, signal });
         return [];
       } catch (thrown) {
-        const { code, message, hint } = toRumeurError(thrown);
-        const isKeyError = KEY_ERRORS.includes(code);
-        if (!isKeyError && !REJECTIONS.test(code) && !BATCH_ERRORS.includes(code)) throwTargetError(thrown);
-        if (some.length > 1) return (await Promise.all(some.map((record) => apply([record])))).flat();
-        if (isKeyError) return some.map((record) => ({ record, error: toTargetError(thrown) }));
-        const error = new RumeurError('RECORD_REJECTED', `the target bucket rejects the record: ${message}`, {
-          hint: hint ?? 'correct the value or the transform, then run `connector retry`',
-        });
-        return some.map((record) => ({ record, error }));
+        if (!mayBeCausedByRecord(thrown)) throwTargetError(thrown);
+        if (part.length <= 1) return part.map((record) => ({ record, error: toRecordError(thrown) }));
+        // Write each record by itself, to find those that fail.
+        const rejections = await Promise.all(part.map((record) => apply([record])));
+        return rejections.flat();
       }
     };
     return apply(records);
   }
 
+  /** Returns `undefined` for the delete of a key that this connector has not written. */
+  async #toChange(
+    record: SinkRecord,
+    sourceHolder: string | undefined,
+  ): Promise<KeyChange<string> | undefined> {
+    const key = this.#toKey(record);
+    const value = isByteArray(record.value) ? bytesToJson(record.value) : record.json;
+    if (value === undefined) {
+      const ownEntry = await this.#readOwn(record);
+      return ownEntry ? { key, deleted: true } : undefined;
+    }
+    return { key, value, expiresAt: record.expiresAt, tags: this.#extendPath(record, sourceHolder) };
+  }
+
   async *scan(): AsyncIterable<RecordKey[]> {
     this.#applyBarrier();
-    const { db, session } = this.#state;
+    const { db, sinkSession } = this.#state;
     const { bucket, keyPrefix } = this.#options;
-    const range = { bucket, prefix: keyPrefix, limit: this.maxBatchRecords, signal: session.signal };
-    for (let after: string | undefined; ;) {
+    const range = { bucket, prefix: keyPrefix, limit: this.maxBatchRecords, signal: sinkSession.signal };
+    let after: string | undefined;
+    for (;;) {
       const entries = await db
         .entries({ ...range, after })
         .toArray()
@@ -162,29 +178,31 @@ export class RumeurSink implements Sink {
   }
 
   #toKey({ bucket, key }: RecordKey): string {
-    return `${this.#options.keyPrefix}${this.#state.session.hasSeveralBuckets ? `${bucket}/` : ''}${key}`;
+    const bucketPrefix = this.#state.sinkSession.hasSeveralBuckets ? `${bucket}/` : '';
+    return `${this.#options.keyPrefix}${bucketPrefix}${key}`;
   }
 
   /** Reads do not call the writer's `toKey`, because `verify` would then miss a bug in it. */
   #getReadPrefix(bucket: string): string {
     const { keyPrefix } = this.#options;
-    return this.#state.session.hasSeveralBuckets ? `${keyPrefix}${bucket}/` : keyPrefix;
+    return this.#state.sinkSession.hasSeveralBuckets ? `${keyPrefix}${bucket}/` : keyPrefix;
   }
 
   /** Returns the source bucket of a value that this connector has written. */
   #findSourceBucket({ tags }: KeyValue): string | undefined {
     const last = parsePath(tags).at(-1);
-    return last?.connector === this.#state.session.connector ? last.bucket : undefined;
+    return last?.connector === this.#state.sinkSession.connector ? last.bucket : undefined;
   }
 
   /** Returns the target's entry for a record, if this connector has written it. */
   async #readOwn(record: RecordKey): Promise<KeyValue<string> | undefined> {
-    const { db, session, consistency } = this.#state;
-    const options = { consistency, signal: session.signal };
+    const { db, sinkSession, consistency } = this.#state;
+    const options = { consistency, signal: sinkSession.signal };
     try {
       const key = this.#getReadPrefix(record.bucket) + record.key;
       const entry = await openStoredText(db, this.#options.bucket).entry(key, options);
-      return entry && this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
+      if (!entry) return undefined;
+      return this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
     } catch (thrown) {
       if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return undefined;
       throw thrown;
@@ -193,14 +211,15 @@ export class RumeurSink implements Sink {
 
   /** Returns the tags for the target. @throws `CONNECTOR_LOOP` */
   #extendPath({ bucket, key, tags }: SinkRecord, holder = 'unknown'): string[] {
-    const { session, holders } = this.#state;
-    const path = [...parsePath(tags), { connector: session.connector, bucket, holder }];
+    const { sinkSession, holders } = this.#state;
+    const path = [...parsePath(tags), { connector: sinkSession.connector, bucket, holder }];
     const isLoop = path.some((hop) => hop.bucket === this.#options.bucket && holders.includes(hop.holder));
     if (!isLoop && path.length <= MAX_HOPS) {
       return path.map((hop, i) => `via:${i}:${hop.connector}:${hop.bucket}:${hop.holder}`);
     }
     const problem = isLoop ? 'would return to a bucket that it came from' : `would exceed ${MAX_HOPS} hops`;
-    const route = `${path.map((hop) => `${hop.bucket} -(${hop.connector})-> `).join('')}${this.#options.bucket}`;
+    const steps = path.map((hop) => `${hop.bucket} -(${hop.connector})-> `);
+    const route = steps.join('') + this.#options.bucket;
     throw new RumeurError('CONNECTOR_LOOP', `the key ${JSON.stringify(key)} ${problem}: ${route}`, {
       hint: 'remove one of these connectors, or exclude the copied keys from its source with a prefix',
     });
@@ -223,6 +242,20 @@ async function connectTarget(
   const tls = fingerprint === undefined ? ca : await loadFingerprintTrust(fingerprint);
   // The runner retries by itself, and must be able to stop between two attempts.
   return connect({ endpoints, token, tls, waitForReady: false });
+}
+
+function mayBeCausedByRecord(thrown: unknown): boolean {
+  const { code } = toRumeurError(thrown);
+  return KEY_ERRORS.includes(code) || REJECTIONS.test(code) || BATCH_ERRORS.includes(code);
+}
+
+/** Converts the error of writing a single record. */
+function toRecordError(thrown: unknown): RumeurError {
+  const { code, message, hint } = toRumeurError(thrown);
+  if (KEY_ERRORS.includes(code)) return toTargetError(thrown);
+  return new RumeurError('RECORD_REJECTED', `the target bucket rejects the record: ${message}`, {
+    hint: hint ?? 'correct the value or the transform, then run `connector retry`',
+  });
 }
 
 /** Gives an error of the target its own code, so that it cannot pass for an error of the source. */
@@ -252,12 +285,16 @@ async function listHolders(db: Database, bucket: string): Promise<string[]> {
   return placement.flatMap(({ holders }) => holders.map(({ id }) => id));
 }
 
-const parsePath = (tags: readonly string[] = []): { connector: string; bucket: string; holder: string }[] =>
-  tags
-    .map((tag) => HOP_TAG.exec(tag))
-    .filter((match) => match !== null)
-    .sort((a, b) => Number(a[1]) - Number(b[1]))
-    .map(([, , connector = '', bucket = '', holder = '']) => ({ connector, bucket, holder }));
+function parsePath(tags: readonly string[] = []): Hop[] {
+  const hops: (Hop & { readonly position: number })[] = [];
+  for (const tag of tags) {
+    const match = HOP_TAG.exec(tag);
+    if (!match) continue;
+    const [, position, connector = '', bucket = '', holder = ''] = match;
+    hops.push({ position: Number(position), connector, bucket, holder });
+  }
+  return hops.sort((a, b) => a.position - b.position);
+}
 
 function isSameState(entry: KeyValue<string> | undefined, { value, json, expiresAt }: SinkRecord): boolean {
   if (!entry) return value === undefined;

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { SinkTlsFiles } from '../../contract/connectors/sink-options.js';
+import { stripBrackets } from '../../net/host-formats.js';
 
 const TLS_PROTOCOLS = ['https:', 'rediss:', 'tls:'];
 
@@ -55,7 +56,7 @@ export async function readTlsOptions(
       hint: 'use https:// for a webhook, rediss:// for Redis and tls:// for NATS, or remove the files',
     });
   }
-  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const host = stripBrackets(url.hostname);
   const options: TargetTlsOptions = { host };
   // A proxy routes by this name (SNI), which must not be an IP address.
   if (isIP(host) === 0) options.servername = host;

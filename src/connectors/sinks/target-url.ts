@@ -13,7 +13,8 @@ export async function readTargetUrl(
   const text = urlFile === undefined ? url : await readSecret(urlFile);
   const parsed = URL.canParse(text) ? new URL(text) : undefined;
   if (parsed && protocols.includes(parsed.protocol)) return parsed;
+  const prefixes = protocols.map((protocol) => `${protocol}//`).join(' or ');
   throw new RumeurError('CONFIG_INVALID', 'the URL of the target is not valid', {
-    hint: `start it with ${protocols.join('// or ')}//, and percent-encode special characters in a password`,
+    hint: `start it with ${prefixes}, and percent-encode special characters in a password`,
   });
 }

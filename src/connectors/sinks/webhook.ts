@@ -10,6 +10,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
 import { isByteArray } from '../../contract/bytes-value.js';
 import { assert, RumeurError } from '../../model/base/errors.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { stringifyWith } from '../exact-values.js';
 import { toKeyText } from '../records.js';
 import type {
@@ -27,6 +28,10 @@ import { readTargetUrl } from './target-url.js';
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const MAX_REMEMBERED_KEYS = 20_000;
 const MIN_SECRET_BYTES = 24;
+/** Captures the base64 text of a secret, after its optional prefix. */
+const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]+=*)$/;
+/** A batch has this many records for each concurrent request. */
+const RECORDS_PER_SENDER = 16;
 /** The statuses that blame the record. */
 const REJECTION_STATUSES = [413, 422];
 /** The statuses that blame the receiver. After any other, the record or the receiver may be at fault. */
@@ -34,17 +39,20 @@ const RECEIVER_STATUS = /^(3..|401|407|410|429|503)$/;
 /** The codes of a connection that the receiver has closed without a response. */
 const RESET_CODES: readonly unknown[] = ['ECONNRESET', 'EPIPE'];
 /** The statuses that need an operator. */
-const STATUS_HINTS: readonly (readonly [status: RegExp, hint: string])[] = [
-  [/^3/, 'redirects are not followed: configure the final URL'],
-  [/^40[013]/, "check the receiver's log, and that both sides have the same secret and correct clocks"],
-  [/^410/, 'the receiver wants no more requests: pause or remove the connector'],
+const STATUS_HINTS = [
+  { statuses: /^3/, hint: 'redirects are not followed: configure the final URL' },
+  {
+    statuses: /^(400|401|403)/,
+    hint: "check the receiver's log, and that both sides have the same secret and correct clocks",
+  },
+  { statuses: /^410/, hint: 'the receiver wants no more requests: pause or remove the connector' },
 ];
 
 interface WebhookEndpoint {
   readonly url: URL;
   readonly tls: TargetTlsOptions | undefined;
   readonly keys: Buffer[];
-  readonly session: SinkSession;
+  readonly sinkSession: SinkSession;
 }
 
 interface OutgoingEvent {
@@ -73,42 +81,52 @@ export class WebhookSink implements Sink {
 
   constructor(options: WebhookSinkOptions) {
     this.#options = options;
-    this.maxBatchRecords = 16 * options.concurrency;
+    this.maxBatchRecords = RECORDS_PER_SENDER * options.concurrency;
   }
 
-  async open(session: SinkSession): Promise<undefined> {
-    const url = await readTargetUrl(this.#options, session, ['https:', 'http:']);
+  async open(sinkSession: SinkSession): Promise<undefined> {
+    const url = await readTargetUrl(this.#options, sinkSession, ['https:', 'http:']);
     if (url.username !== '' || url.password !== '') {
       throw new RumeurError('CONFIG_INVALID', 'the URL of a webhook must not have a user or a password', {
         hint: 'remove them. The receiver authenticates a request by its signature',
       });
     }
-    const keys = (await session.readSecret(this.#options.secretFile)).split(/\s+/).map(parseSecret);
+    const secrets = await sinkSession.readSecret(this.#options.secretFile);
+    const keys = secrets.split(/\s+/).map(parseSecret);
     const tls = await readTlsOptions(url, this.#options);
-    setMaxListeners(0, session.signal);
+    setMaxListeners(0, sinkSession.signal);
     // Another runner may have sent other states of the keys in the meantime.
-    if (session.fence?.token !== this.#endpoint?.session.fence?.token) {
+    const formerFence = this.#endpoint?.sinkSession.fence;
+    if (sinkSession.fence?.token !== formerFence?.token) {
       this.#accepted = new QuickLRU({ maxSize: MAX_REMEMBERED_KEYS });
     }
-    this.#endpoint = { url, tls, keys, session };
+    this.#endpoint = { url, tls, keys, sinkSession };
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
     const accepted = this.#accepted;
-    const queue = records.filter((record) => accepted.get(toKeyText(record)) !== record.id).reverse();
+    const queue = records.filter((record) => accepted.get(toKeyText(record)) !== record.id);
     const rejected: RejectedRecord[] = [];
     const failures: RumeurError[] = [];
     const sendQueued = async (): Promise<void> => {
-      for (let record = queue.pop(); record && failures.length === 0; record = queue.pop()) {
+      while (failures.length === 0) {
+        const record = queue.shift();
+        if (!record) return;
         const failure = await this.#post(toEvent(record));
+        if (!failure) {
+          accepted.set(toKeyText(record), record.id);
+          continue;
+        }
         // A request that has failed may still have changed the key at the receiver.
-        accepted.set(toKeyText(record), failure ? '' : record.id);
-        if (failure?.isReceiverFault) failures.push(failure.error);
-        else if (failure) rejected.push({ record, error: failure.error });
+        accepted.set(toKeyText(record), '');
+        if (failure.isReceiverFault) failures.push(failure.error);
+        else rejected.push({ record, error: failure.error });
       }
     };
     // All requests end before the call does, so none of them can overtake a later state of its key.
-    await Promise.all(Array.from({ length: this.#options.concurrency }, sendQueued));
+    const senders = Array.from({ length: this.#options.concurrency }, sendQueued);
+    await Promise.all(senders);
+    // Report the failure that requests the longest delay.
     const [failure] = failures.sort((a, b) => getRetryAfter(b) - getRetryAfter(a));
     if (failure) throw failure;
     return rejected;
@@ -127,14 +145,16 @@ export class WebhookSink implements Sink {
   /** Returns the failure, if any. It names only the URL's origin, because the rest may be a credential. */
   async #post({ id, type, data, json }: OutgoingEvent): Promise<RequestFailure | undefined> {
     assert(this.#endpoint !== undefined, 'the sink is open');
-    const { url, tls, keys, session } = this.#endpoint;
+    const { url, tls, keys, sinkSession } = this.#endpoint;
     const now = new Date();
-    const members = json === undefined ? [] : [`"value":${json}`];
-    const dataText = stringifyWith({ connector: session.connector, ...data }, members);
+    const properties = json === undefined ? [] : [`"value":${json}`];
+    const dataText = stringifyWith({ connector: sinkSession.connector, ...data }, properties);
     const body = stringifyWith({ type, timestamp: now }, [`"data":${dataText}`]);
     const seconds = String(Math.floor(now.getTime() / 1000));
-    const sign = (key: Buffer): string =>
-      `v1,${createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64')}`;
+    const sign = (key: Buffer): string => {
+      const signature = createHmac('sha256', key).update(`${id}.${seconds}.${body}`).digest('base64');
+      return `v1,${signature}`;
+    };
     const headers = {
       'content-type': 'application/json',
       'user-agent': 'rumeur',
@@ -145,10 +165,10 @@ export class WebhookSink implements Sink {
     // `AbortSignal.any` would leak: in Node.js 20, a long-lived signal keeps an entry for each derived one.
     const request = new AbortController();
     const abort = (): void => request.abort();
-    const timer = setTimeout(abort, Math.min(this.#options.requestTimeoutMs, session.timeoutMs));
-    session.signal.addEventListener('abort', abort);
+    const timer = setTimeout(abort, Math.min(this.#options.requestTimeoutMs, sinkSession.timeoutMs));
+    sinkSession.signal.addEventListener('abort', abort);
     try {
-      session.signal.throwIfAborted();
+      sinkSession.signal.throwIfAborted();
       const { signal } = request;
       const response = await send(url, { ...tls, method: 'POST', headers, signal }, body);
       return checkResponse(url, response);
@@ -162,14 +182,15 @@ export class WebhookSink implements Sink {
       return { error: explainTlsError(thrown, url.origin) ?? error, isReceiverFault };
     } finally {
       clearTimeout(timer);
-      session.signal.removeEventListener('abort', abort);
+      sinkSession.signal.removeEventListener('abort', abort);
     }
   }
 }
 
 /** Sends a request, and discards the body of the response. `fetch` has no option for a private CA. */
 async function send(url: URL, options: RequestOptions, body: string): Promise<IncomingMessage> {
-  const request = (url.protocol === 'https:' ? requestHttps : requestHttp)(url, options);
+  const startRequest = url.protocol === 'https:' ? requestHttps : requestHttp;
+  const request = startRequest(url, options);
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on('response', resolve).on('error', reject).end(body);
@@ -194,11 +215,13 @@ function toEvent({ id, bucket, key, value, json, version, expiresAt }: SinkRecor
 }
 
 function checkResponse(url: URL, { statusCode = 0, headers }: IncomingMessage): RequestFailure | undefined {
-  if (statusCode >= 200 && statusCode < 300) return undefined;
+  const isSuccess = statusCode >= HTTP_STATUS.ok && statusCode < HTTP_STATUS.multipleChoices;
+  if (isSuccess) return undefined;
   const retryAfter = headers['retry-after'];
   const error = toStatusError(url, statusCode, retryAfter);
   if (error.code === 'RECORD_REJECTED') return { error, isReceiverFault: false };
-  return { error, isReceiverFault: retryAfter !== undefined || RECEIVER_STATUS.test(String(statusCode)) };
+  const isReceiverFault = retryAfter !== undefined || RECEIVER_STATUS.test(String(statusCode));
+  return { error, isReceiverFault };
 }
 
 function toStatusError({ origin }: URL, status: number, retryAfter = ''): RumeurError {
@@ -208,22 +231,26 @@ function toStatusError({ origin }: URL, status: number, retryAfter = ''): Rumeur
       hint: 'correct the value, the transform or the receiver, then run "connector retry"',
     });
   }
-  // `Retry-After` is a number of seconds or a date.
-  const requestedMs = /^\d+$/.test(retryAfter)
-    ? 1000 * Number(retryAfter)
-    : Date.parse(retryAfter) - Date.now();
-  const retryAfterMs = Math.min(status === 410 ? Infinity : requestedMs, MAX_RETRY_AFTER_MS);
-  const hint = STATUS_HINTS.find(([pattern]) => pattern.test(String(status)))?.[1];
-  return new RumeurError(hint === undefined ? 'TARGET_FAILED' : 'TARGET_INVALID', message, {
-    hint: hint ?? "check the receiver's log; the connector retries",
-    details: { status, ...(retryAfterMs > 0 && { retryAfterMs }) },
-  });
+  const requestedMs = status === HTTP_STATUS.gone ? Infinity : parseRetryAfter(retryAfter);
+  const retryAfterMs = Math.min(requestedMs, MAX_RETRY_AFTER_MS);
+  const details = retryAfterMs > 0 ? { status, retryAfterMs } : { status };
+  const advice = STATUS_HINTS.find(({ statuses }) => statuses.test(String(status)));
+  if (advice) return new RumeurError('TARGET_INVALID', message, { hint: advice.hint, details });
+  const hint = "check the receiver's log; the connector retries";
+  return new RumeurError('TARGET_FAILED', message, { hint, details });
+}
+
+/** Converts a number of seconds or a date to a delay in milliseconds. Returns `NaN` for any other text. */
+function parseRetryAfter(text: string): number {
+  const isSeconds = /^\d+$/.test(text);
+  return isSeconds ? 1000 * Number(text) : Date.parse(text) - Date.now();
 }
 
 const getRetryAfter = ({ details }: RumeurError): number => Number(details?.['retryAfterMs'] ?? 0);
 
 function parseSecret(text: string): Buffer {
-  const key = Buffer.from(/^(?:whsec_)?([A-Za-z0-9+/]+=*)$/.exec(text)?.[1] ?? '', 'base64');
+  const [, base64 = ''] = SECRET.exec(text) ?? [];
+  const key = Buffer.from(base64, 'base64');
   if (key.length >= MIN_SECRET_BYTES) return key;
   const message = `a webhook secret must be "whsec_" followed by at least ${MIN_SECRET_BYTES} bytes in base64`;
   throw new RumeurError('CONFIG_INVALID', message, {
