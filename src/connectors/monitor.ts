@@ -1,6 +1,6 @@
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';
 import { isSink, type ParsedConnector } from '../contract/connectors/definition.js';
-import { SecretFilter } from './secrets.js';
+import { SecretFilter } from './secret-filter.js';
 
 const RATE_WINDOW_MS = 60_000;
 

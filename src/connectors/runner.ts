@@ -14,7 +14,7 @@ import {
   parseConnector,
   type ParsedConnector,
 } from '../contract/connectors/definition.js';
-import { SinkDelivery } from './delivery.js';
+import { SinkDelivery } from './sink-delivery.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { ConnectorMonitor } from './monitor.js';
 import { FEED_TIME_FACTOR } from './record-retries.js';
@@ -29,7 +29,7 @@ import {
   toRequestKey,
   toStatusKey,
 } from './state-bucket.js';
-import { createChildController, TargetSession } from './target.js';
+import { createChildController, TargetSession } from './target-session.js';
 import { addJitter } from '../contract/retry.js';
 import { getBackoffMs } from '../model/base/backoff.js';
 

@@ -17,7 +17,7 @@ import {
   type SourceState,
 } from './records.js';
 import type { CopyMarker, Sink } from '../contract/connectors/sink.js';
-import { createChildController } from './target.js';
+import { createChildController } from './target-session.js';
 
 /** How often the runner looks for new buckets, and retries those that it cannot read. */
 const DISCOVERY_MS = 1000;

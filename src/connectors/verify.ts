@@ -12,10 +12,10 @@ import {
 import { openStoredText } from './exact-values.js';
 import { loadSink, loadTransform } from './load-sink.js';
 import { listSourceBuckets, RecordBuilder, type SourceState, toKeyText } from './records.js';
-import { SecretFilter } from './secrets.js';
+import { SecretFilter } from './secret-filter.js';
 import type { RecordKey, SinkRecord } from '../contract/connectors/sink.js';
 import { toRequestKey } from './state-bucket.js';
-import { TargetSession } from './target.js';
+import { TargetSession } from './target-session.js';
 
 const PAGE_RECORDS = 500;
 /** A repair request lists at most this many keys. More differences are repaired by a full copy. */

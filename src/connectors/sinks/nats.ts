@@ -7,7 +7,7 @@ import { isByteArray } from '../../contract/bytes-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
-import { dialAbortably } from './abortable-dial.js';
+import { dialAbortably } from './dial-abortably.js';
 import type { NatsSinkOptions } from '../../contract/connectors/sink-options.js';
 import { explainTlsError, readTlsOptions } from './target-tls.js';
 import { readTargetUrl } from './target-url.js';

@@ -21,7 +21,7 @@ import type {
   SinkSession,
 } from '../../contract/connectors/sink.js';
 import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.js';
-import { TargetBarrier } from './rumeur-barrier.js';
+import { TargetBarrier } from './target-barrier.js';
 import { readPem } from './target-tls.js';
 
 /** A value has at most this many tags. */

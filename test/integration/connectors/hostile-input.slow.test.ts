@@ -7,7 +7,7 @@ import {
   runConnector,
   type Sink,
 } from '../../../src/connectors/index.js';
-import { SecretFilter } from '../../../src/connectors/secrets.js';
+import { SecretFilter } from '../../../src/connectors/secret-filter.js';
 import { type ErrorCode, Peer, RumeurError } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';

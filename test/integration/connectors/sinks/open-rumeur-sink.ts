@@ -1,7 +1,7 @@
 import { parseConnector } from '../../../../src/contract/connectors/definition.js';
 import { loadSink } from '../../../../src/connectors/load-sink.js';
 import type { Sink } from '../../../../src/contract/connectors/sink.js';
-import { TargetSession } from '../../../../src/connectors/target.js';
+import { TargetSession } from '../../../../src/connectors/target-session.js';
 import type { Database } from '../../../../src/index.js';
 import type { Fixture } from '../../ephemeral/fixture.js';
 

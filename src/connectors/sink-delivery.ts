@@ -13,7 +13,7 @@ import {
 } from './records.js';
 import type { RecordKey, RejectedRecord } from '../contract/connectors/sink.js';
 import { retainCursor, type SourceContext, SourceFeeds, type SourcePage } from './source-feeds.js';
-import type { TargetSession } from './target.js';
+import type { TargetSession } from './target-session.js';
 
 /** The longest interval at which the runner renews the retention of a bucket's deletes, in milliseconds. */
 const MAX_RETAIN_INTERVAL_MS = 10_000;
