@@ -1,4 +1,4 @@
-import { Command, CommanderError, Help } from 'commander';
+import { Command, CommanderError } from 'commander';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { CommandModule, CommandUsage } from './command.js';
 import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
@@ -9,30 +9,36 @@ import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 const GLOBAL_OPTIONS: NonNullable<CommandUsage['options']> = [
   [
     '--url <peer>',
-    'connect to this URL, host:port or port instead of using a config; with several (comma-separated or repeated), to the first that responds',
+    'connect to this URL, host:port or port instead of using a config; with several (comma-separated or repeated), to the first that responds (env: RUMEUR_URL)',
     'repeated',
   ],
-  ['--token-file <file>', "file with the token for a secure peer; not needed on the peer's own machine"],
+  [
+    '--token-file <file>',
+    "file with the token for a secure peer; not needed on the peer's own machine (env: RUMEUR_TOKEN_FILE)",
+  ],
   [
     '--fingerprint <key>',
-    'expected fingerprint of the peer or cluster at --url, verified before any data is sent',
+    'expected fingerprint of the peer or cluster at --url, verified before any data is sent (env: RUMEUR_FINGERPRINT)',
   ],
-  ['--ca-file <file>', "verify the peer's certificate with this CA instead (default: the public CAs)"],
+  [
+    '--ca-file <file>',
+    "verify the peer's certificate with this CA instead (default: the public CAs; env: RUMEUR_CA_FILE)",
+  ],
   ['--bucket <name>'],
   ['--timeout <ms>', 'how long to wait for the connection and for each response (default: 10000)'],
   ['--json', 'print one JSON document, or one per line for streamed results'],
 ];
 
-const AFTER_HELP = `
-The config comes first. It is a path, or the name of a file in configs/ (under the working
-directory or beside cli.js), with or without .json. Without a config, commands use
-rumeur.json in the working directory, or the peer that the environment describes.
-RUMEUR_URL, RUMEUR_TOKEN_FILE, RUMEUR_FINGERPRINT and RUMEUR_CA_FILE set the matching options.
-
-Run ${PROGRAM_NAME} help <command> for a command's options and more examples.
-
+const OVERVIEW_FOOTER = `
+The config is a path, or the name of a file in configs/, with or without .json.
+The default is rumeur.json, or the peer that the environment describes.
+To reach a peer without its config, pass --url <peer> or set RUMEUR_URL.
 Exit codes: 0 done, 1 not found, 2 wrong usage or config, 3 peer not reachable,
-4 refused, 5 timed out.`;
+4 refused, 5 timed out.
+
+Run ${PROGRAM_NAME} help <command> for a command's options and examples,
+and ${PROGRAM_NAME} --version for the version.
+`;
 
 /** Commands that do not take `--bucket`. */
 const WITHOUT_BUCKET: ReadonlySet<CommandName> = new Set([
@@ -114,39 +120,35 @@ function silence(command: Command): Command {
 
 export async function buildHelp(name: CommandName | undefined): Promise<string> {
   const texts = await loadTexts();
-  if (name !== undefined) {
-    const { command } = await COMMANDS[name].load();
-    return renderHelp(buildParser(name, command, texts));
-  }
-  const program = silence(new Command(PROGRAM_NAME))
-    .usage('<config> <command> [arguments]')
-    .description('A peer-to-peer gossip database over Socket.IO.')
-    .option('-V, --version', 'print the version');
-  for (const [flags, text] of GLOBAL_OPTIONS) program.option(flags, texts.describeOption(flags, text));
-  return renderHelp(program.addHelpText('after', `${await formatCommandGroups(texts)}${AFTER_HELP}`));
+  if (name === undefined) return formatOverview(texts);
+  const { command } = await COMMANDS[name].load();
+  return renderHelp(buildParser(name, command, texts));
 }
 
 /** Width of the column of command names in the overview. */
 const TERM_WIDTH = 29;
 
-/** Lists the commands by group, each with its aliases, arguments, summary and first example. */
-async function formatCommandGroups(texts: HelpTexts): Promise<string> {
+/** Lists the commands by group, each on one line with its aliases, arguments and summary. */
+async function formatOverview(texts: HelpTexts): Promise<string> {
   const { pc } = await import('./format/colors.js');
-  const help = new Help();
-  help.prepareContext({ helpWidth: process.stdout.isTTY ? process.stdout.columns : 100 });
-  const lines: string[] = [];
+  const lines = [
+    `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments]`,
+    '',
+    'A peer-to-peer gossip database over Socket.IO.',
+  ];
   for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {
     lines.push('', pc.bold(`${heading}:`));
-    for (const [name, { aliases, load }] of listCommands().filter(([, entry]) => entry.group === group)) {
-      const { usage } = (await load()).command;
-      const term = [[name, ...aliases].join('|'), ...usage.arguments.map(([argument]) => argument)].join(' ');
-      lines.push(
-        help.formatItem(term, TERM_WIDTH, texts.getSummary(name), help),
-        pc.dim(`      $ ${PROGRAM_NAME} ${usage.examples[0]}`),
-      );
+    const commands = listCommands().filter(([, entry]) => entry.group === group);
+    for (const [name, { aliases, shortSummary, load }] of commands) {
+      const { command } = await load();
+      const names = [name, ...aliases].join('|');
+      const argumentNames = command.usage.arguments.map(([argument]) => argument);
+      const term = [names, ...argumentNames].join(' ');
+      const summary = shortSummary ?? texts.getSummary(name);
+      lines.push(`  ${term.padEnd(TERM_WIDTH)}  ${summary}`);
     }
   }
-  return `${lines.join('\n')}\n`;
+  return [...lines, OVERVIEW_FOOTER].join('\n');
 }
 
 /**

@@ -17,7 +17,7 @@ export interface CommandUsage {
   readonly options?: readonly (readonly [flags: string, text?: string, kind?: 'repeated'])[];
   /** Shown between the summary and the options. Line breaks are ignored. */
   readonly details: string;
-  /** Command lines without the leading `rumeur`. The command overview shows the first one. */
+  /** Command lines without the leading `rumeur`. */
   readonly examples: readonly string[];
 }
 

@@ -292,7 +292,7 @@ describe('without a peer', () => {
       expect(await cli(args)).toMatchObject({
         code: 0,
         stderr: '',
-        stdout: expect.stringMatching(/^Examples:$|^ +\$ node cli\.js /m),
+        stdout: expect.stringMatching(/^(Examples|Basics):$/m),
       });
     }
     expect(await cli(['--version'])).toMatchObject({

@@ -18,27 +18,35 @@ import type { PeerId } from '../../../src/model/base/ids.js';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
 import type { Status } from '../../../src/contract/schemas/status.js';
 
+/** Returns the first word of each indented line. */
+const findCommandNames = (help: string): string[] => help.match(/(?<=^ {2})\w+/gm) ?? [];
+
 describe('help', () => {
   test('lists every command with its aliases and summary', async () => {
     const help = (await buildHelp(undefined)).replaceAll(/\s+/g, ' ');
-    for (const [name, { aliases, summary }] of listCommands()) {
+    for (const [name, { aliases, summary, shortSummary }] of listCommands()) {
       expect(help).toContain([name, ...aliases].join('|'));
-      expect(help).toContain(summary ?? OPERATIONS.find((operation) => operation.name === name)?.summary);
+      const operation = OPERATIONS.find((candidate) => candidate.name === name);
+      expect(help).toContain(shortSummary ?? summary ?? operation?.summary);
     }
     expect(help).toContain('Usage: rumeur <config> <command> [arguments]');
   });
 
-  test('lists every command once, in its group, with an example that runs it', async () => {
+  test('fits in 70 lines of 80 columns, and begins with the basic commands', async () => {
+    const help = stripVTControlCharacters(await buildHelp(undefined));
+    const lines = help.trimEnd().split('\n');
+    expect(lines.length).toBeLessThanOrEqual(70);
+    expect(lines.filter((line) => line.length > 80)).toEqual([]);
+    expect(findCommandNames(help).slice(0, 5)).toEqual(['start', 'set', 'get', 'addPeer', 'getPeers']);
+  });
+
+  test('lists every command once, in its group', async () => {
     const sections = stripVTControlCharacters(await buildHelp(undefined)).split('\n\n');
     for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {
       const section = sections.find((text) => text.startsWith(`${heading}:\n`)) ?? '';
       const names = listCommands().flatMap(([name, entry]) => (entry.group === group ? name : []));
       expect(names).not.toEqual([]);
-      expect(section.match(/(?<=^ {2})\w+/gm)).toEqual(names);
-      const examples = section.match(/(?<=^ +\$ rumeur ).*/gm) ?? [];
-      expect(examples.map((line) => parseArgv(line.split(' '), undefined))).toMatchObject(
-        names.map((command) => ({ kind: 'run', command })),
-      );
+      expect(findCommandNames(section)).toEqual(names);
     }
   });
 
@@ -48,6 +56,8 @@ describe('help', () => {
       const { command } = await load();
       for (const [argument] of command.usage.arguments) expect(help).toContain(argument);
       for (const example of command.usage.examples) expect(help).toContain(`  rumeur ${example}`);
+      const [firstExample = ''] = command.usage.examples;
+      expect(parseArgv(firstExample.split(' '), undefined)).toMatchObject({ kind: 'run', command: name });
     }
   });
 });
