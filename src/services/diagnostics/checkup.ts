@@ -20,8 +20,6 @@ export interface CheckupContext {
   readonly secureChannels?: SecureChannelProvider | undefined;
   /** `undefined` for a store in memory. */
   readonly dataDir: string | undefined;
-  readonly isTemporary: boolean;
-  certificateExpiresAt(): number | undefined;
   readState(): LocalState;
 }
 
@@ -45,7 +43,7 @@ export class Checkups {
    */
   async run(requester: PeerId): Promise<Checkup | undefined> {
     if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
-    const { engine } = this.#context.readState();
+    const { engine, ownStatus } = this.#context.readState();
     const dials = engine.inspector
       .advertisedAddresses()
       .filter(({ peer }) => requester === engine.peerId || requester === peer)
@@ -56,11 +54,11 @@ export class Checkups {
           : await this.#dial(peer, url);
         return { peer, url, ...(error !== undefined && { error }) };
       });
-    const certificateExpiresAt = this.#context.certificateExpiresAt();
+    const { certificateExpiresAt, temporary } = ownStatus;
     return {
       ...(await this.#testDisk()),
       ...(certificateExpiresAt !== undefined && { certificateExpiresAt }),
-      ...(this.#context.isTemporary && { temporary: true }),
+      ...(temporary && { temporary }),
       dials: await Promise.all(dials),
     };
   }
@@ -69,7 +67,8 @@ export class Checkups {
   async #dial(peer: PeerId, url: string): Promise<string | undefined> {
     const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.secureChannels);
     if ('lastError' in fetched) return fetched.lastError;
-    const { id } = Object(isJson(fetched.text) ? JSON.parse(fetched.text) : null) as { id?: unknown };
+    if (!isJson(fetched.text)) return DIAL_FAILURES.notAPeer;
+    const { id } = Object(JSON.parse(fetched.text)) as { id?: unknown };
     if (id === undefined) return DIAL_FAILURES.notAPeer;
     return id === peer ? undefined : 'a different peer responds at this address';
   }
@@ -79,6 +78,7 @@ export class Checkups {
     if (dataDir === undefined) return {};
     this.#diskTest ??= measureDisk(dataDir).finally(() => (this.#diskTest = undefined));
     const diskError = `three flushes took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
-    return Promise.race([this.#diskTest, sleep(CHECKUP_TIMEOUT_MS, { diskError }, { ref: false })]);
+    const timeout = sleep(CHECKUP_TIMEOUT_MS, { diskError }, { ref: false });
+    return Promise.race([this.#diskTest, timeout]);
   }
 }

@@ -7,7 +7,6 @@ import type { Stamp } from '../../model/timestamp.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, ChangeSource, Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { EngineListener } from '../../runtime/replica-engine-interface.js';
-import { VERSION } from '../../model/base/package-version.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReadContext } from '../kv/reads/reader-provider.js';
@@ -24,7 +23,7 @@ import type { CopyChange } from '../../model/placement/placement-view.js';
 /** The dependencies of `DiagnosticsService`. */
 export interface DiagnosticsDependencies extends Pick<
   StatusDependencies,
-  'engine' | 'config' | 'address' | 'wallClock' | 'latency' | 'ephemeral'
+  'engine' | 'config' | 'wallClock' | 'latency' | 'ephemeral'
 > {
   readonly kv: KvService;
   readonly reads: ReadContext;
@@ -51,8 +50,6 @@ export class DiagnosticsService implements EngineListener {
       faultInjector,
       secureChannels,
       dataDir: config.storage === 'memory' ? undefined : config.dataDir,
-      isTemporary: config.temporary,
-      certificateExpiresAt: () => dependencies.status.certificateExpiresAt,
       recorder: this.#recorder,
       clock: () => Math.floor(wallClock()),
       readState: () => this.#describePeer(),
@@ -81,9 +78,11 @@ export class DiagnosticsService implements EngineListener {
     if (list instanceof FrameUpdate) {
       // Sample one delay for the whole frame. The write in the middle has the median delay.
       if (isCounted) {
-        this.#recordWrites(list.changeCount, list.frame.stamp((list.start + list.end) >> 1), list.from, at);
+        const middle = Math.floor((list.start + list.end) / 2);
+        this.#recordWrites(list.changeCount, list.frame.stamp(middle), list.from, at);
       }
-      return this.#provenance.addFrame(list, at);
+      this.#provenance.addFrame(list, at);
+      return;
     }
     for (const change of list.changes) {
       if (isCounted) this.#recordWrites(1, change.entry.stamp, change.from, at);
@@ -112,28 +111,21 @@ export class DiagnosticsService implements EngineListener {
   }
 
   #describePeer(): LocalState {
-    const { engine, config, address, wallClock, kv, status } = this.#dependencies;
-    const { failure, disk } = engine.inspector.resources();
+    const { engine, wallClock, status } = this.#dependencies;
     return {
       engine,
-      name: config.name,
-      cluster: config.cluster.name,
-      url: address.url,
+      ownStatus: status.describeSelf(),
       clock: Math.floor(wallClock()),
-      version: VERSION,
-      uptimeMs: status.uptimeMs,
       provenance: this.#provenance,
-      failure,
-      backup: status.backupSchedule?.status,
-      diskBytes: disk?.fileBytes ?? null,
       describePlacement: () => status.describePlacement(),
-      buckets: () =>
-        Object.fromEntries(
-          Object.entries(kv.buckets()).map(([name, info]) => [
-            name,
-            { ...info, ...status.checkBucket(name) },
-          ]),
-        ),
+      buckets: () => this.#describeBuckets(),
     };
+  }
+
+  #describeBuckets(): ReturnType<LocalState['buckets']> {
+    const { kv, status } = this.#dependencies;
+    const buckets = Object.entries(kv.buckets());
+    const checked = buckets.map(([name, info]) => [name, { ...info, ...status.checkBucket(name) }] as const);
+    return Object.fromEntries(checked);
   }
 }

@@ -15,22 +15,23 @@ import type {
   PeerSummary,
   BucketSummary,
   RecentWrite,
+  WriteArrival,
 } from '../../contract/schemas/diagnostics.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
+import type { OwnStatus } from '../status/status-service.js';
 
 /** The maximum number of recent local writes in a peer's summary. */
 const MAX_RECENT_WRITES = 4;
 
 /** The current state of this peer. */
-export interface LocalState
-  extends Pick<NodeSummary, 'name' | 'url' | 'cluster' | 'clock'>, Pick<PeerSummary, 'version' | 'uptimeMs'> {
+export interface LocalState {
   readonly engine: Engine;
+  readonly ownStatus: OwnStatus;
+  /** Milliseconds since 1970. */
+  readonly clock: number;
   readonly provenance: ProvenanceLog;
-  readonly failure: PeerSummary['failure'];
-  readonly backup: PeerSummary['backup'];
-  readonly diskBytes: number | null;
   describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
@@ -48,33 +49,25 @@ export function buildNodeSummary(
   { traced = [], isRedacted = false }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
-  const { engine, name, url, cluster, clock, version, uptimeMs, failure, provenance } = local;
+  const { engine, ownStatus, clock } = local;
   const { inspector } = engine;
-  const infos = local.buckets();
-  const all = engine.buckets();
-  const { bucketWarnings } = local.describePlacement();
-  const buckets = all.map((state) => {
-    const bucket = state.name;
-    const hash = isRedacted || hasUncoveredDeletes(state) ? null : state.stateHash.toText();
-    return [bucket, { ...infos[bucket], ...measureShard(engine, bucket), hash } as BucketSummary] as const;
-  });
   const { trustHash } = inspector;
-  const moving = all.filter(({ copy }) => copy !== 'serving');
+  const buckets = engine.buckets();
+  const { bucketWarnings } = local.describePlacement();
+  const vectors = Object.fromEntries(buckets.map(({ name, vector }) => [name, [...vector.entries()]]));
+  const moving = buckets.filter(({ copy }) => copy !== 'serving');
+  const copies = Object.fromEntries(moving.map(({ name, copy }) => [name, copy]));
   return {
-    id: engine.peerId,
-    cluster,
-    name,
-    url,
+    id: ownStatus.id,
+    cluster: ownStatus.cluster,
+    name: ownStatus.name,
+    url: ownStatus.url,
     clock,
     status: {
-      version,
-      protocol: { min: PROTOCOL_MIN, max: PROTOCOL_MAX },
-      uptimeMs,
+      ...summarizeOwnStatus(ownStatus),
       ...inspector.labels(),
-      ...(failure && { failure: { code: failure.code, message: failure.message } }),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
-      ...(local.backup && { backup: local.backup }),
-      buckets: Object.fromEntries(buckets),
+      buckets: summarizeBuckets(local, isRedacted),
       ...(bucketWarnings && { bucketWarnings }),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
@@ -83,15 +76,42 @@ export function buildNodeSummary(
     },
     unreachable: listUnreachable(local),
     writerId: inspector.writerId,
-    vectors: Object.fromEntries(all.map((bucket) => [bucket.name, [...bucket.vector.entries()]])),
-    ...(moving.length > 0 && { copies: Object.fromEntries(moving.map((one) => [one.name, one.copy])) }),
+    vectors,
+    ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
-    arrivals: traced.map((write) => {
-      const arrival = provenance.findArrival(write.bucket, write);
-      if (!arrival || arrival.from) return arrival ?? null;
-      return { at: arrival.at, key: isRedacted ? undefined : findKey(local, write) };
-    }),
+    arrivals: traced.map((write) => describeArrival(local, write, isRedacted)),
   };
+}
+
+function summarizeOwnStatus(status: OwnStatus): Omit<PeerSummary, 'buckets' | 'links' | 'writes'> {
+  const { version, uptimeMs, failure, backup } = status;
+  return {
+    version,
+    protocol: { min: PROTOCOL_MIN, max: PROTOCOL_MAX },
+    uptimeMs,
+    ...(failure && { failure: { code: failure.code, message: failure.message } }),
+    ...(backup && { backup }),
+  };
+}
+
+function summarizeBuckets(local: LocalState, isRedacted: boolean): PeerSummary['buckets'] {
+  const infos = local.buckets();
+  const summaries = new Map<string, BucketSummary>();
+  for (const state of local.engine.buckets()) {
+    const omitsHash = isRedacted || hasUncoveredDeletes(state);
+    const hash = omitsHash ? null : state.stateHash.toText();
+    const size = measureShard(local.engine, state.name);
+    summaries.set(state.name, { ...infos[state.name], ...size, hash } as BucketSummary);
+  }
+  return Object.fromEntries(summaries);
+}
+
+function describeArrival(local: LocalState, write: TracedWrite, isRedacted: boolean): WriteArrival | null {
+  const arrival = local.provenance.findArrival(write.bucket, write);
+  if (!arrival) return null;
+  if (arrival.from) return arrival;
+  // Only the peer that made the write reports its key.
+  return { at: arrival.at, key: isRedacted ? undefined : findKey(local, write) };
 }
 
 function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary, 'bytes'> {
@@ -99,13 +119,11 @@ function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary
   return { bytes: state.view.estimateBytes?.(bucket) ?? 0 };
 }
 
-export const listUnreachable = ({ engine }: LocalState): NodeSummary['unreachable'] =>
-  engine.inspector
-    .peers()
-    .flatMap(({ id, name, url, state }) =>
-      id !== null && (state === 'down' || state === 'suspect') ? { id, name, url } : [],
-    )
-    .slice(0, MAX_LISTED_PEERS);
+function listUnreachable({ engine }: LocalState): NodeSummary['unreachable'] {
+  const silent = engine.inspector.peers().filter(({ state }) => state === 'down' || state === 'suspect');
+  const identified = silent.flatMap(({ id, name, url }) => (id === null ? [] : { id, name, url }));
+  return identified.slice(0, MAX_LISTED_PEERS);
+}
 
 const listRecentWrites = (local: LocalState): RecentWrite[] =>
   local.provenance.listRecentWrites(MAX_RECENT_WRITES).flatMap((write) => {
@@ -118,10 +136,11 @@ const listRecentWrites = (local: LocalState): RecentWrite[] =>
  */
 function findKey({ engine }: LocalState, { bucket, writerId, seq }: TracedWrite): string | undefined {
   const { view, error } = engine.state;
-  const [entry] = error ? [] : view.dots(bucket, writerId, seq, seq, 'rising');
-  return entry && engine.buckets().find(({ name }) => name === bucket)?.policy.storesMembers
-    ? splitMemberKey(entry.key).key
-    : entry?.key;
+  if (error) return undefined;
+  const [entry] = view.dots(bucket, writerId, seq, seq, 'rising');
+  if (!entry) return undefined;
+  const state = engine.buckets().find(({ name }) => name === bucket);
+  return state?.policy.storesMembers ? splitMemberKey(entry.key).key : entry.key;
 }
 
 /**
@@ -130,7 +149,7 @@ function findKey({ engine }: LocalState, { bucket, writerId, seq }: TracedWrite)
  * lacks are assumed to be in transit.
  */
 export function readLocalMetrics(local: LocalState): LocalMetrics {
-  const { engine, clock, diskBytes } = local;
+  const { engine, clock, ownStatus } = local;
   const { inspector } = engine;
   return {
     at: clock,
@@ -140,7 +159,7 @@ export function readLocalMetrics(local: LocalState): LocalMetrics {
     behind: inspector.lagByName(),
     unreachable: listUnreachable(local).flatMap((peer) => peer.name ?? peer.url ?? []),
     memoryBytes: readResidentBytes(),
-    diskBytes,
+    diskBytes: ownStatus.disk?.fileBytes ?? null,
   };
 }
 
@@ -161,7 +180,8 @@ function readResidentBytes(): number {
 export function listExpectedPeers({ engine, clock }: LocalState): ExpectedPeer[] {
   return engine.inspector.knownPeers().map(({ id, name, url, state, direction, disconnectedAt }) => {
     const isGone = id !== null && direction === null && state !== 'alive';
-    const goneAt = (isGone ? disconnectedAt : undefined) ?? clock;
-    return { id: id ?? url ?? '', name, url, disconnectedMs: Math.max(0, clock - goneAt) };
+    const hasDowntime = isGone && disconnectedAt !== undefined;
+    const disconnectedMs = hasDowntime ? Math.max(0, clock - disconnectedAt) : 0;
+    return { id: id ?? url ?? '', name, url, disconnectedMs };
   });
 }

@@ -37,6 +37,12 @@ export interface StatusDependencies {
   readonly dns: { readonly status: DnsStatus[] } | undefined;
 }
 
+/** The fields of the status that describe the peer itself, and not its buckets or links. */
+export type OwnStatus = Omit<
+  Status,
+  keyof ReplicationStatus | keyof PlacementReport | 'latency' | 'counters'
+>;
+
 /** Reports the status and the health of this peer. It computes each report on demand. */
 export class StatusService {
   readonly reporter: PeerReporter;
@@ -62,16 +68,24 @@ export class StatusService {
     return Math.round(performance.now() - this.#startedAt);
   }
 
-  /** In milliseconds since 1970; `undefined` if security is off. */
-  get certificateExpiresAt(): number | undefined {
-    return this.#dependencies.keyring?.credentials.expiresAt;
-  }
-
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, config, address, keyring, latency, dns, placement } = this.#dependencies;
+    const { engine, latency, placement } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
+      ...this.describeSelf(),
+      ...this.#describeBuckets(),
+      latency: latency.read(),
+      counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
+    };
+    const uniqueName = bucket?.includes('@') ? placement.resolve(bucket).uniqueName : bucket;
+    return filterByBucket(status, uniqueName);
+  }
+
+  /** Returns the part of the status that the node summary and the metric samples are derived from. */
+  describeSelf(): OwnStatus {
+    const { engine, config, address, keyring, dns } = this.#dependencies;
+    return {
       id: engine.peerId,
       name: config.name,
       url: address.url,
@@ -88,13 +102,9 @@ export class StatusService {
       ...(config.temporary && { temporary: true }),
       durability: config.durability,
       ...engine.inspector.resources(),
-      ...this.#describeBuckets(),
       ...(dns && { dns: dns.status }),
-      ...(backups && { backup: backups.status }),
-      latency: latency.read(),
-      counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
+      ...(this.backupSchedule && { backup: this.backupSchedule.status }),
     };
-    return filterByBucket(status, bucket?.includes('@') ? placement.resolve(bucket).uniqueName : bucket);
   }
 
   #describeBuckets(): ReplicationStatus & PlacementReport {
@@ -154,10 +164,10 @@ export class StatusService {
 
   health(): Health {
     const { engine } = this.#dependencies;
-    const [writeError] = [
-      ...engine.buckets().flatMap(({ name }) => this.#findWriteError(name) ?? []),
-      ...(this.describePlacement().bucketWarnings ?? []).flatMap((warning) => toWriteError(warning) ?? []),
-    ];
+    const bucketErrors = engine.buckets().flatMap(({ name }) => this.#findWriteError(name) ?? []);
+    const { bucketWarnings = [] } = this.describePlacement();
+    const placementErrors = bucketWarnings.flatMap((warning) => toWriteError(warning) ?? []);
+    const writeError = bucketErrors[0] ?? placementErrors[0];
     return { ...this.#checker.check(), writes: writeError && formatWriteError(writeError) };
   }
 
