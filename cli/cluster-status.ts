@@ -9,7 +9,7 @@ import {
   sortByZone,
 } from '../src/reporting/health/peer-conditions.js';
 import { runHealthChecks } from '../src/reporting/health/health-checks.js';
-import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
+import type { ClusterStatus, LinkSummary } from '../src/contract/schemas/diagnostics.js';
 import { LAG_THRESHOLD_MS } from '../src/contract/limits.js';
 import type { Connection } from '../src/client/connection.js';
 import { formatName } from './output.js';
@@ -37,18 +37,22 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const groups = findPartitions(clusterStatus);
   const names = getNamesById(clusterStatus);
   const ifZoned = (cell: string): string[] => (clusterStatus.peers.some(({ zone }) => zone) ? [cell] : []);
+  const formatLinks = (links: readonly LinkSummary[]): string => {
+    const neighbours = links.map(({ peer }) => names.get(peer) ?? peer);
+    return neighbours.sort().join(' ');
+  };
   const rows = sortByZone(clusterStatus.peers).map((peer) => [
     peer.name,
     ...ifZoned(peer.zone ?? '-'),
     peer.url ?? '-',
     getPeerCondition(peer, clusterStatus, groups).note ?? 'in sync',
-    peer.status?.links
-      .map((link) => names.get(link.peer) ?? link.peer)
-      .sort()
-      .join(' ') ?? '-',
+    peer.status ? formatLinks(peer.status.links) : '-',
   ]);
-  const sentences = runHealthChecks(clusterStatus).map(
-    ({ sentence, hint }) => `${formatName(sentence)}\n${hint === undefined ? '' : `  ${formatName(hint)}\n`}`,
-  );
-  return `${sentences.join('')}\n${formatTable(['name', ...ifZoned('zone'), 'url', 'state', 'links'], rows)}`;
+  let report = '';
+  for (const { sentence, hint } of runHealthChecks(clusterStatus)) {
+    report += `${formatName(sentence)}\n`;
+    if (hint !== undefined) report += `  ${formatName(hint)}\n`;
+  }
+  const head = ['name', ...ifZoned('zone'), 'url', 'state', 'links'];
+  return `${report}\n${formatTable(head, rows)}`;
 }

@@ -35,9 +35,7 @@ The default is rumeur.json, or the peer that the environment describes.
 To reach a peer without its config, pass --url <peer> or set RUMEUR_URL.
 Exit codes: 0 done, 1 not found, 2 wrong usage or config, 3 peer not reachable,
 4 refused, 5 timed out.
-
-Run ${PROGRAM_NAME} help <command> for a command's options and examples,
-and ${PROGRAM_NAME} --version for the version.
+Run ${PROGRAM_NAME} help <command> for a command's options and examples.
 `;
 
 /** Commands that do not take `--bucket`. */
@@ -133,7 +131,7 @@ async function formatOverview(texts: HelpTexts): Promise<string> {
   const { pc } = await import('./format/colors.js');
   const lines = [
     `${pc.bold('Usage:')} ${PROGRAM_NAME} <config> <command> [arguments]`,
-    '',
+    `       ${PROGRAM_NAME} --version`,
     'A peer-to-peer gossip database over Socket.IO.',
   ];
   for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {

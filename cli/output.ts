@@ -5,6 +5,15 @@ export async function print(text: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
+/** Prints `value` as one line of JSON if the command has `--json`, and otherwise prints `text`. */
+export function printResult(
+  { json }: { readonly json: boolean },
+  value: unknown,
+  text: string,
+): Promise<void> {
+  return print(json ? `${JSON.stringify(value)}\n` : text);
+}
+
 /** Writes a line to stderr. Use it for everything that is not a result. */
 export function printDiagnostic(text: string): void {
   process.stderr.write(`${text}\n`);

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 
 /** The options that `clear` and `invalidate` share. */
 export const BULK_DELETE_OPTIONS = [
@@ -14,10 +14,11 @@ export async function runBulkDelete(
   selectors: Readonly<Record<string, string | undefined>>,
 ): Promise<undefined> {
   const { all, dryRun } = options;
-  const given = Object.entries({ ...selectors, all, dryRun }).filter(([, value]) => value !== undefined);
+  const specified = Object.entries({ ...selectors, all, dryRun }).filter(([, value]) => value !== undefined);
   const client = await session.connect();
-  const { value } = await client.call(event, session.eventOptions(Object.fromEntries(given)));
-  await print(`${session.json ? JSON.stringify(value) : value.count}\n`);
+  const callOptions = session.eventOptions(Object.fromEntries(specified));
+  const { value } = await client.call(event, callOptions);
+  await printResult(session, value, `${value.count}\n`);
   if (dryRun === true && !session.json) printDiagnostic('dry run: nothing was deleted');
   return undefined;
 }

@@ -44,13 +44,14 @@ export const command: CommandModule = {
       throw usageError('backup', '--allow-inconsistent applies only to create');
     }
     if (action === 'create') {
-      await (
-        await import('../backup/create.js')
-      ).createBackup(session, location, { withKeys, allowInconsistent });
+      const { createBackup } = await import('../backup/create.js');
+      await createBackup(session, location, { withKeys, allowInconsistent });
     } else if (action === 'verify') {
-      await (await import('../backup/verify.js')).verifySource(session, location);
+      const { verifySource } = await import('../backup/verify.js');
+      await verifySource(session, location);
     } else if (action === 'list') {
-      await (await import('../backup/list.js')).printBackups(session, location);
+      const { printBackups } = await import('../backup/list.js');
+      await printBackups(session, location);
     } else {
       throw usageError('backup', 'expected create, verify or list, followed by a location');
     }

@@ -3,7 +3,7 @@ import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.js';
-import { print, printDiagnostic } from '../output.js';
+import { print, printResult, printDiagnostic } from '../output.js';
 
 /**
  * The options of each action. `update` passes `policy` and `shards` on, so that the peer explains its
@@ -69,7 +69,7 @@ export const command: CommandModule = {
     if (action === 'delete') return deleteBucket(context, client, name);
     const { value: details } = await client.call(`${action}Bucket`, name, options);
     const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
-    await print(session.json ? `${JSON.stringify(details)}\n` : text);
+    await printResult(session, details, text);
     if (!session.json) {
       for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
     }
@@ -77,26 +77,27 @@ export const command: CommandModule = {
   },
 };
 
+const isAction = (word: string): word is 'create' | 'show' | 'update' | 'delete' => OPTIONS.has(word);
+
 /**
  * Rejects the options of other actions. If `delete --on shop=lyon` ignored `--on`, it would delete every
  * copy.
  */
-const isAction = (word: string): word is 'create' | 'show' | 'update' | 'delete' => OPTIONS.has(word);
-
 function parseOptions({ options }: CommandContext, action: string): Record<string, unknown> {
   const allowed = OPTIONS.get(action) ?? [];
-  // The parser sets `forward` to true unless `--no-forward` is given.
-  const given = ALL_OPTIONS.filter((name) =>
+  // The parser sets `forward` to true unless `--no-forward` is specified.
+  const specified = ALL_OPTIONS.filter((name) =>
     name === 'forward' ? options[name] === false : options[name] !== undefined,
   );
-  const misplaced = given.find((name) => !allowed.includes(name));
+  const misplaced = specified.find((name) => !allowed.includes(name));
   if (misplaced !== undefined) {
-    const flag = misplaced === 'forward' ? 'no-forward' : misplaced.replace(/[A-Z]/g, '-$&').toLowerCase();
+    const kebabCase = misplaced.replace(/[A-Z]/g, '-$&').toLowerCase();
+    const flag = misplaced === 'forward' ? 'no-forward' : kebabCase;
     throw usageError('bucket', `--${flag} does not apply to bucket ${action}`);
   }
   const parse = (name: string, value: unknown): unknown =>
     NUMERIC_OPTIONS.includes(name) && /^\d{1,9}$/.test(String(value)) ? Number(value) : value;
-  return Object.fromEntries(given.map((name) => [name, parse(name, options[name])]));
+  return Object.fromEntries(specified.map((name) => [name, parse(name, options[name])]));
 }
 
 async function deleteBucket(
@@ -108,10 +109,11 @@ async function deleteBucket(
   if (options['acceptDataLoss'] !== true) {
     await client.call('deleteBucket', name, { dryRun: true, force });
     const { value: details } = await client.call('showBucket', name, {});
-    await print(session.json ? `${JSON.stringify(details)}\n` : formatDeletePlan(name, details));
+    if (session.json) await print(`${JSON.stringify(details)}\n`);
+    else await print(formatDeletePlan(name, details));
     return EXIT.refused;
   }
   const { value: deleted } = await client.call('deleteBucket', name, { force });
-  await print(session.json ? `${JSON.stringify(deleted)}\n` : `deleted ${toQualifiedName(deleted)}\n`);
+  await printResult(session, deleted, `deleted ${toQualifiedName(deleted)}\n`);
   return undefined;
 }

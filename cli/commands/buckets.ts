@@ -1,6 +1,6 @@
 import type { CommandModule } from '../command.js';
 import { formatKeyCount } from '../format/units.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
@@ -16,9 +16,7 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('buckets', {});
     const rows = Object.entries(value).map(([name, info]) => [name, info.policy, formatKeyCount(info)]);
-    await print(
-      session.json ? `${JSON.stringify(value)}\n` : formatTable(['bucket', 'policy', 'keys'], rows),
-    );
+    await printResult(session, value, formatTable(['bucket', 'policy', 'keys'], rows));
     return undefined;
   },
 };

@@ -1,7 +1,7 @@
 import { newId } from '../../src/runtime/new-id.js';
 import { compactStore } from '../../src/storage/offline-maintenance.js';
 import type { CommandModule } from '../command.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { formatSize } from '../format/units.js';
 import { requireDataDir } from '../verify/check-store.js';
 
@@ -15,12 +15,10 @@ export const command: CommandModule = {
   },
 
   async run({ session }) {
-    const { before, after } = await compactStore(
-      await requireDataDir(session, 'there is nothing to compact'),
-      newId,
-    );
+    const dataDir = await requireDataDir(session, 'there is nothing to compact');
+    const { before, after } = await compactStore(dataDir, newId);
     const text = `OK ${formatSize(before.fileBytes)} before, ${formatSize(after.fileBytes)} now\n`;
-    await print(session.json ? `${JSON.stringify({ before, after })}\n` : text);
+    await printResult(session, { before, after }, text);
     return undefined;
   },
 };

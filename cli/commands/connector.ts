@@ -29,7 +29,7 @@ export const command: CommandModule = {
 
   async run(context) {
     const { session } = context;
-    const action = ACTIONS.find((one) => one === getArgument(context, 0));
+    const action = ACTIONS.find((candidate) => candidate === getArgument(context, 0));
     const name = context.arguments[1];
     const file = getTextOption(context, 'file');
     const repair = context.options['repair'] === true;
@@ -46,7 +46,7 @@ export const command: CommandModule = {
     }
     const actions = await import('../connector/actions.js');
     if (action === 'run') await actions.run(session, name, file);
-    else if (action === 'list' || action === 'status') await actions.show(session, name, action === 'status');
+    else if (action === 'list' || action === 'status') await actions.show(session, name, action);
     else if (name === undefined) throw usageError('connector', `${action} needs the name of a connector`);
     else if (action === 'verify') return actions.verify(session, name, file, repair);
     else await actions.request(session, name, action);

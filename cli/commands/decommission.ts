@@ -1,8 +1,8 @@
 import { type Connection, isUnanswered } from '../../src/client/connection.js';
 import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-admin-replies.js';
 import { toRumeurError, type RumeurError } from '../../src/model/base/errors.js';
-import { type CommandModule, getRestArguments } from '../command.js';
-import { print, printDiagnostic } from '../output.js';
+import type { CommandModule } from '../command.js';
+import { printResult, printDiagnostic } from '../output.js';
 import { CliSession } from '../session.js';
 import { retry, shouldRetryIdempotent } from '../../src/contract/retry.js';
 
@@ -25,7 +25,8 @@ export const command: CommandModule = {
   async run(context) {
     const { session, options } = context;
     const connection = await session.connect();
-    const [peer = (await connection.call('status')).value.id] = getRestArguments(context, 0);
+    let [peer] = context.arguments;
+    peer ??= (await connection.call('status')).value.id;
     const isDryRun = options['dryRun'] === true;
     const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
       const { url } = toRumeurError(error).details ?? {};
@@ -33,11 +34,8 @@ export const command: CommandModule = {
       // The peer is running, so it must retire itself. The admin token of a config is valid at one peer only.
       const direct = new CliSession(undefined, { ...session.options, url }, undefined);
       try {
-        return await retire(
-          await direct.connect().catch(() => Promise.reject(toRumeurError(error))),
-          peer,
-          isDryRun,
-        );
+        const directConnection = await direct.connect().catch(() => Promise.reject(toRumeurError(error)));
+        return await retire(directConnection, peer, isDryRun);
       } finally {
         direct.close();
       }
@@ -45,7 +43,7 @@ export const command: CommandModule = {
     const { name, remaining } = result;
     const text = remaining.length > 0 ? `would decommission ${name}:` : `${name} is decommissioned`;
     const lines = [text, ...remaining.map((step) => `  ${step}`)];
-    await print(`${session.json ? JSON.stringify(result) : lines.join('\n')}\n`);
+    await printResult(session, result, `${lines.join('\n')}\n`);
     return undefined;
   },
 };

@@ -9,6 +9,12 @@ import {
 import { DemoCluster } from '../demo/cluster.js';
 import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
 import { findFreePorts } from '../free-ports.js';
+import { MAX_PORT } from '../../src/model/base/addresses.js';
+
+const PLAYGROUND = { defaultPeers: 3, firstPort: 3001 };
+const LEADER_DEMO = { peers: 3, firstPort: 4001 };
+/** `allRecords` is more than the data set has. */
+const RECOVERY_DEMO = { peers: 4, allRecords: 1e9, defaultSeconds: 120, maxSeconds: 86_400 };
 
 /** The arguments and options that each scenario accepts. */
 const ACCEPTED = new Map([
@@ -64,42 +70,45 @@ export const command: CommandModule = {
 };
 
 async function runDemo(context: CommandContext): Promise<number> {
-  const given: Record<string, unknown> = { ...context.options, n: context.arguments[0] };
-  const configs = given['config'] as string[] | undefined;
+  const settings: Record<string, unknown> = { ...context.options, n: context.arguments[0] };
+  const configs = settings['config'] as string[] | undefined;
   const scenario = getTextOption(context, 'scenario') ?? 'playground';
   const accepted = configs ? ['config'] : ACCEPTED.get(scenario);
   if (!accepted) throw usageError('demo', `--scenario must be one of ${[...ACCEPTED.keys()].join(', ')}`);
-  const extra = Object.keys(given).find((name) => given[name] !== undefined && !accepted.includes(name));
+  const extra = Object.keys(settings).find(
+    (name) => settings[name] !== undefined && !accepted.includes(name),
+  );
   const label = (name: string): string => (name === 'n' ? name : `--${name}`);
   if (extra !== undefined) {
-    throw usageError(
-      'demo',
-      `${label(extra)} cannot be used with ${configs ? '--config' : `--scenario ${scenario}`}`,
-    );
+    const mode = configs ? '--config' : `--scenario ${scenario}`;
+    throw usageError('demo', `${label(extra)} cannot be used with ${mode}`);
   }
 
   const parse = (name: string, fallback: number, min: number, max: number): number =>
-    parseInteger('demo', label(name), given[name] ?? String(fallback), min, max);
+    parseInteger('demo', label(name), settings[name] ?? String(fallback), min, max);
   const findPorts = (count: number, first: number): Promise<number[]> =>
-    findFreePorts(count, parse('port', first, 0, 65_536 - count));
+    findFreePorts(count, parse('port', first, 0, MAX_PORT + 1 - count));
   const dataFolder = getTextOption(context, 'data');
   const cluster = new DemoCluster(dataFolder);
 
-  if (configs) return (await import('../demo/run-peers-from-configs.js')).runConfigs(cluster, configs);
+  if (configs) {
+    const { runConfigs } = await import('../demo/run-peers-from-configs.js');
+    return runConfigs(cluster, configs);
+  }
   if (scenario === 'leader') {
-    return (await import('../demo/interactive-leader-demo.js')).runLeaderScenario(
-      cluster,
-      await findPorts(3, 4001),
-    );
+    const { runLeaderScenario } = await import('../demo/interactive-leader-demo.js');
+    return runLeaderScenario(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
   }
   if (scenario === 'recovery') {
-    return (await import('../demo/recovery/scenario.js')).runRecoveryScenario(cluster, {
-      maxRecords: parse('records', 1e9, 1, 1e9),
-      syncTimeoutMs: 1000 * parse('within', 120, 1, 86_400),
-      ports: await findPorts(4, 0),
+    const { runRecoveryScenario } = await import('../demo/recovery/scenario.js');
+    return runRecoveryScenario(cluster, {
+      maxRecords: parse('records', RECOVERY_DEMO.allRecords, 1, RECOVERY_DEMO.allRecords),
+      syncTimeoutMs: 1000 * parse('within', RECOVERY_DEMO.defaultSeconds, 1, RECOVERY_DEMO.maxSeconds),
+      ports: await findPorts(RECOVERY_DEMO.peers, 0),
     });
   }
-  const ports = await findPorts(parse('n', 3, 1, MAX_DEMO_PEERS), 3001);
+  const peerCount = parse('n', PLAYGROUND.defaultPeers, 1, MAX_DEMO_PEERS);
+  const ports = await findPorts(peerCount, PLAYGROUND.firstPort);
   const { runPlayground } = await import('../demo/playground/scenario.js');
   const hasOperations = scenario === 'operations';
   return runPlayground(cluster, { ports, json: context.session.json, dataFolder, hasOperations });

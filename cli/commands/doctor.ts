@@ -2,7 +2,8 @@ import type { CommandModule } from '../command.js';
 import { CHECKS, type Finding } from '../doctor/findings.js';
 import { EXIT } from '../exit-codes.js';
 import { pc } from '../format/colors.js';
-import { escapeControlCharacters, print, printDiagnostic } from '../output.js';
+import { escapeControlCharacters, printResult, printDiagnostic } from '../output.js';
+import { pluralize } from '../../src/reporting/format.js';
 
 export const command: CommandModule = {
   usage: {
@@ -16,22 +17,24 @@ export const command: CommandModule = {
 
   async run({ session }) {
     const { gatherFacts } = await import('../doctor/gather-facts.js');
-    const { diagnose } = await import('../doctor/checks.js');
+    const { diagnose } = await import('../doctor/diagnose.js');
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
-    const findings = diagnose(await gatherFacts(session).finally(() => clearTimeout(notice)));
+    const facts = await gatherFacts(session).finally(() => clearTimeout(notice));
+    const findings = diagnose(facts);
     const passed = CHECKS.filter((name) => !findings.some(({ check }) => check === name));
     const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
-    const summary =
-      problems === 0 ? 'no problems found' : `${problems} problem${problems === 1 ? '' : 's'} found`;
-    await print(
-      session.json
-        ? `${JSON.stringify({ healthy: problems === 0, passed, findings })}\n`
-        : `${formatFindings(findings)}\n${summary}\n`,
+    const summary = problems === 0 ? 'no problems found' : `${pluralize(problems, 'problem')} found`;
+    await printResult(
+      session,
+      { healthy: problems === 0, passed, findings },
+      `${formatFindings(findings)}\n${summary}\n`,
     );
     return problems === 0 ? EXIT.done : EXIT.refused;
   },
 };
 
+/** Two columns more than the severity takes. */
+const CONTINUATION_INDENT = ' '.repeat(11);
 const COLORS = { error: pc.red, warning: pc.yellow, skipped: pc.dim };
 
 /** Formats one line for each check that passed, and the findings of the other checks. */
@@ -41,7 +44,7 @@ function formatFindings(findings: readonly Finding[]): string {
     if (own.length === 0) return `${pc.green('ok')}       ${name}\n`;
     return own.map(({ severity, code, message, fix }) => {
       const text = fix === undefined ? message : `${message} (${code})\nfix: ${fix}`;
-      const indented = escapeControlCharacters(text).replaceAll('\n', `\n${' '.repeat(11)}`);
+      const indented = escapeControlCharacters(text).replaceAll('\n', `\n${CONTINUATION_INDENT}`);
       return `${COLORS[severity](severity.padEnd(8))} ${name}: ${indented}\n`;
     });
   });

@@ -1,5 +1,5 @@
 import { RumeurError } from '../../src/model/base/errors.js';
-import type { ExplainedWrite } from '../../src/contract/schemas/kv-replies.js';
+import type { ExplainedWrite, ReplacedWrite } from '../../src/contract/schemas/kv-replies.js';
 import type { PeerRef } from '../../src/contract/schemas/shared-reply-fields.js';
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { print, formatName } from '../output.js';
@@ -41,7 +41,7 @@ export function formatExplanationJson({ writes, ...header }: RawExplanation): st
 
 export function formatExplanation(explanation: RawExplanation): string {
   const { bucket, shard, key, policy, writes, replaced, more } = explanation;
-  const place = `bucket ${bucket}${shard === undefined ? '' : `, shard ${shard}`}`;
+  const place = shard === undefined ? `bucket ${bucket}` : `bucket ${bucket}, shard ${shard}`;
   const lines = [`${formatName(key)}  (${place}, policy ${policy})`];
   if (writes.length === 0) lines.push('no current value');
   for (const write of writes) {
@@ -50,45 +50,57 @@ export function formatExplanation(explanation: RawExplanation): string {
   if (more) lines.push('', 'more members not shown');
   if (replaced.length > 0) lines.push('', 'replaced since this peer started:');
   for (const write of replaced) {
-    const ellipsis = write.preview !== null && write.bytes > Buffer.byteLength(write.preview) ? '...' : '';
-    lines.push(
-      '',
-      `${formatSubject(write.member)}${write.preview === '' ? '(no longer kept)' : (write.preview ?? 'deleted')}${ellipsis}`,
-      ...formatProvenance(write),
-    );
+    lines.push('', `${formatSubject(write.member)}${formatPreview(write)}`, ...formatProvenance(write));
     lines.push(`  replaced   ${formatTime(write.replacedAt)}`);
   }
   return `${lines.join('\n')}\n`;
 }
 
-const formatContent = ({ value, bytes, ttlMs, ephemeral }: RawExplanation['writes'][number]): string =>
-  value ??
-  (bytes !== undefined ? `${bytes} bytes` : ttlMs === 0 ? 'expired' : (ephemeral?.state ?? 'deleted'));
+function formatPreview({ preview, bytes }: ReplacedWrite): string {
+  if (preview === null) return 'deleted';
+  const shown = preview === '' ? '(no longer kept)' : preview;
+  const isTruncated = bytes > Buffer.byteLength(preview);
+  return isTruncated ? `${shown}...` : shown;
+}
+
+function formatContent({ value, bytes, ttlMs, ephemeral }: RawExplanation['writes'][number]): string {
+  if (value !== undefined) return value;
+  if (bytes !== undefined) return `${bytes} bytes`;
+  if (ttlMs === 0) return 'expired';
+  return ephemeral?.state ?? 'deleted';
+}
 
 const formatSubject = (member: string | undefined): string =>
   member === undefined ? '' : `${formatName(member)}: `;
 
-const formatProvenance = ({
-  peer,
-  writerId,
-  time,
-  version,
-  timestamp,
-  received,
-  expiresAt = Infinity,
-  ephemeral,
-}: ExplainedWrite): string[] => [
-  ...(ephemeral ? [`  ephemeral  ${ephemeral.state}, hosted by ${formatPeer(ephemeral.host)}`] : []),
-  ...(expiresAt < Infinity
-    ? [`  ${expiresAt > Date.now() ? 'expires' : 'expired'}    ${formatTime(expiresAt)}`]
-    : []),
-  time === null
-    ? '  written    by the leader (leader buckets do not record the time)'
-    : `  written    ${formatTime(time)} by ${peer ? formatPeer(peer) : `an unknown peer (writer id ${writerId})`}`,
-  `  received   ${received ? `${formatTime(received.at)} ${ARRIVAL_LABELS[received.via]}${received.peer ? formatPeer(received.peer) : ''}` : 'before this peer started, or too long ago'}`,
-  `  version    ${version}`,
-  `  timestamp  ${timestamp}`,
-];
+function formatProvenance(write: ExplainedWrite): string[] {
+  const { version, timestamp, expiresAt = Infinity, ephemeral } = write;
+  const lines: string[] = [];
+  if (ephemeral) lines.push(`  ephemeral  ${ephemeral.state}, hosted by ${formatPeer(ephemeral.host)}`);
+  if (expiresAt < Infinity) {
+    const verb = expiresAt > Date.now() ? 'expires' : 'expired';
+    lines.push(`  ${verb}    ${formatTime(expiresAt)}`);
+  }
+  return [
+    ...lines,
+    `  written    ${formatOrigin(write)}`,
+    `  received   ${formatArrival(write)}`,
+    `  version    ${version}`,
+    `  timestamp  ${timestamp}`,
+  ];
+}
+
+function formatOrigin({ time, peer, writerId }: ExplainedWrite): string {
+  if (time === null) return 'by the leader (leader buckets do not record the time)';
+  const writer = peer ? formatPeer(peer) : `an unknown peer (writer id ${writerId})`;
+  return `${formatTime(time)} by ${writer}`;
+}
+
+function formatArrival({ received }: ExplainedWrite): string {
+  if (!received) return 'before this peer started, or too long ago';
+  const sender = received.peer ? formatPeer(received.peer) : '';
+  return `${formatTime(received.at)} ${ARRIVAL_LABELS[received.via]}${sender}`;
+}
 
 const ARRIVAL_LABELS = {
   written: 'as a local write',

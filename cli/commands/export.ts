@@ -21,6 +21,7 @@ import {
 } from '../import-export/export-pages.js';
 import { detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
+import { pluralize } from '../../src/reporting/format.js';
 
 export const command: CommandModule = {
   usage: {
@@ -54,10 +55,11 @@ export const command: CommandModule = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
       prefix: getTextOption(context, 'prefix') ?? '',
       // When several buckets are exported, --consistency applies only to the leader buckets.
-      readOptions: (name) =>
-        consistency !== undefined && (buckets.size === 1 || buckets.get(name)?.policy === 'leader')
-          ? { consistency }
-          : {},
+      readOptions: (name) => {
+        if (consistency === undefined) return {};
+        const applies = buckets.size === 1 || buckets.get(name)?.policy === 'leader';
+        return applies ? { consistency } : {};
+      },
     };
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
@@ -67,14 +69,13 @@ export const command: CommandModule = {
         : readNdjsonPages(client, selection);
     let keys: number;
     try {
-      keys = await (file === STDIO
-        ? writeAll(pages, progress, print)
-        : writeToFile(file, (write) => writeAll(pages, progress, write)));
+      if (file === STDIO) keys = await writeAll(pages, progress, print);
+      else keys = await writeToFile(file, (write) => writeAll(pages, progress, write));
     } finally {
       progress.end();
     }
     const names = [...buckets.keys()];
-    const exported = `${keys.toLocaleString('en-US')} key${keys === 1 ? '' : 's'} exported`;
+    const exported = `${pluralize(keys, 'key')} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
     printDiagnostic(`${exported} in ${formatSeconds(progress.seconds)} from the ${source}`);
     if (session.json && file !== STDIO) {
@@ -110,11 +111,8 @@ async function selectBuckets(
   const bucket = requireBucket(buckets, name);
   const others = userBuckets.filter(([other, { keys }]) => other !== name && keys !== 0);
   if (requestedBucket === undefined && others.length > 0) {
-    printDiagnostic(
-      formatJsonWarning(
-        `the JSON format leaves out the buckets ${others.map(([other]) => other).join(', ')}`,
-      ),
-    );
+    const omitted = others.map(([other]) => other).join(', ');
+    printDiagnostic(formatJsonWarning(`the JSON format leaves out the buckets ${omitted}`));
   }
   if (format === 'json' && bucket.policy !== 'lww') {
     printDiagnostic(

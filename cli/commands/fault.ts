@@ -4,9 +4,10 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { type CommandModule, usageError, getArgument, getRestArguments, getTextOption } from '../command.js';
 import { parseDuration } from '../format/units.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { LEADER_BUCKET } from '../demo/playground/topology.js';
 import type { Fault } from '../../src/contract/demo-fault.js';
+import { getOrCreate } from '../../src/model/base/collections.js';
 
 const LINK_FAULTS = ['cut', 'slow', 'heal'];
 const PEER_FAULTS = ['stop', 'kill', 'start', 'kill-in-commit'];
@@ -51,7 +52,7 @@ export const command: CommandModule = {
     const subject = isPeerFault ? { peer } : { links: await resolveLinks(client, peer, other) };
     // The peer validates the combination of fields.
     const demo = await injectFault(client, { do: verb, ...subject, ...delay } as Fault);
-    await print(`${context.session.json ? JSON.stringify(demo) : formatTopology(demo)}\n`);
+    await printResult(context.session, demo, `${formatTopology(demo)}\n`);
     return undefined;
   },
 };
@@ -81,7 +82,9 @@ async function resolvePeerName(client: Connection, word: string): Promise<string
   if (word !== 'leader') return word;
   const { peers, demo } = (await client.call('clusterStatus', {})).value;
   const leader = peers.find(({ status }) => status?.buckets[LEADER_BUCKET]?.leadership?.role === 'leader');
-  if (leader || !demo) return leader?.name ?? word;
+  if (leader) return leader.name;
+  // Outside a demo, the peer rejects the fault with a more useful error.
+  if (!demo) return word;
   throw new RumeurError('NOT_FOUND', `bucket ${LEADER_BUCKET} has no leader`, {
     hint: 'name a peer, or try again',
   });
@@ -106,14 +109,19 @@ async function resolveLinks(
 /** Formats the active faults, for example `killed: peer2; cut: peer1-peer3, peer2-peer3`. */
 function formatTopology({ peers, links }: DemoTopology): string {
   const faults = new Map<string, string[]>();
-  const add = (fault: string, target: string): unknown =>
-    faults.set(fault, [...(faults.get(fault) ?? []), target]);
+  const add = (fault: string, target: string): void => {
+    getOrCreate(faults, fault, () => []).push(target);
+  };
   for (const { name, state, killInCommit } of peers) {
     if (state !== 'running') add(state, name);
     else if (killInCommit) add('kill in commit', name);
   }
   for (const { ends, cut, delayMs } of links) {
-    if (cut || delayMs > 0) add(cut ? 'cut' : `${delayMs} ms slower`, ends.join('-'));
+    const link = ends.join('-');
+    if (cut) add('cut', link);
+    else if (delayMs > 0) add(`${delayMs} ms slower`, link);
   }
-  return [...faults].map(([fault, all]) => `${fault}: ${all.join(', ')}`).join('; ') || 'no active faults';
+  if (faults.size === 0) return 'no active faults';
+  const parts = [...faults].map(([fault, targets]) => `${fault}: ${targets.join(', ')}`);
+  return parts.join('; ');
 }

@@ -1,11 +1,14 @@
 import { Buffer } from 'node:buffer';
 import { type CommandModule, usageError } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import { formatClusterFingerprint } from '../../src/protocol/membership-proof.js';
 import { getFingerprint } from '../../src/security/server-verification/fingerprint-verifier.js';
 import { readOwnCertificate } from '../security/credential-files.js';
-import { withKeyring } from '../security/offline-keyring-access.js';
+import { withKeyring } from '../security/with-keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
+
+const toCurlPin = (fingerprint: string): string =>
+  `sha256//${Buffer.from(fingerprint, 'base64url').toString('base64')}`;
 
 export const command: CommandModule = {
   usage: {
@@ -31,8 +34,9 @@ export const command: CommandModule = {
   },
 
   async run({ session, options }) {
-    const [form = 'fingerprint', other] = (['pem', 'curl'] as const).filter((name) => options[name] === true);
-    if (other) throw usageError('fingerprint', 'cannot use both --pem and --curl');
+    const requestedForms = (['pem', 'curl'] as const).filter((name) => options[name] === true);
+    if (requestedForms.length > 1) throw usageError('fingerprint', 'cannot use both --pem and --curl');
+    const form = requestedForms[0] ?? 'fingerprint';
     const isForCluster = options['cluster'] === true;
     if (isForCluster && form === 'pem') {
       throw usageError('fingerprint', 'cannot use both --pem and --cluster');
@@ -43,13 +47,13 @@ export const command: CommandModule = {
     const pin = getFingerprint(certificate);
     const { state } = trustStore;
     const admins = [...state.members.keys()].filter((key) => state.getRole(key) === 'admin');
-    const pins = [pin, ...(isForCluster ? admins : [])];
+    const pins = isForCluster ? [pin, ...admins] : [pin];
     const forms = {
       fingerprint: isForCluster ? formatClusterFingerprint(trustStore) : trustStore.self,
       pem: certificate.toString().trimEnd(),
-      curl: pins.map((one) => `sha256//${Buffer.from(one, 'base64url').toString('base64')}`).join(';'),
+      curl: pins.map(toCurlPin).join(';'),
     };
-    await print(`${session.json ? JSON.stringify(forms) : forms[form]}\n`);
+    await printResult(session, forms, `${forms[form]}\n`);
     if (!isSecure(config)) {
       printDiagnostic(
         `security is off at ${config.name}: the peer uses this key only once security.mode is "required"`,

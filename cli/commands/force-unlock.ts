@@ -1,6 +1,6 @@
 import { type CommandModule, getArgument } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { printDiagnostic, print, formatName } from '../output.js';
+import { printDiagnostic, printResult, formatName } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -21,7 +21,7 @@ export const command: CommandModule = {
     const lines = holders.map(
       ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${formatName(by)}\n`,
     );
-    await print(session.json ? `${JSON.stringify(value)}\n` : lines.join(''));
+    await printResult(session, value, lines.join(''));
     if (holders.length > 0) return EXIT.done;
     printDiagnostic(`the lock ${formatName(name)} is not held`);
     return EXIT.notFound;

@@ -1,9 +1,10 @@
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { CommandModule } from '../command.js';
 import { formatName, print } from '../output.js';
-import { formatPeerState, formatTable } from '../format/table.js';
+import { formatPeerState, formatTable, type TableCell } from '../format/table.js';
 import { formatLinkFailure } from '../format/link-failure.js';
 import { isUnencrypted } from '../format/security.js';
+import type { PeerInfo } from '../../src/contract/schemas/status.js';
 
 export const command: CommandModule = {
   usage: {
@@ -18,31 +19,14 @@ export const command: CommandModule = {
 
   async run({ session }) {
     const client = await session.connect();
-    const { value } = await client.call('getPeers', {});
+    const { value: peers } = await client.call('getPeers', {});
     if (session.json) {
-      await print(`${JSON.stringify(value)}\n`);
+      await print(`${JSON.stringify(peers)}\n`);
       return undefined;
     }
-    const peers = value;
+
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
-    const hasLabels = peers.some(({ labels }) => labels);
-    const hasRoles = peers.some(({ peerRole }) => peerRole);
-    const rows = peers.map((peer) => [
-      peer.url ?? (peer.temporary ? '(temporary)' : '-'),
-      peer.id ?? '-',
-      peer.name ?? '-',
-      formatPeerState(peer.state),
-      peer.rttMs === null ? '-' : `${peer.rttMs.toFixed(1)} ms`,
-      ...(hasKeys ? [peer.fingerprint ?? (isUnencrypted(peer) ? 'not encrypted' : '-')] : []),
-      ...(hasRoles ? [peer.peerRole ?? (peer.id === null ? '-' : 'admin')] : []),
-      ...(hasLabels ? [formatLabels(peer.labels).join(' ') || '-'] : []),
-    ]);
-    const optional = [
-      ...(hasKeys ? ['fingerprint'] : []),
-      ...(hasRoles ? ['role'] : []),
-      ...(hasLabels ? ['labels'] : []),
-    ];
-    await print(formatTable(['url', 'id', 'name', 'state', 'round trip', ...optional], rows));
+    await print(formatPeers(peers, hasKeys));
     for (const { url, name, failure } of peers) {
       if (failure) {
         await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, session.command)}\n`);
@@ -51,3 +35,36 @@ export const command: CommandModule = {
     return undefined;
   },
 };
+
+function formatPeers(peers: readonly PeerInfo[], hasKeys: boolean): string {
+  const columns: Record<string, (peer: PeerInfo) => TableCell> = {
+    url: formatUrl,
+    id: ({ id }) => id ?? '-',
+    name: ({ name }) => name ?? '-',
+    state: ({ state }) => formatPeerState(state),
+    'round trip': ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`),
+  };
+  if (hasKeys) columns['fingerprint'] = formatFingerprint;
+  if (peers.some(({ peerRole }) => peerRole)) columns['role'] = formatRole;
+  if (peers.some(({ labels }) => labels)) {
+    columns['labels'] = ({ labels }) => formatLabels(labels).join(' ') || '-';
+  }
+  const formats = Object.values(columns);
+  const rows = peers.map((peer) => formats.map((format) => format(peer)));
+  return formatTable(Object.keys(columns), rows);
+}
+
+function formatUrl({ url, temporary }: PeerInfo): string {
+  if (url !== null) return url;
+  return temporary ? '(temporary)' : '-';
+}
+
+function formatFingerprint(peer: PeerInfo): string {
+  if (isUnencrypted(peer)) return 'not encrypted';
+  return peer.fingerprint ?? '-';
+}
+
+function formatRole({ id, peerRole }: PeerInfo): string {
+  if (peerRole) return peerRole;
+  return id === null ? '-' : 'admin';
+}

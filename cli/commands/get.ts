@@ -59,9 +59,8 @@ async function printSiblings(client: Connection, key: string, session: CliSessio
   const values = value.map(formatSibling);
   if (session.json) {
     await print(`{"values":[${values.join(',')}],"context":${JSON.stringify(context)}}\n`);
-  } else {
-    const lines = values.map((text) => `${text}\n`).join('');
-    await print(values.length === 0 ? '' : `${lines}context ${String(context)}\n`);
+  } else if (values.length > 0) {
+    await print(`${values.join('\n')}\ncontext ${String(context)}\n`);
   }
   if (values.length === 0) throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
   return undefined;

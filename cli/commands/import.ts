@@ -31,6 +31,7 @@ import type { CallPipeline } from '../bulk-load/call-pipeline.js';
 import { createImportPipeline, ImportWriter } from '../import-export/import-writer.js';
 import { readInput } from '../import-export/read-input.js';
 import { BucketMapper } from '../import-export/bucket-mapper.js';
+import { pluralize } from '../../src/reporting/format.js';
 
 export const command: CommandModule = {
   usage: {
@@ -65,8 +66,8 @@ export const command: CommandModule = {
       });
     }
     const isStrict = context.options['strict'] === true;
-    const isChecked = isStrict || (format === 'ndjson' && startsWithHeader(head));
-    if (!isChecked) {
+    const isExport = format === 'ndjson' && startsWithHeader(head);
+    if (!isStrict && !isExport) {
       const job = await Import.open(context, { file: path, format, size });
       return job.send(chunks);
     }
@@ -204,7 +205,8 @@ class Import {
     for await (const { entries, position } of this.#read(chunks)) {
       for (const line of entries) {
         inventory.add(line);
-        const routed = isManifest(line) ? undefined : this.#route(line, progress);
+        if (isManifest(line)) continue;
+        const routed = this.#route(line, progress);
         if (!routed) continue;
         if (this.#isExpired(routed.record)) this.#expiredCount++;
         else await this.#getLoader(routed, progress).add([routed.record]);
@@ -268,14 +270,14 @@ class Import {
   }
 
   #summarize(seconds: number): void {
-    const parts = [`${formatCount(this.#written, 'key')} written in ${formatSeconds(seconds)}`];
-    if (this.#expiredCount > 0) parts.push(`${formatCount(this.#expiredCount, 'expired key')} skipped`);
+    const parts = [`${pluralize(this.#written, 'key')} written in ${formatSeconds(seconds)}`];
+    if (this.#expiredCount > 0) parts.push(`${pluralize(this.#expiredCount, 'expired key')} skipped`);
     if (this.#invalidCount > 0) parts.push(`${this.#formatInvalidCount()} skipped`);
     printDiagnostic(parts.join(', '));
   }
 
   #formatInvalidCount(): string {
-    return formatCount(this.#invalidCount, `bad ${this.#unit}`);
+    return pluralize(this.#invalidCount, `bad ${this.#unit}`);
   }
 }
 
@@ -286,6 +288,3 @@ async function createClusterClock(client: Connection): Promise<() => number> {
   const offsetMs = now - performance.now();
   return () => performance.now() + offsetMs;
 }
-
-const formatCount = (number: number, unit: string): string =>
-  `${number.toLocaleString('en-US')} ${unit}${number === 1 ? '' : 's'}`;

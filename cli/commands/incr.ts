@@ -1,5 +1,5 @@
 import { COMMIT_FLAGS, type CommandModule } from '../command.js';
-import { updateCounter, COUNTER_TTL } from '../command-helpers/incr-decr.js';
+import { updateCounter, COUNTER_TTL } from '../command-helpers/update-counter.js';
 
 export const command: CommandModule = {
   usage: {

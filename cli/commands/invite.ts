@@ -1,7 +1,7 @@
 import { type Labels, parseLabels } from '../../src/model/placement/selectors.js';
 import { type CommandModule, getTextOption, parseTtlOption, usageError } from '../command.js';
 import { formatDuration } from '../format/units.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import type { OptionsOf } from '../../src/contract/operations/operation-map.js';
 
@@ -41,8 +41,9 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('invite', { ttlMs, url, role, labels });
     const { invitation } = value;
-    await print(`${session.json ? JSON.stringify(value) : invitation}\n`);
-    printDiagnostic(`(single use, valid for ${ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs)})`);
+    await printResult(session, value, `${invitation}\n`);
+    const validity = ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs);
+    printDiagnostic(`(single use, valid for ${validity})`);
     if (isLoopbackUrl(invitation)) {
       printDiagnostic(
         'that address is reachable only from this machine: for other machines, set "host": "0.0.0.0" or pass --address',
@@ -53,9 +54,11 @@ export const command: CommandModule = {
 };
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
-function parseLabelOptions(given: readonly string[] | undefined): Labels | undefined {
-  const labels = given && parseLabels(given);
-  if (Object.keys(labels ?? {}).length === (given?.length ?? 0)) return labels;
+function parseLabelOptions(texts: readonly string[] | undefined): Labels | undefined {
+  if (!texts) return undefined;
+  const labels = parseLabels(texts);
+  // A repeated name yields fewer labels than texts.
+  if (labels && Object.keys(labels).length === texts.length) return labels;
   throw usageError(
     'invite',
     'each --label must have the form name=value, such as shop=lyon, and a different name',

@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline';
 import { isTruncated, isInvitation } from '../../src/protocol/invitation.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import { type CommandModule, getRestArguments } from '../command.js';
-import { printDiagnostic, print, formatName } from '../output.js';
+import { printDiagnostic, printResult, formatName } from '../output.js';
 import { command as addPeer } from './add-peer.js';
 
 /**
@@ -24,18 +24,15 @@ export const command: CommandModule = {
     const words = getRestArguments(context, 0);
     // Join the arguments, because line wrapping in a terminal may have split the invitation into several
     // words.
-    const given = words.join('');
-    const isFromStdin = given === '' || given === '-';
-    if (!isFromStdin && words.length === 1 && !isInvitation(given) && !INVITATION_FRAGMENT.test(given)) {
-      return addPeer.run(context);
-    }
+    const argument = words.join('');
+    const isFromStdin = argument === '' || argument === '-';
+    const mayBeInvitation = words.length > 1 || isInvitation(argument) || INVITATION_FRAGMENT.test(argument);
+    if (!isFromStdin && !mayBeInvitation) return addPeer.run(context);
     const { redeemInvitation } = await import('../security/redeem-invitation.js');
-    const { joined, remarks } = await redeemInvitation(
-      context.session,
-      isFromStdin ? await readInvitation() : given,
-    );
+    const invitation = isFromStdin ? await readInvitation() : argument;
+    const { joined, remarks } = await redeemInvitation(context.session, invitation);
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
-    await print(`${context.session.json ? JSON.stringify(joined) : text}\n`);
+    await printResult(context.session, joined, `${text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
     if (joined.role !== 'admin' || labels !== '') {
       printDiagnostic(formatName(`role ${joined.role}, labels ${labels || 'none'}`));
@@ -52,7 +49,8 @@ async function readInvitation(): Promise<string> {
   if (input.isTTY) printDiagnostic('paste the invitation:');
   for await (const piece of createInterface({ input })) {
     invitation += piece;
-    if (!isTruncated(invitation) || (piece === '' && invitation !== '')) break;
+    const isCancelled = piece === '' && invitation !== '';
+    if (isCancelled || !isTruncated(invitation)) break;
     if (input.isTTY) printDiagnostic('paste the rest of the invitation (or press Enter to cancel):');
   }
   return invitation;

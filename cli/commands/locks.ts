@@ -1,5 +1,5 @@
 import type { CommandModule } from '../command.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
@@ -20,9 +20,7 @@ export const command: CommandModule = {
       by,
       String(fencingToken ?? 'waiting'),
     ]);
-    await print(
-      session.json ? `${JSON.stringify(value)}\n` : formatTable(['lock', 'mode', 'peer', 'token'], rows),
-    );
+    await printResult(session, value, formatTable(['lock', 'mode', 'peer', 'token'], rows));
     return undefined;
   },
 };

@@ -1,5 +1,5 @@
 import { getArgument, type CommandModule } from '../command.js';
-import { formatName, printDiagnostic, print } from '../output.js';
+import { formatName, printDiagnostic, printResult } from '../output.js';
 import type { Config } from '../../src/config/config.js';
 
 export const command: CommandModule = {
@@ -23,7 +23,7 @@ export const command: CommandModule = {
     const evict = context.options['evict'] === true;
     const { value: lastCopies } = await client.call('removePeer', peer, evict ? { evict } : {});
     const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
-    await print(session.json ? `${JSON.stringify(json)}\n` : 'OK\n');
+    await printResult(session, json, 'OK\n');
     if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));
     if (client.url.startsWith('https:')) printReminder(evict, (await session.target()).secureConfig);
     return undefined;
@@ -36,9 +36,10 @@ export const command: CommandModule = {
  */
 function printReminder(isEvicted: boolean, config: Config | undefined): void {
   if (!isEvicted) {
-    return printDiagnostic(
+    printDiagnostic(
       'the peer is still a member and replicates through other peers: use --evict to end its membership',
     );
+    return;
   }
   printDiagnostic(
     'members and tokens created by the evicted peer stay valid: review getPeers and token list',

@@ -12,7 +12,7 @@ import {
 } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatSeconds } from '../import-export/progress.js';
-import { formatName, print, printDiagnostic, warnIfPattern } from '../output.js';
+import { formatName, printResult, printDiagnostic, warnIfPattern } from '../output.js';
 import { checkBuckets, checkRange, findTarget, waitUntilCaughtUp } from '../restore/check-cluster.js';
 import { RestoreJob } from '../restore/restore-job.js';
 import type { RestorePlan } from '../restore/restore-plan.js';
@@ -76,7 +76,7 @@ export const command: CommandModule = {
       ...summarize(job.reports),
       seconds,
     };
-    await print(session.json ? `${JSON.stringify(result)}\n` : formatReports(job.reports));
+    await printResult(session, result, formatReports(job.reports));
     if (!session.json) {
       printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
     }

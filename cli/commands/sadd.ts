@@ -1,5 +1,5 @@
 import type { CommandModule } from '../command.js';
-import { changeMembers } from '../command-helpers/sadd-srem.js';
+import { changeSetMembers } from '../command-helpers/change-set-members.js';
 
 export const command: CommandModule = {
   usage: {
@@ -10,5 +10,5 @@ export const command: CommandModule = {
     details: 'Prints the number of new members. An add wins over a concurrent remove.',
     examples: ['policies sadd article travel history --bucket tags'],
   },
-  run: (context) => changeMembers('sadd', context),
+  run: (context) => changeSetMembers('sadd', context),
 };

@@ -15,8 +15,11 @@ import {
   parseTtlOption,
   TTL_FLAG,
 } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import { toJsonText, stripFinalNewline, type ValueMode } from '../value-text.js';
+
+/** Matches text in braces or brackets. */
+const LOOKS_LIKE_JSON = /^\s*[{[].*[}\]]\s*$/s;
 
 export const command: CommandModule = {
   usage: {
@@ -72,8 +75,8 @@ export const command: CommandModule = {
     };
     const client = await session.connect();
     const reply = await client.call('set', key, value, session.rawOptions(writeOptions));
-    await print(session.json ? `${JSON.stringify(reply.value)}\n` : 'OK\n');
-    if (mode === 'auto' && isQuoted(value) && /^\s*[{[].*[}\]]\s*$/s.test(String(input))) {
+    await printResult(session, reply.value, 'OK\n');
+    if (mode === 'auto' && isQuoted(value) && LOOKS_LIKE_JSON.test(String(input))) {
       printDiagnostic(STORED_AS_TEXT);
     }
     return undefined;
@@ -116,15 +119,15 @@ async function readValue(context: CommandContext): Promise<string | Uint8Array> 
       hint: 'use only one of them',
     });
   }
-  return decodeContent(context, file === '-' ? await readStdin() : await readFileBytes(file), file);
+  const content = file === '-' ? await readStdin() : await readFileBytes(file);
+  return decodeContent(context, content, file);
 }
 
 /** @throws RumeurError `VALUE_INVALID` if text was requested and the content is not UTF-8 */
 function decodeContent(context: CommandContext, bytes: Uint8Array, source: string): string | Uint8Array {
   if (context.options['bytes'] === true) return bytes;
-  return isUtf8(bytes) || getValueMode(context) !== 'auto'
-    ? stripFinalNewline(decodeUtf8(bytes, source))
-    : bytes;
+  if (!isUtf8(bytes) && getValueMode(context) === 'auto') return bytes;
+  return stripFinalNewline(decodeUtf8(bytes, source));
 }
 
 async function readFileBytes(file: string): Promise<Uint8Array> {

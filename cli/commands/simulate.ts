@@ -1,6 +1,6 @@
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { parseExperimentOptions } from '../simulate/options.js';
 import { formatReport } from '../simulate/report.js';
 import { SimulationProgress } from '../simulate/progress.js';
@@ -47,7 +47,7 @@ export const command: CommandModule = {
     const clock = new SimulationProgress();
     const result = runExperiment(parseExperimentOptions(options), (progress) => clock.update(progress));
     clock.end();
-    await print(session.json ? `${JSON.stringify(result)}\n` : formatReport(result));
+    await printResult(session, result, formatReport(result));
     return result.convergenceMs === null ? EXIT.timedOut : EXIT.done;
   },
 };

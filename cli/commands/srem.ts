@@ -1,5 +1,5 @@
 import type { CommandModule } from '../command.js';
-import { changeMembers } from '../command-helpers/sadd-srem.js';
+import { changeSetMembers } from '../command-helpers/change-set-members.js';
 
 export const command: CommandModule = {
   usage: {
@@ -11,5 +11,5 @@ export const command: CommandModule = {
       <key>.`,
     examples: ['policies srem article history --bucket tags'],
   },
-  run: (context) => changeMembers('srem', context),
+  run: (context) => changeSetMembers('srem', context),
 };

@@ -1,6 +1,6 @@
 import { type CommandModule, getTextOption } from '../command.js';
 import { allowHandover, waitForShutdown } from '../shutdown.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
 /** The longest time that a peer spends on its clients before the handover starts. */
@@ -52,11 +52,10 @@ export const command: CommandModule = {
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
     if (isSecure(config)) {
-      await (await import('../security/startup-banner.js')).logStartupBanner(config, peer.port, session.self);
+      const { logStartupBanner } = await import('../security/startup-banner.js');
+      await logStartupBanner(config, peer.port, session.self);
     }
-    await print(
-      session.json ? `${JSON.stringify({ ready: true, name, url, id })}\n` : `ready ${name} ${url} ${id}\n`,
-    );
+    await printResult(session, { ready: true, name, url, id }, `ready ${name} ${url} ${id}\n`);
     await stopped;
     await peer.close();
     return undefined;

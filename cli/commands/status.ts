@@ -10,10 +10,11 @@ import { formatGossipStats } from '../format/gossip-stats.js';
 import { formatLeader } from '../format/leader-status.js';
 import { formatLatencyTable } from '../format/latency.js';
 import { formatFailure, formatPlacementLines, formatWarning } from '../format/placement.js';
-import { print, formatName } from '../output.js';
+import { printResult, formatName } from '../output.js';
 import { formatLagLines, formatPeersTable, formatSyncSummary } from '../format/sync-status.js';
 import { formatTable } from '../format/table.js';
 import { formatSecurityStatus } from '../format/security.js';
+import { formatNumber, pluralize } from '../../src/reporting/format.js';
 
 export const command: CommandModule = {
   usage: {
@@ -42,13 +43,13 @@ export const command: CommandModule = {
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
       const cluster = await fetchClusterStatus(client);
-      await print(session.json ? `${JSON.stringify(cluster)}\n` : formatClusterStatus(cluster));
+      await printResult(session, cluster, formatClusterStatus(cluster));
       return undefined;
     }
     const { value: status } = await client.call('status', session.eventOptions());
     const hasMembers = status.fingerprint !== undefined && !session.json;
     const members = hasMembers ? (await client.call('getPeers', {})).value : [];
-    await print(session.json ? `${JSON.stringify(status)}\n` : formatStatus(status, Date.now(), members));
+    await printResult(session, status, formatStatus(status, Date.now(), members));
     return undefined;
   },
 };
@@ -59,8 +60,10 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
   const lines = [
     `${pc.bold(formatName(name))}  ${url}  ${id}`,
     `cluster ${formatName(cluster)}, version ${version}, storage ${storage}, durability ${durability}, up ${formatDuration(uptimeMs)}`,
-    ...(status.labels ? [formatName(`labels ${formatLabels(status.labels).join(' ')}`)] : []),
-    ...(status.restoredBackup ? [`rebuilt from backup ${formatName(status.restoredBackup)}`] : []),
+  ];
+  if (status.labels) lines.push(formatName(`labels ${formatLabels(status.labels).join(' ')}`));
+  if (status.restoredBackup) lines.push(`rebuilt from backup ${formatName(status.restoredBackup)}`);
+  lines.push(
     ...formatSecurityStatus(status, members, now),
     ...formatDisk(status, now),
     ...formatMemory(status),
@@ -69,7 +72,7 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     ...formatDns(status, now),
     ...formatProblems(status),
     formatSyncSummary(status),
-  ];
+  );
   const buckets = Object.entries(status.buckets).map(([bucket, info]) => [
     bucket,
     info.policy,
@@ -78,15 +81,9 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
     { styled: formatBucketState(info) },
   ]);
   for (const [bucket, { policy, access }] of Object.entries(status.placement ?? {})) {
-    if (!Object.hasOwn(status.buckets, bucket)) {
-      buckets.push([
-        bucket,
-        policy,
-        '-',
-        '-',
-        `held by other peers${access === 'none' ? ', not usable here' : ''}`,
-      ]);
-    }
+    if (Object.hasOwn(status.buckets, bucket)) continue;
+    const state = access === 'none' ? 'held by other peers, not usable here' : 'held by other peers';
+    buckets.push([bucket, policy, '-', '-', state]);
   }
   const parts = [
     lines.join('\n'),
@@ -118,9 +115,10 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
  */
 function formatProblems(status: Status): string[] {
   const { buckets, readOnly, replacedMembers = [], refusedPeers = [], bucketWarnings = [] } = status;
-  const errors = Object.values(buckets).flatMap(({ writeError }) =>
-    writeError && !readOnly && writeError.code !== 'MEMORY_FULL' ? formatFailure(writeError) : [],
-  );
+  const errors = Object.values(buckets)
+    .flatMap(({ writeError }) => writeError ?? [])
+    .filter(({ code }) => !readOnly && code !== 'MEMORY_FULL')
+    .map(formatFailure);
   return [
     ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
@@ -159,8 +157,9 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
   );
   if (disk.salvaged !== undefined) {
     const { restored, unreadable } = disk.salvaged;
-    const found = `the store was corrupt: ${restored.toLocaleString('en-US')} ${restored === 1 ? 'unreplicated write was' : 'unreplicated writes were'} restored`;
-    const lost = `${unreadable.toLocaleString('en-US')} section${unreadable === 1 ? '' : 's'} could not be read`;
+    const verb = restored === 1 ? 'was' : 'were';
+    const found = `the store was corrupt: ${pluralize(restored, 'unreplicated write')} ${verb} restored`;
+    const lost = `${pluralize(unreadable, 'section')} could not be read`;
     lines.push(pc.yellow(unreadable === 0 ? found : `${found}, ${lost}`));
   }
   return lines;
@@ -174,9 +173,8 @@ function formatBackup({ backup, uptimeMs }: Status): string[] {
   const line = `backup every ${formatDuration(everyMs)}, ${last}`;
   const lines = [isBackupOverdue(backup, uptimeMs) ? pc.red(`${line}, overdue`) : line];
   if (lastError) {
-    lines.push(
-      pc.red(formatName(`backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`)),
-    );
+    const failure = `backup failed ${formatDuration(lastError.ageMs)} ago, ${lastError.message}`;
+    lines.push(pc.red(formatName(failure)));
   }
   return lines;
 }
@@ -189,7 +187,8 @@ function formatConnectors({ connectors = [] }: Status): string[] {
   );
   const problems = listConnectorProblems({ connectors }).map(({ code, sentence, detail, hint }) => {
     const paint = code === 'CONNECTOR_PAUSED' ? pc.yellow : pc.red;
-    return `${paint(formatName(`${sentence}. ${detail}`))}\n  ${formatName(hint)}`;
+    const problem = formatName(`${sentence}. ${detail}`);
+    return `${paint(problem)}\n  ${formatName(hint)}`;
   });
   return [...states, ...problems];
 }
@@ -209,10 +208,12 @@ function formatMemory({ memory }: Status): string[] {
 function formatTombstones({ buckets }: Status, now: number): string[] {
   return Object.entries(buckets).flatMap(([bucket, { tombstones, gcBlockedBy }]) => {
     if (tombstones === 0) return [];
-    const deleted = `bucket ${bucket}: ${tombstones.toLocaleString('en-US')} ${tombstones === 1 ? 'tombstone is' : 'tombstones are'} kept`;
+    const subject = tombstones === 1 ? 'tombstone is' : 'tombstones are';
+    const pronoun = tombstones === 1 ? 'it' : 'them';
+    const deleted = `bucket ${bucket}: ${formatNumber(tombstones)} ${subject} kept`;
     const waiting = gcBlockedBy.map(
       ({ peer, name, since }) =>
-        ` until ${formatName(name)} (${peer}) confirms ${tombstones === 1 ? 'it' : 'them'}, last report ${formatDuration(now - since)} ago`,
+        ` until ${formatName(name)} (${peer}) confirms ${pronoun}, last report ${formatDuration(now - since)} ago`,
     );
     return [deleted + waiting.join(',\n  and')];
   });

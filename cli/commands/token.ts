@@ -10,9 +10,11 @@ import {
   parseTtlOption,
   usageError,
 } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
 import { formatExpiry } from '../format/security.js';
+
+const OWNER_ONLY_MODE = 0o600;
 
 export const command: CommandModule = {
   usage: {
@@ -65,18 +67,18 @@ async function create(context: CommandContext, name: string): Promise<void> {
   };
   const out = getTextOption(context, 'out');
   const client = await session.connect();
-  const buckets = Object.keys((await client.call('buckets', {})).value);
+  const { value: buckets } = await client.call('buckets', {});
   const issue = async (): Promise<NewToken> => (await client.call('createToken', name, tokenOptions)).value;
-  const created: TokenInfo & { token?: string } = await (out === undefined
-    ? issue()
-    : writeTokenFile(out, issue));
-  await print(`${session.json ? JSON.stringify(created) : (created.token ?? 'OK')}\n`);
-  printDiagnostic(
-    `(${out === undefined ? 'shown only once' : `saved in ${out}`}, valid ${formatExpiry(created.expiresAt)})`,
-  );
+  const created: TokenInfo & { token?: string } =
+    out === undefined ? await issue() : await writeTokenFile(out, issue);
+  await printResult(session, created, `${created.token ?? 'OK'}\n`);
+  const note = out === undefined ? 'shown only once' : `saved in ${out}`;
+  printDiagnostic(`(${note}, valid ${formatExpiry(created.expiresAt)})`);
   // An unknown bucket is a warning and not an error, because the bucket may be added later.
-  for (const { bucket } of created.grants.flatMap((grant) => parseGrant(grant) ?? [])) {
-    if (![...buckets, EVERYWHERE, TOPICS, CLUSTER].includes(bucket)) {
+  const validNames = [...Object.keys(buckets), EVERYWHERE, TOPICS, CLUSTER];
+  const grants = created.grants.flatMap((grant) => parseGrant(grant) ?? []);
+  for (const { bucket } of grants) {
+    if (!validNames.includes(bucket)) {
       printDiagnostic(`this peer has no bucket ${bucket}; the grant syntax is <permissions> <bucket>:<keys>`);
     }
   }
@@ -84,7 +86,7 @@ async function create(context: CommandContext, name: string): Promise<void> {
 
 /** Creates the file before requesting the token, so that no token is issued if the file cannot be created. */
 async function writeTokenFile(path: string, issue: () => Promise<NewToken>): Promise<TokenInfo> {
-  const file = await open(path, 'wx', 0o600).catch((cause: unknown) => {
+  const file = await open(path, 'wx', OWNER_ONLY_MODE).catch((cause: unknown) => {
     throw new RumeurError('ARGUMENT_INVALID', `cannot create ${path} (${getErrorCode(cause)})`, {
       cause,
       hint: 'choose a file that does not exist yet, in a directory that you can write to',
@@ -112,13 +114,11 @@ async function list({ session }: CommandContext): Promise<void> {
     formatExpiry(expiresAt),
     grants.join('; '),
   ]);
-  await print(
-    session.json ? `${JSON.stringify(tokens)}\n` : formatTable(['name', 'id', 'valid', 'grants'], rows),
-  );
+  await printResult(session, tokens, formatTable(['name', 'id', 'valid', 'grants'], rows));
 }
 
 async function revoke({ session }: CommandContext, name: string): Promise<void> {
   const client = await session.connect();
   const { count } = (await client.call('revokeToken', name, {})).value;
-  await print(session.json ? `${JSON.stringify({ count })}\n` : `${count} revoked\n`);
+  await printResult(session, { count }, `${count} revoked\n`);
 }

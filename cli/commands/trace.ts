@@ -3,7 +3,7 @@ import { getNamesById } from '../../src/reporting/health/peer-conditions.js';
 import type { ClusterStatus, Trace } from '../../src/contract/schemas/diagnostics.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getArgument } from '../command.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import { formatTable } from '../format/table.js';
 
 export const command: CommandModule = {
@@ -25,9 +25,7 @@ export const command: CommandModule = {
       client.call('trace', last.version, { bucket, shard }),
       client.call('clusterStatus', {}),
     ]);
-    await print(
-      session.json ? `${JSON.stringify(trace.value)}\n` : formatTrace(trace.value, clusterStatus.value),
-    );
+    await printResult(session, trace.value, formatTrace(trace.value, clusterStatus.value));
     return undefined;
   },
 };
@@ -42,10 +40,9 @@ function formatTrace({ bucket, arrivals }: Trace, clusterStatus: ClusterStatus):
     getPeerName(from),
     String(hops ?? '-'),
   ]);
+  const reached = new Set(arrivals.map(({ peer }) => peer));
   const others = clusterStatus.peers
-    .filter(
-      (one) => !arrivals.some(({ peer }) => peer === one.id) && isKnownTarget(clusterStatus, one, bucket),
-    )
+    .filter((peer) => !reached.has(peer.id) && isKnownTarget(clusterStatus, peer, bucket))
     .map(({ name, status }) => [name, '-', status ? 'not yet' : 'no response', '-', '-']);
   return formatTable(['peer', 'after', 'via', 'from', 'hops'], [...rows, ...others]);
 }

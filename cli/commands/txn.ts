@@ -10,7 +10,7 @@ import type { TransactionItem } from '../../src/contract/types/transactions.js';
 export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'a JSON array of checks and writes, as for POST /txn; - reads it from stdin']],
-    options: [COMMIT_FLAGS[1]],
+    options: COMMIT_FLAGS.filter(([flags]) => flags.startsWith('--idempotency-key')),
     details: `Each item has a "key", an optional "bucket", and one more field: "version" checks the key (null
       means absent), "value" sets it, "deleted": true deletes it, and "incr" adds to it. A transfer is
       [{"bucket":"eu","key":"alice","incr":-5}, {"bucket":"us","key":"bob","incr":5}]. The buckets must be

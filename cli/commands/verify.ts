@@ -1,7 +1,7 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 import type { CliSession } from '../session.js';
 import { comparePeers, formatComparisons } from '../verify/compare-peers.js';
 
@@ -20,8 +20,7 @@ export const command: CommandModule = {
     if (options['store'] === true) return verifyStore(session, peer);
     const comparisons = await comparePeers(session, peer);
     const isEqual = comparisons.every(({ result }) => result === 'equal');
-    const json = (): string => `${JSON.stringify({ equal: isEqual, comparisons })}\n`;
-    await print(session.json ? json() : formatComparisons(comparisons));
+    await printResult(session, { equal: isEqual, comparisons }, formatComparisons(comparisons));
     return isEqual ? EXIT.done : EXIT.refused;
   },
 };
@@ -34,7 +33,6 @@ async function verifyStore(session: CliSession, peer: string | undefined): Promi
   const { checkStore, formatStoreReport } = await import('../verify/check-store.js');
   const report = await checkStore(session);
   const isSound = report.problems.length === 0;
-  const json = (): string => `${JSON.stringify({ sound: isSound, ...report })}\n`;
-  await print(session.json ? json() : formatStoreReport(report));
+  await printResult(session, { sound: isSound, ...report }, formatStoreReport(report));
   return isSound ? EXIT.done : EXIT.refused;
 }

@@ -2,7 +2,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandModule, getRestArguments } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatRecoveryPlan, formatRecoveryResult, formatVoters } from '../format/leader-status.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 
 export const command: CommandModule = {
   usage: {
@@ -32,29 +32,29 @@ export const command: CommandModule = {
     const [bucket, ...peers] = getRestArguments(context, 0);
     const isRecovery = options['recoverQuorum'] === true;
     const acceptDataLoss = options['acceptDataLoss'] === true;
-    if (isRecovery ? bucket === undefined || peers.length > 0 : acceptDataLoss) {
+    const isValidRecovery = isRecovery && bucket !== undefined && peers.length === 0;
+    const hasRecoveryOption = isRecovery || acceptDataLoss;
+    if (hasRecoveryOption && !isValidRecovery) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
         'quorum recovery requires --recover-quorum and a bucket name, and does not accept a list of peers',
       );
     }
     const client = await session.connect();
-    const show = (value: unknown, text: string): Promise<void> =>
-      print(session.json ? `${JSON.stringify(value)}\n` : text);
     if (acceptDataLoss) {
       const { value } = await client.call('recoverQuorum', { bucket, acceptDataLoss });
-      await show(value, formatRecoveryResult(String(bucket), value));
+      await printResult(session, value, formatRecoveryResult(String(bucket), value));
       return undefined;
     }
     if (isRecovery) {
       const { value } = await client.call('recoverQuorum', { bucket, dryRun: true });
-      await show(value, formatRecoveryPlan(String(bucket), value));
+      await printResult(session, value, formatRecoveryPlan(String(bucket), value));
       return EXIT.refused;
     }
     const reply =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await reply).value;
-    await show(leadership, formatVoters(leadership));
+    await printResult(session, leadership, formatVoters(leadership));
     return undefined;
   },
 };

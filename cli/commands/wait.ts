@@ -2,7 +2,7 @@ import type { Status, SyncCheck } from '../../src/contract/schemas/status.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';
-import { printDiagnostic, print } from '../output.js';
+import { printDiagnostic, printResult } from '../output.js';
 import type { CliSession } from '../session.js';
 import { retry } from '../../src/contract/retry.js';
 import { pollUntil } from '../../src/contract/poll-until.js';
@@ -38,7 +38,7 @@ export const command: CommandModule = {
     if (disconnected > 0) {
       printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
     }
-    await print(session.json ? '{"inSync":true}\n' : 'in sync\n');
+    await printResult(session, { inSync: true }, 'in sync\n');
     return undefined;
   },
 };
@@ -83,20 +83,19 @@ async function buildTimeoutError(
   const diverged = linked.filter(({ behind, ahead }) => behind + ahead > 0);
   const behind = diverged.reduce((max, peer) => Math.max(max, peer.behind), 0);
   const hasRefusedBuckets = linked.some(({ refused }) => refused !== undefined);
-  const reasons = [
-    ...(linked.length === 0 ? ['no other peer is connected'] : []),
-    ...(timedOut > 0 ? ['a connected peer is not responding'] : []),
-    ...linked.flatMap(({ name, url, refused = {} }) =>
-      Object.entries(refused).map(
-        ([bucket, why]) => `bucket '${bucket}' is not replicated with ${name ?? url ?? '?'}, ${why}`,
-      ),
-    ),
-    ...(diverged.length > 0
-      ? [
-          `${diverged.length} of ${linked.length} connected peers differ, and up to ${behind} writes are missing here`,
-        ]
-      : []),
-  ];
+  const reasons: string[] = [];
+  if (linked.length === 0) reasons.push('no other peer is connected');
+  if (timedOut > 0) reasons.push('a connected peer is not responding');
+  for (const { name, url, refused = {} } of linked) {
+    for (const [bucket, why] of Object.entries(refused)) {
+      reasons.push(`bucket '${bucket}' is not replicated with ${name ?? url ?? '?'}, ${why}`);
+    }
+  }
+  if (diverged.length > 0) {
+    reasons.push(
+      `${diverged.length} of ${linked.length} connected peers differ, and up to ${behind} writes are missing here`,
+    );
+  }
   if (reasons.length === 0 && unsynced.length > 0) {
     reasons.push(`no other holder of ${unsynced.join(', ')} is linked, or a new copy is still incomplete`);
   }

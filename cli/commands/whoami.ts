@@ -1,5 +1,5 @@
 import type { CommandModule } from '../command.js';
-import { print, formatName } from '../output.js';
+import { printResult, formatName } from '../output.js';
 import { formatExpiry } from '../format/security.js';
 
 export const command: CommandModule = {
@@ -13,10 +13,10 @@ export const command: CommandModule = {
     const client = await session.connect();
     const { value } = await client.call('whoami', {});
     const { name, grants, expiresAt } = value;
-    const identity = `${name ?? 'anonymous (no token)'}${expiresAt === null ? '' : `, ${formatExpiry(expiresAt)}`}`;
-    await print(
-      `${session.json ? JSON.stringify(value) : [identity, ...grants].map(formatName).join('\n  ')}\n`,
-    );
+    let identity = name ?? 'anonymous (no token)';
+    if (expiresAt !== null) identity += `, ${formatExpiry(expiresAt)}`;
+    const lines = [identity, ...grants].map(formatName);
+    await printResult(session, value, `${lines.join('\n  ')}\n`);
     return undefined;
   },
 };

@@ -11,7 +11,7 @@ import { usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatTable } from '../format/table.js';
 import { TerminalLine } from '../import-export/progress.js';
-import { escapeControlCharacters, formatName, print, printDiagnostic } from '../output.js';
+import { escapeControlCharacters, formatName, print, printResult, printDiagnostic } from '../output.js';
 import type { CliSession } from '../session.js';
 import { waitForShutdown } from '../shutdown.js';
 
@@ -38,13 +38,14 @@ export async function request(
 ): Promise<void> {
   await withDatabase(session, async (db) => {
     await REQUESTS[action](db, name);
-    if (session.json || (action !== 'retry' && action !== 'resync')) return;
+    const needsRunner = action === 'retry' || action === 'resync';
+    if (session.json || !needsRunner) return;
     const { state } = await connectors.getConnector(db, name);
     if (state === 'paused' || state === 'stopped') {
       printDiagnostic(`connector '${name}' is ${state}; the ${action} starts when it runs again`);
     }
   });
-  await print(session.json ? `${JSON.stringify({ name, action })}\n` : 'OK\n');
+  await printResult(session, { name, action }, 'OK\n');
 }
 
 type ShownConnector = connectors.ConnectorStatus & { readonly deadLetterList?: connectors.DeadLetter[] };
@@ -52,15 +53,18 @@ type ShownConnector = connectors.ConnectorStatus & { readonly deadLetterList?: c
 export async function show(
   session: CliSession,
   name: string | undefined,
-  isDetailed: boolean,
+  action: 'list' | 'status',
 ): Promise<void> {
+  const isDetailed = action === 'status';
   const all = await withDatabase(session, async (db): Promise<ShownConnector[]> => {
     const found =
       name === undefined ? await connectors.listConnectors(db) : [await connectors.getConnector(db, name)];
     if (!isDetailed) return found;
-    return Promise.all(
-      found.map(async (one) => ({ ...one, deadLetterList: await connectors.listDeadLetters(db, one.name) })),
-    );
+    const detailed = found.map(async (status) => {
+      const deadLetterList = await connectors.listDeadLetters(db, status.name);
+      return { ...status, deadLetterList };
+    });
+    return Promise.all(detailed);
   });
   if (session.json) return print(`${JSON.stringify(name === undefined ? all : all[0])}\n`);
   if (all.length === 0) {
@@ -71,7 +75,8 @@ export async function show(
     Object.keys(CONNECTOR_COLUMNS).map((title) => title.toLowerCase()),
     all.map((status) => Object.values(CONNECTOR_COLUMNS).map((format) => format(status))),
   );
-  await print(table + (isDetailed ? all.map(formatErrors).join('') : ''));
+  await print(table);
+  if (isDetailed) await print(all.map(formatErrors).join(''));
 }
 
 function formatErrors({ name, lastError, deadLetterList = [] }: ShownConnector): string {
@@ -98,9 +103,9 @@ async function loadDefinitions(
     throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
   }
   const all = file === undefined ? (await session.config()).connectors : await loadConnectors(file);
-  const [first, ...others] = (Object.entries(all ?? {}) as NamedDefinition[]).filter(
-    ([one]) => one === (name ?? one),
-  );
+  let definitions = Object.entries(all ?? {}) as NamedDefinition[];
+  if (name !== undefined) definitions = definitions.filter(([connector]) => connector === name);
+  const [first, ...others] = definitions;
   if (first) return [first, ...others];
   const wanted = name === undefined ? 'connectors' : `connector named ${JSON.stringify(name)}`;
   throw new RumeurError('NOT_FOUND', `${file ?? 'the config'} defines no ${wanted}`, {
@@ -114,7 +119,8 @@ export async function verify(
   file: string | undefined,
   repair: boolean,
 ): Promise<number> {
-  const [[, definition]] = await loadDefinitions(session, name, file);
+  const [named] = await loadDefinitions(session, name, file);
+  const [, definition] = named;
   const progress = new TerminalLine('verify');
   const onProgress = (checked: number): void => progress.show(() => `checked ${pluralize(checked, 'key')}`);
   const result = await withDatabase(session, (db) =>
@@ -126,10 +132,10 @@ export async function verify(
   const notes = [
     `checked ${pluralize(checked, 'key')}`,
     differenceCount === 0 ? 'no differences' : pluralize(differenceCount, 'difference'),
-    ...(rows.length < differenceCount ? [`the first ${rows.length} are listed`] : []),
-    ...(isRepaired && differenceCount > 0 ? ['repaired'] : []),
   ];
-  await print(session.json ? `${JSON.stringify(result)}\n` : `${table}${notes.join(', ')}\n`);
+  if (rows.length < differenceCount) notes.push(`the first ${rows.length} are listed`);
+  if (isRepaired && differenceCount > 0) notes.push('repaired');
+  await printResult(session, result, `${table}${notes.join(', ')}\n`);
   return differenceCount === 0 || isRepaired ? EXIT.done : EXIT.refused;
 }
 
@@ -143,11 +149,11 @@ export async function run(
   const definitions = await loadDefinitions(session, name, file);
   const runnerName = `${hostname()}:${process.pid}`;
   await withDatabase(session, async (db) => {
-    const names = definitions.map(([one]) => one);
-    await print(
-      session.json
-        ? `${JSON.stringify({ ready: true, runner: runnerName, connectors: names })}\n`
-        : `ready ${runnerName} ${names.join(' ')}\n`,
+    const names = definitions.map(([connector]) => connector);
+    await printResult(
+      session,
+      { ready: true, runner: runnerName, connectors: names },
+      `ready ${runnerName} ${names.join(' ')}\n`,
     );
     const runs = definitions.map(([connector, definition]) =>
       connectors.runConnector(db, connector, definition, {

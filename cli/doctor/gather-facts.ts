@@ -24,6 +24,9 @@ import { fetchClusterStatus } from '../cluster-status.js';
 import type { CliSession } from '../session.js';
 import { buildLocalUrl } from '../target-peer.js';
 
+const HTTP_PORT = 80;
+const HTTPS_PORT = 443;
+
 export interface Facts {
   /** In milliseconds since 1970. */
   readonly now: number;
@@ -67,7 +70,8 @@ export async function gatherFacts(session: CliSession): Promise<Facts> {
   const base = { now: Date.now(), command: session.command };
   let local: LocalFacts | undefined;
   try {
-    if ((await session.target()).isFromConfig) local = await readLocalFacts(await session.config());
+    const { isFromConfig } = await session.target();
+    if (isFromConfig) local = await readLocalFacts(await session.config());
   } catch (thrown) {
     const configError = toRumeurError(thrown);
     if (configError.code !== 'CONFIG_INVALID') throw configError;
@@ -81,24 +85,28 @@ export async function gatherFacts(session: CliSession): Promise<Facts> {
     return { ...base, ...(local && { local }), running: { status, cluster, peers } };
   } catch (thrown) {
     const statusError = toRumeurError(thrown);
-    return { ...base, statusError, ...(local && { local, stopped: await readStoppedFacts(local.config) }) };
+    if (!local) return { ...base, statusError };
+    return { ...base, statusError, local, stopped: await readStoppedFacts(local.config) };
   }
 }
 
 async function readLocalFacts(config: Config): Promise<LocalFacts> {
   const { tls, cluster } = config;
-  const paths = [
-    ['tls.certFile', tls.certFile, true],
-    ['tls.caFile', tls.caFile, true],
-    ['tls.keyFile', tls.keyFile, false],
-    ['cluster.secretFile', cluster.secretFile, false],
-  ] as const;
+  const paths = {
+    'tls.certFile': tls.certFile,
+    'tls.caFile': tls.caFile,
+    'tls.keyFile': tls.keyFile,
+    'cluster.secretFile': cluster.secretFile,
+  };
   const files: LocalFacts['files'][number][] = [];
-  for (const [setting, path, hasCertificates] of paths) {
+  for (const [setting, path] of Object.entries(paths)) {
     if (path === undefined) continue;
     try {
       const text = await readFile(path, 'utf8');
-      if (hasCertificates) files.push({ setting, expiresAt: readExpiry(text, setting === 'tls.caFile') });
+      // A chain expires when any of its certificates does.
+      if (setting === 'tls.certFile') files.push({ setting, expiresAt: Math.min(...listExpiries(text)) });
+      // A bundle of CAs may keep an old CA beside its successor.
+      if (setting === 'tls.caFile') files.push({ setting, expiresAt: Math.max(...listExpiries(text)) });
     } catch (error) {
       files.push({ setting, error: toRumeurError(error).message });
     }
@@ -106,40 +114,52 @@ async function readLocalFacts(config: Config): Promise<LocalFacts> {
   return { config, files, variableWarnings: new EnvironmentOverrides(process.env, false).warnings };
 }
 
-/** A chain expires when any certificate does. A bundle of CAs may keep an old CA beside its successor. */
-function readExpiry(pem: string, isBundle: boolean): number {
+function listExpiries(pem: string): number[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [pem];
-  const times = blocks.map((block) => Date.parse(new X509Certificate(block).validTo));
-  return isBundle ? Math.max(...times) : Math.min(...times);
+  return blocks.map((block) => Date.parse(new X509Certificate(block).validTo));
 }
 
 async function readStoppedFacts(config: Config): Promise<StoppedFacts> {
-  const { host, port, peers, advertise, storage, dataDir, cluster, buckets } = config;
-  const listenError = await tryListening(host, port);
-  const dns = await Promise.all(peers.flatMap((entry) => parseDnsEntry(entry) ?? []).map(resolveEntry));
-  const ownUrls = [host, ...(isWildcardHost(host) ? listOwnAddresses() : [])].map((address) =>
-    buildLocalUrl(address, port),
-  );
-  const others = [
-    ...peers.filter((entry) => !isDnsEntry(entry)),
-    ...dns.flatMap(({ addresses }) => addresses),
-  ].filter((url) => url !== advertise && !ownUrls.some((own) => isSameAddress(url, own)));
-  const network = { listenError, dns, seeds: await Promise.all([...new Set(others)].map(dialSeed)) };
-  if (storage === 'memory') return { ...network, storeError: undefined };
+  const listenError = await tryListening(config.host, config.port);
+  const dnsEntries = config.peers.flatMap((entry) => parseDnsEntry(entry) ?? []);
+  const dns = await Promise.all(dnsEntries.map(resolveEntry));
+  const seeds = await Promise.all(listSeedUrls(config, dns).map(dialSeed));
+  const network = { listenError, dns, seeds };
+  if (config.storage === 'memory') return { ...network, storeError: undefined };
   // A peer that holds the port may be writing to the store, which would then look corrupt.
-  const storeError =
-    listenError?.code === 'IN_USE'
-      ? undefined
-      : await checkStoreOpens(dataDir, { cluster: cluster.name, buckets }).then(
-          () => undefined,
-          toRumeurError,
-        );
+  const storeError = listenError?.code === 'IN_USE' ? undefined : await tryOpeningStore(config);
+  const diskCheckup = await measureDataDir(config.dataDir);
+  return { ...network, storeError, ...diskCheckup };
+}
+
+/** Lists the distinct addresses of the configured peers, except those of this peer. */
+function listSeedUrls({ host, port, peers, advertise }: Config, dns: readonly DnsEntry[]): string[] {
+  const ownHosts = isWildcardHost(host) ? [host, ...listOwnAddresses()] : [host];
+  const ownUrls = ownHosts.map((address) => buildLocalUrl(address, port));
+  const isOwn = (url: string): boolean => url === advertise || ownUrls.some((own) => isSameAddress(url, own));
+  const listed = peers.filter((entry) => !isDnsEntry(entry));
+  const resolved = dns.flatMap(({ addresses }) => addresses);
+  const urls = new Set([...listed, ...resolved]);
+  return [...urls].filter((url) => !isOwn(url));
+}
+
+async function tryOpeningStore({ dataDir, cluster, buckets }: Config): Promise<RumeurError | undefined> {
+  try {
+    await checkStoreOpens(dataDir, { cluster: cluster.name, buckets });
+    return undefined;
+  } catch (error) {
+    return toRumeurError(error);
+  }
+}
+
+async function measureDataDir(dataDir: string): Promise<DiskCheckup> {
   // The peer creates a missing data directory in its nearest existing parent.
   let directory = dataDir;
   while (!existsSync(directory) && directory !== dirname(directory)) directory = dirname(directory);
-  const { disk, ...rest } = await measureDisk(directory);
-  const usedBytes = directory === dataDir ? disk?.usedBytes : undefined;
-  return { ...network, storeError, ...rest, ...(disk && { disk: { ...disk, usedBytes: usedBytes ?? 0 } }) };
+  const checkup = await measureDisk(directory);
+  if (directory === dataDir || !checkup.disk) return checkup;
+  // The files in a parent are not the peer's.
+  return { disk: { ...checkup.disk, usedBytes: 0 } };
 }
 
 async function tryListening(host: string, port: number): Promise<RumeurError | undefined> {
@@ -167,10 +187,10 @@ async function resolveEntry(peers: DnsPeers): Promise<DnsEntry> {
 async function dialSeed(url: string): Promise<StoppedFacts['seeds'][number]> {
   const { hostname, port, protocol } = new URL(url);
   const signal = AbortSignal.timeout(CHECKUP_TIMEOUT_MS);
-  const socket = connect(
-    Number(port) || (protocol === 'https:' ? 443 : 80),
-    hostname.replace(/^\[|\]$/g, ''),
-  );
+  const defaultPort = protocol === 'https:' ? HTTPS_PORT : HTTP_PORT;
+  // A URL has brackets around an IPv6 address.
+  const address = hostname.replace(/^\[|\]$/g, '');
+  const socket = connect(Number(port) || defaultPort, address);
   try {
     await once(socket, 'connect', { signal });
     return { url };

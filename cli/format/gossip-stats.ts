@@ -1,8 +1,13 @@
+import { formatNumber, pluralize } from '../../src/reporting/format.js';
+
 function formatBytes(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const size = bytes / 1024 ** power;
-  return `${power === 0 ? String(size) : size.toFixed(1)} ${units[power] ?? ''}`;
+  if (bytes < 1024) return `${bytes} B`;
+  let size = bytes / 1024;
+  for (const unit of ['KiB', 'MiB', 'GiB']) {
+    if (size < 1024) return `${size.toFixed(1)} ${unit}`;
+    size /= 1024;
+  }
+  return `${size.toFixed(1)} TiB`;
 }
 
 /**
@@ -15,11 +20,15 @@ export function formatGossipStats(counters: Readonly<Record<string, number>>): s
   const lines = [...formatReceived(getCounter), ...formatSent(getCounter)];
   if (lines.length === 0) return [];
   const usefulBytes = getCounter('usefulBytesReceived') + getCounter('deltaBytesReceived');
+  const formatCounter = (name: string): string => formatNumber(getCounter(name));
+  const grafts = `${formatCounter('graftsSent')} sent, ${formatCounter('graftsReceived')} received`;
+  const prunes = `${formatCounter('prunesSent')} sent, ${formatCounter('prunesReceived')} received`;
+  const sent = formatBytes(getCounter('bytesSent'));
+  const received = formatBytes(getCounter('bytesReceived'));
   return [
     ...lines,
-    `broadcast tree: grafts (links added) ${formatCount(getCounter('graftsSent'))} sent, ${formatCount(getCounter('graftsReceived'))} received; ` +
-      `prunes (links removed) ${formatCount(getCounter('prunesSent'))} sent, ${formatCount(getCounter('prunesReceived'))} received`,
-    `${formatBytes(getCounter('bytesSent'))} sent; ${formatBytes(getCounter('bytesReceived'))} received, ${formatBytes(usefulBytes)} of it new writes`,
+    `broadcast tree: grafts (links added) ${grafts}; prunes (links removed) ${prunes}`,
+    `${sent} sent; ${received} received, ${formatBytes(usefulBytes)} of it new writes`,
   ];
 }
 
@@ -30,15 +39,12 @@ function formatReceived(getCounter: Counter): string[] {
   const byDeltas = getCounter('deltaEntriesReceived');
   const usefulPushes = getCounter('pushesReceived') - duplicates;
   if (usefulPushes + duplicates + byDeltas === 0) return [];
-  const copies = `${formatCount(duplicates)} ${duplicates === 1 ? 'duplicate' : 'duplicates'}`;
+  const copies = pluralize(duplicates, 'duplicate');
   const redundancy = (duplicates / Math.max(1, usefulPushes)).toFixed(2);
   const hops = getCounter('hops') / getCounter('hopsCounted');
-  return [
-    `received ${formatWrites(usefulPushes)} by push and ${formatCount(byDeltas)} by anti-entropy; ${copies}, redundancy ${redundancy}`,
-    ...(Number.isNaN(hops)
-      ? []
-      : [`${hops.toFixed(1)} hops on average, ${formatCount(getCounter('hopsMax'))} at most`]),
-  ];
+  const summary = `received ${pluralize(usefulPushes, 'write')} by push and ${formatNumber(byDeltas)} by anti-entropy; ${copies}, redundancy ${redundancy}`;
+  if (Number.isNaN(hops)) return [summary];
+  return [summary, `${hops.toFixed(1)} hops on average, ${formatNumber(getCounter('hopsMax'))} at most`];
 }
 
 function formatSent(getCounter: Counter): string[] {
@@ -46,9 +52,5 @@ function formatSent(getCounter: Counter): string[] {
   const byDeltas = getCounter('deltaEntriesSent');
   return pushed + byDeltas === 0
     ? []
-    : [`sent ${formatWrites(pushed)} by push and ${formatCount(byDeltas)} by anti-entropy`];
+    : [`sent ${pluralize(pushed, 'write')} by push and ${formatNumber(byDeltas)} by anti-entropy`];
 }
-
-const formatCount = (number: number): string => number.toLocaleString('en-US');
-
-const formatWrites = (number: number): string => `${formatCount(number)} write${number === 1 ? '' : 's'}`;

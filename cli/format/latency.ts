@@ -2,17 +2,25 @@ import type { LatencyStats, Percentiles } from '../../src/contract/schemas/statu
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { type TableCell, formatTable } from './table.js';
+import { MINUTE_MS } from '../../src/model/base/time-units.js';
+
+/** A basis point is a hundredth of a percent. */
+const BASIS_POINTS = 10_000;
 
 /** Formats recent write latency and success rate. Returns an empty string if there were no writes. */
 export function formatLatencyTable({ writes, replication }: LatencyStats): string {
-  const rows: TableCell[][] = [
-    ...(writes
-      ? [['local writes', formatCount(writes), formatRate(writes.successRate), ...formatPercentiles(writes)]]
-      : []),
-    ...(replication
-      ? [['replicated writes', formatCount(replication), '', ...formatPercentiles(replication)]]
-      : []),
-  ];
+  const rows: TableCell[][] = [];
+  if (writes) {
+    rows.push([
+      'local writes',
+      formatCount(writes),
+      formatRate(writes.successRate),
+      ...formatPercentiles(writes),
+    ]);
+  }
+  if (replication) {
+    rows.push(['replicated writes', formatCount(replication), '', ...formatPercentiles(replication)]);
+  }
   if (rows.length === 0) return '';
   return formatTable(['last 5 minutes', 'count', 'succeeded', 'p50', 'p95', 'p99'], rows).trimEnd();
 }
@@ -21,7 +29,8 @@ const formatCount = (times: Percentiles): string => times.count.toLocaleString('
 
 /** Formats the success rate. It is rounded down, so that a single failure never shows as 100%. */
 function formatRate(rate: number): TableCell {
-  const text = `${Math.floor(rate * 10_000) / 100}%`;
+  const basisPoints = Math.floor(rate * BASIS_POINTS);
+  const text = `${basisPoints / 100}%`;
   return { styled: rate === 1 ? pc.green(text) : pc.yellow(text) };
 }
 
@@ -31,5 +40,5 @@ const formatPercentiles = ({ p50Ms, p95Ms, p99Ms }: Percentiles): string[] =>
 function formatTime(ms: number | null): string {
   if (ms === null) return '-';
   if (ms < 1000) return `${ms} ms`;
-  return ms < 60_000 ? `${ms / 1000} s` : formatDuration(ms);
+  return ms < MINUTE_MS ? `${ms / 1000} s` : formatDuration(ms);
 }

@@ -33,12 +33,15 @@ export function formatLeader({
   const leaderName = leader ? `${formatName(leader.name)} leads` : withoutLeader;
   const linked = `${voters.filter((voter) => voter.linked).length} of ${voters.length} voters are linked`;
   const tolerance = failureTolerance < 0 ? pc.red('no quorum') : `${failureTolerance || 'no'} more may fail`;
-  return [
-    `${leaderName} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : ''}`,
-    ...(nextVoters ? [`the voters are changing to ${formatNames(nextVoters.map(({ name }) => name))}`] : []),
-    ...(transactions ? [formatTransactions(transactions)] : []),
-    ...(warning === undefined ? [] : [pc.yellow(formatName(warning))]),
-  ].join('\n  ');
+  const backlog = uncommitted > 0 ? `; uncommitted writes: ${uncommitted}` : '';
+  const lines = [`${leaderName} in term ${term}; this peer is ${role}, ${linked}, ${tolerance}${backlog}`];
+  if (nextVoters) {
+    const names = nextVoters.map(({ name }) => name);
+    lines.push(`the voters are changing to ${formatNames(names)}`);
+  }
+  if (transactions) lines.push(formatTransactions(transactions));
+  if (warning !== undefined) lines.push(pc.yellow(formatName(warning)));
+  return lines.join('\n  ');
 }
 
 export function formatVoters(leadership: Leadership): string {
@@ -55,7 +58,9 @@ export function formatVoters(leadership: Leadership): string {
     voter.id,
     getVoterState(voter) + (voter.replaces === undefined ? '' : `, replaces ${voter.replaces}`),
   ]);
-  return `${formatLeader(leadership)}\n${rows.length === 0 ? '' : `\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`}`;
+  const summary = `${formatLeader(leadership)}\n`;
+  if (rows.length === 0) return summary;
+  return `${summary}\n${formatTable(['voter', 'url', 'id', 'state'], rows)}`;
 }
 
 const formatLogState = ({ commitIndex, uncommitted, missing }: QuorumRecoveryResult): string => `\

@@ -18,7 +18,8 @@ import { formatTable } from './table.js';
 /** Formats a write error of a bucket. A conflict or a missing copy also makes reads fail. */
 export function formatFailure(error: WriteError): string {
   const affectsReads = error.code === 'BUCKET_CONFLICT' || error.code === 'BUCKET_UNAVAILABLE';
-  return pc.red(formatName(`${affectsReads ? 'reads and ' : ''}writes fail, ${formatWriteError(error)}`));
+  const subject = affectsReads ? 'reads and writes' : 'writes';
+  return pc.red(formatName(`${subject} fail, ${formatWriteError(error)}`));
 }
 
 export function formatWarning(warning: BucketWarning): string {
@@ -43,35 +44,38 @@ export function formatBucketDetails(details: BucketDetails): string {
   const lines = [
     `${pc.bold(name)}  ${toQualifiedName(details)}`,
     formatName(`policy ${policy}, ${describePlacement(details)}`),
-    `${origin(createdAt)}${revision > 1 ? `, revision ${revision}` : ''}`,
+    revision > 1 ? `${origin(createdAt)}, revision ${revision}` : origin(createdAt),
     ...conflicts.map(
       (other) =>
         `conflicts with ${toQualifiedName(other)}: policy ${other.policy}, ${origin(other.createdAt)}`,
     ),
   ];
-  const rows = listHolderRows(details).map((row) => [
-    row.name,
-    row.zone ?? '-',
-    row.state,
-    ...(shards === null ? [] : [row.shards.join(' ')]),
-  ]);
-  const head = ['holder', 'zone', 'state', ...(shards === null ? [] : ['shards'])];
+  const head = ['holder', 'zone', 'state'];
+  if (shards !== null) head.push('shards');
+  const rows = listHolderRows(details).map((holder) => {
+    const cells = [holder.name, holder.zone ?? '-', holder.state];
+    if (shards !== null) cells.push(holder.shards.join(' '));
+    return cells;
+  });
   return `${lines.join('\n')}\n\n${formatTable(head, rows)}`;
 }
 
 /** @throws RumeurError `BUCKET_CONFLICT` or `INVALID_STATE`, if the deletion would fail with it */
-export function formatDeletePlan(given: string, details: BucketDetails): string {
+export function formatDeletePlan(requestedName: string, details: BucketDetails): string {
   const { name, conflicts } = details;
-  if (given === name && conflicts.length > 0) throw createConflictError(name, [details, ...conflicts]);
+  if (requestedName === name && conflicts.length > 0) {
+    throw createConflictError(name, [details, ...conflicts]);
+  }
   if (details.revision === 0) {
-    throw new RumeurError('INVALID_STATE', `bucket '${given}' is declared only in config files`, {
+    throw new RumeurError('INVALID_STATE', `bucket '${requestedName}' is declared only in config files`, {
       hint: 'remove it from the config of each peer, and restart the peer',
     });
   }
-  const holders = [...new Set(listHolderRows(details).map((row) => formatName(row.name)))];
-  return `Nothing was done. With --accept-data-loss, every peer deletes ${given} permanently:
-  - the data is erased${holders.length > 0 ? ` at ${formatList(holders)}` : ''}
+  const holders = new Set(listHolderRows(details).map((row) => formatName(row.name)));
+  const where = holders.size > 0 ? ` at ${formatList([...holders])}` : '';
+  return `Nothing was done. With --accept-data-loss, every peer deletes ${requestedName} permanently:
+  - the data is erased${where}
   - an offline peer erases it when it returns
-  - only a backup or an export can bring it back: export ${name}.ndjson --bucket ${given}
+  - only a backup or an export can bring it back: export ${name}.ndjson --bucket ${requestedName}
 `;
 }

@@ -3,9 +3,10 @@ import { isRefusal } from '../../src/model/links/link-failure.js';
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { formatName } from '../output.js';
+import { DAY_MS } from '../../src/model/base/time-units.js';
 
 /** Warn when the certificate expires within two weeks. Automatic renewal normally replaces it before then. */
-export const EXPIRY_WARNING_MS = 14 * 86_400_000;
+export const EXPIRY_WARNING_MS = 14 * DAY_MS;
 
 export const isUnencrypted = ({ state, fingerprint }: PeerInfo): boolean =>
   state === 'connected' && fingerprint === undefined;
@@ -25,7 +26,8 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
   if (plain.length > 0) lines.push(pc.yellow(`links not encrypted: ${plain.join(', ')}`));
   for (const { name, url, failure } of members) {
     if (failure && isRefusal(failure)) {
-      lines.push(pc.red(`no link with ${formatName(name ?? url ?? '-')}: ${formatName(failure.message)}`));
+      const peer = formatName(name ?? url ?? '-');
+      lines.push(pc.red(`no link with ${peer}: ${formatName(failure.message)}`));
     }
   }
   const leftMs = certificateExpiresAt - now;
@@ -40,5 +42,6 @@ export function formatSecurityStatus(status: Status, members: readonly PeerInfo[
 /** Formats the expiry of a token. */
 export function formatExpiry(expiresAt: number | null): string {
   if (expiresAt === null) return 'until revoked';
-  return `${expiresAt > Date.now() ? 'until' : 'expired'} ${new Date(expiresAt).toISOString().slice(0, 16)}Z`;
+  const time = new Date(expiresAt).toISOString().slice(0, 'YYYY-MM-DDThh:mm'.length);
+  return expiresAt > Date.now() ? `until ${time}Z` : `expired ${time}Z`;
 }

@@ -3,6 +3,7 @@ import { CATALOG_BUCKET, TRUST_BUCKET, WRITERS_BUCKET } from '../../src/model/ba
 import { pc } from './colors.js';
 import { formatDuration } from './units.js';
 import { type TableCell, formatPeerState, formatTable } from './table.js';
+import { formatNumber, pluralize } from '../../src/reporting/format.js';
 
 /** Formats whether the peers are in sync, and how many are connected. */
 export function formatSyncSummary({ inSync, peers, unreachedSeeds = [], activeView }: Status): string {
@@ -23,7 +24,8 @@ function formatLinkTarget(connected: number, wanted: Status['activeView']): stri
   if (!wanted) return '';
   const { min, max } = wanted;
   if (connected >= min) return ', which is enough links (gossip.activeViewSize)';
-  return `; the target is ${min === max ? min : `${min} to ${max}`} links (gossip.activeViewSize)`;
+  const target = min === max ? min : `${min} to ${max}`;
+  return `; the target is ${target} links (gossip.activeViewSize)`;
 }
 
 /** Formats a table of the other peers. Returns an empty string if none are known. */
@@ -57,8 +59,11 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
  * Returns whether to show a remote peer's replication lag. The lag is hidden if the remote peer is alive but
  * not directly connected. The last replication progress that such a peer announced is too old to be useful.
  */
-const hasLagReport = ({ state, traffic, asOf }: PeerSync): boolean =>
-  traffic !== undefined || (asOf !== undefined && state !== 'alive');
+function hasLagReport({ state, traffic, asOf }: PeerSync): boolean {
+  const isLinked = traffic !== undefined;
+  if (isLinked) return true;
+  return asOf !== undefined && state !== 'alive';
+}
 
 function formatLagCells(peer: PeerSync): [string, string] {
   if (!hasLagReport(peer)) return ['', ''];
@@ -68,7 +73,7 @@ function formatLagCells(peer: PeerSync): [string, string] {
     formatWrites(behind),
     ahead === 0
       ? formatUpperBound(unconfirmed)
-      : `${formatCount(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
+      : `${formatNumber(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
   ];
 }
 
@@ -85,10 +90,10 @@ const SYSTEM_LABELS = new Map<string, string>([
 export function formatLagLines({ peers }: Status, now: number): string[] {
   return peers.filter(hasLagReport).flatMap((peer) => {
     const name = peer.url ?? peer.id;
-    const lags = Object.entries(peer.buckets).map(
-      ([bucket, lag]) =>
-        `${name}, ${SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`}: ${formatLag(lag)}${formatAge(peer, lag, now)}`,
-    );
+    const lags = Object.entries(peer.buckets).map(([bucket, lag]) => {
+      const label = SYSTEM_LABELS.get(bucket) ?? `bucket ${bucket}`;
+      return `${name}, ${label}: ${formatLag(lag)}${formatAge(peer, lag, now)}`;
+    });
     const mismatches = Object.entries(peer.refused ?? {}).map(([bucket, why]) =>
       pc.yellow(`${name}, bucket ${bucket}: not replicated, ${why}`),
     );
@@ -97,10 +102,10 @@ export function formatLagLines({ peers }: Status, now: number): string[] {
 }
 
 function formatLag({ behind, ahead }: BucketLag): string {
-  return [
-    ...(behind > 0 ? [`${formatWrites(behind)} missing here`] : []),
-    ...(ahead > 0 ? [`${formatWrites(ahead)} missing there`] : []),
-  ].join(', ');
+  const parts: string[] = [];
+  if (behind > 0) parts.push(`${formatWrites(behind)} missing here`);
+  if (ahead > 0) parts.push(`${formatWrites(ahead)} missing there`);
+  return parts.join(', ');
 }
 
 function formatAge({ asOf }: PeerSync, { since }: BucketLag, now: number): string {
@@ -117,9 +122,6 @@ function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): 
   return [`${name} ${silence}: ${formatUpperBound(unconfirmed)} may be missing there`];
 }
 
-const formatCount = (number: number): string => number.toLocaleString('en-US');
-
-export const formatWrites = (number: number): string =>
-  number === 0 ? '-' : `${formatCount(number)} write${number === 1 ? '' : 's'}`;
+export const formatWrites = (number: number): string => (number === 0 ? '-' : pluralize(number, 'write'));
 
 const formatUpperBound = (number: number): string => `up to ${formatWrites(number)}`;

@@ -19,15 +19,15 @@ export function formatTable(head: readonly string[], rows: readonly (readonly Ta
     chars: { ...BORDERLESS, middle: '  ' },
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
   });
-  columns.push(
-    ...rows.map((row) => row.map((cell) => (typeof cell === 'string' ? formatName(cell) : cell.styled))),
-  );
+  for (const row of rows) columns.push(row.map(formatCell));
   const lines = columns.toString().split('\n');
   return lines.map((line) => `${line.trimEnd()}\n`).join('');
 }
 
 /** A table cell. A plain string is escaped. `styled` text is trusted and may contain colour codes. */
 export type TableCell = string | { readonly styled: string };
+
+const formatCell = (cell: TableCell): string => (typeof cell === 'string' ? formatName(cell) : cell.styled);
 
 export function formatPeerState(state: PeerState): TableCell {
   if (state === 'connected' || state === 'alive') return { styled: pc.green(state) };

@@ -20,8 +20,10 @@ export function resolveCredentials(
   options: CredentialOptions,
 ): CredentialOptions {
   const { tokenFile = readVariable('RUMEUR_TOKEN_FILE'), fingerprint, caFile } = options;
-  if (isFromConfig && (!secureConfig || tokenFile === undefined)) return options;
-  if ((fingerprint ?? caFile) !== undefined) return { tokenFile, fingerprint, caFile };
+  const usesToken = secureConfig !== undefined && tokenFile !== undefined;
+  if (isFromConfig && !usesToken) return options;
+  // An option that verifies the peer overrides both variables, because only one method may apply.
+  if (fingerprint !== undefined || caFile !== undefined) return { tokenFile, fingerprint, caFile };
   return {
     tokenFile,
     fingerprint: readVariable('RUMEUR_FINGERPRINT'),
@@ -29,7 +31,10 @@ export function resolveCredentials(
   };
 }
 
-export const needsTls = (
+export function needsTls(
   { url, secureConfig }: TargetPeer,
   { tokenFile, fingerprint, caFile }: CredentialOptions,
-): boolean => url.startsWith('https:') || (secureConfig ?? tokenFile ?? fingerprint ?? caFile) !== undefined;
+): boolean {
+  if (url.startsWith('https:') || secureConfig) return true;
+  return [tokenFile, fingerprint, caFile].some((option) => option !== undefined);
+}

@@ -18,11 +18,12 @@ import { PROGRAM_NAME } from '../program-name.js';
 import type { CliSession } from '../session.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
-import { withKeyring } from './offline-keyring-access.js';
+import { withKeyring } from './with-keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
 const WILDCARD_HOST = '0.0.0.0';
 const DEFAULT_PORT = 3001;
+const FIRST_UNPRIVILEGED_PORT = 1024;
 
 export interface Redemption {
   readonly joined: JoinResult;
@@ -45,7 +46,8 @@ export async function redeemInvitation(session: CliSession, invitation: string):
   try {
     return await joinRunningPeer(session, invitation);
   } catch (error) {
-    if (!secureConfig || toRumeurError(error).details?.['absent'] !== true) throw error;
+    const isStopped = toRumeurError(error).details?.['absent'] === true;
+    if (!secureConfig || !isStopped) throw error;
   }
   const hasWrites = await hasStoredWrites(secureConfig.dataDir);
   const joined = await withKeyring(secureConfig, (keyring) =>
@@ -71,7 +73,8 @@ async function joinRunningPeer(session: CliSession, invitation: string): Promise
 /** Omits the buckets that were created at run time, because the peers replicate their definitions. */
 async function listConfigBuckets(client: Connection): Promise<Policies> {
   const buckets: Policies = {};
-  for (const label of (await listBuckets(client)).keys()) {
+  const listed = await listBuckets(client);
+  for (const label of listed.keys()) {
     const { id, name, policy } = (await client.call('showBucket', label, {})).value;
     if (id === CONFIG_ID) buckets[name] = { policy };
   }
@@ -95,7 +98,8 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
         },
       );
     }
-    return join(keyring, invitation, draft.cluster === undefined ? null : config.cluster.name, hasWrites);
+    const expectedCluster = draft.cluster === undefined ? null : config.cluster.name;
+    return join(keyring, invitation, expectedCluster, hasWrites);
   });
   const fullConfig = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
   await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(fullConfig, null, 2)}\n`, {
@@ -121,10 +125,12 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
  */
 async function draftConfig(url: string): Promise<ConfigInput> {
   const inviterPort = Number(new URL(url).port);
+  const firstPort = inviterPort < FIRST_UNPRIVILEGED_PORT ? DEFAULT_PORT : inviterPort;
+  const [shortHostname = 'peer'] = /^[\w-]{1,64}/.exec(hostname()) ?? [];
   return new EnvironmentOverrides(process.env, false).applyTo({
-    name: /^[\w-]{1,64}/.exec(hostname())?.[0] ?? 'peer',
+    name: shortHostname,
     host: WILDCARD_HOST,
-    port: await findNextFreePort(inviterPort < 1024 ? DEFAULT_PORT : inviterPort, WILDCARD_HOST),
+    port: await findNextFreePort(firstPort, WILDCARD_HOST),
     // Use a fixed directory instead of one named after the peer. The peer's name may change, and another
     // config on this machine may use the same name.
     dataDir: '.rumeur/rumeur',
@@ -134,19 +140,9 @@ async function draftConfig(url: string): Promise<ConfigInput> {
 /** Returns the inviter's bucket configs, without settings that do not apply on this machine. */
 function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
   try {
-    return Object.fromEntries(
-      Object.entries(parseConfig({ port: 0, buckets }, "the inviting peer's buckets").buckets).map(
-        // Drop the voter list if it contains a loopback address. The joining peer could mistake that address
-        // for its own, and would then bootstrap the leader bucket a second time. A peer that expects
-        // only one voter could do the same.
-        ([name, { voters, ...rest }]) => [
-          name,
-          !voters || (typeof voters === 'object' ? voters.some(isLoopbackUrl) : voters === 1)
-            ? rest
-            : { ...rest, voters },
-        ],
-      ),
-    );
+    const config = parseConfig({ port: 0, buckets }, "the inviting peer's buckets");
+    const entries = Object.entries(config.buckets);
+    return Object.fromEntries(entries.map(([name, bucket]) => [name, omitUnsafeVoters(bucket)]));
   } catch (error) {
     printDiagnostic(
       `${escapeControlCharacters(toRumeurError(error).message)}\nthese buckets are skipped: check that both peers run the same version`,
@@ -155,14 +151,24 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
   }
 }
 
+/**
+ * Drops the voter list if it contains a loopback address. The joining peer could mistake that address for its
+ * own, and would then bootstrap the leader bucket a second time. A peer that expects only one voter could do
+ * the same.
+ */
+function omitUnsafeVoters(bucket: Config['buckets'][string]): Config['buckets'][string] {
+  const { voters, ...rest } = bucket;
+  const isUnsafe = typeof voters === 'object' ? voters.some(isLoopbackUrl) : voters === 1;
+  return isUnsafe ? rest : bucket;
+}
+
 function listConfigDifferences(localBuckets: Policies, joined: JoinResult): string[] {
   const here = new Map(Object.entries(localBuckets));
   const there = new Map(Object.entries(toBucketConfig(joined)));
-  return [...new Set([...there.keys(), ...here.keys()])].flatMap((name) => {
-    const [localPolicy = 'missing', remotePolicy = 'missing'] = [
-      here.get(name)?.policy,
-      there.get(name)?.policy,
-    ];
+  const names = new Set([...there.keys(), ...here.keys()]);
+  return [...names].flatMap((name) => {
+    const localPolicy = here.get(name)?.policy ?? 'missing';
+    const remotePolicy = there.get(name)?.policy ?? 'missing';
     if (localPolicy === remotePolicy) return [];
     return `bucket ${name} is ${localPolicy} here and ${remotePolicy} at ${formatName(joined.members[0] ?? joined.url)}: not replicated until "buckets" matches in both configs`;
   });

@@ -25,8 +25,8 @@ export function buildSecureAccess(
   { tokenFile, fingerprint, caFile }: CredentialOptions,
   timeoutMs: number,
 ): SecureAccess {
-  const given = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
-  const buildAccess = (verifier: ServerVerifier, token = given): SecureAccess => ({
+  const tokenFromFile = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
+  const buildAccess = (verifier: ServerVerifier, token = tokenFromFile): SecureAccess => ({
     agent: new PinningAgent(verifier, timeoutMs),
     token,
   });
@@ -37,7 +37,7 @@ export function buildSecureAccess(
   }
   if (fingerprint !== undefined) return buildAccess(createFingerprintVerifier(fingerprint));
   if (caFile !== undefined) return buildAccess(createCaVerifier(readCaFile(caFile)));
-  return secureConfig
-    ? buildAccess(createOwnCertificateVerifier(secureConfig), given ?? readAdminToken(secureConfig))
-    : buildAccess(createCaVerifier());
+  if (!secureConfig) return buildAccess(createCaVerifier());
+  const token = tokenFromFile ?? readAdminToken(secureConfig);
+  return buildAccess(createOwnCertificateVerifier(secureConfig), token);
 }

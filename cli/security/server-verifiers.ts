@@ -26,7 +26,8 @@ export const createOwnCertificateVerifier = (config: Config): ServerVerifier => 
         'for a remote peer, pass --url, --token-file and --fingerprint',
       );
     }
-    if (hasFingerprint(socket, getFingerprint(readOwnCertificate(config)))) return;
+    const expected = getFingerprint(readOwnCertificate(config));
+    if (hasFingerprint(socket, expected)) return;
     const hint = 'another program is using that port, or the peer runs with a different dataDir';
     const reloadHint = config.tls.certFile === undefined ? '' : '; a new tls.certFile takes a second to load';
     throw verificationError(url, `does not have the private key of ${config.name}`, hint + reloadHint);

@@ -4,6 +4,11 @@ import { createLogger, writeLogEvent } from '../../src/runtime/logger.js';
 import { listOwnAddresses } from '../../src/security/ensure-own-certificate.js';
 import { buildLocalUrl } from '../target-peer.js';
 
+function findReachableHost(host: string): string {
+  if (!isWildcardHost(host)) return host;
+  return listOwnAddresses()[0] ?? host;
+}
+
 /**
  * Logs how clients and peers can connect to a secure peer.
  * @param self the start of a command line that targets this peer, such as `rumeur config1`
@@ -13,8 +18,7 @@ export async function logStartupBanner(
   port: number,
   self: string,
 ): Promise<void> {
-  const listed =
-    advertise ?? buildLocalUrl(isWildcardHost(host) ? (listOwnAddresses()[0] ?? host) : host, port);
+  const listed = advertise ?? buildLocalUrl(findReachableHost(host), port);
   const url = listed.replace(/^http:/, 'https:');
   const warning =
     security.mode === 'permissive' ? '; while security.mode is "permissive", neither is required' : '';

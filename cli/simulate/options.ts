@@ -2,6 +2,7 @@ import type { ExperimentOptions } from '../../simulator/experiment/options.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
 import { usageError, parseInteger } from '../command.js';
 import { parseDuration } from '../format/units.js';
+import { MINUTE_MS } from '../../src/model/base/time-units.js';
 
 /** Options as commander returns them: strings, or `undefined`. */
 type RawOptions = Readonly<Record<string, unknown>>;
@@ -24,8 +25,8 @@ const DEFAULT_DEGREE = 5;
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
 export function parseExperimentOptions(options: RawOptions): ExperimentOptions {
-  const peers = parseIntegerOption(options, 'peers', 10, 2, 10_000);
-  const writes = parseIntegerOption(options, 'writes', 100, 1, 10_000);
+  const peers = parseIntegerOption(options, 'peers', { fallback: 10, min: 2, max: 10_000 });
+  const writes = parseIntegerOption(options, 'writes', { fallback: 100, min: 1, max: 10_000 });
   if (peers * writes > MAX_ARRIVALS) {
     const max = Math.floor(MAX_ARRIVALS / peers);
     throw invalidOptionError(`--writes ${writes} is too large for ${peers} peers: the maximum is ${max}`);
@@ -33,20 +34,20 @@ export function parseExperimentOptions(options: RawOptions): ExperimentOptions {
   return {
     peers,
     degree: parseDegree(options, peers),
-    writers: parseIntegerOption(options, 'writers', peers, 1, peers),
-    loss: parseIntegerOption(options, 'loss', 0, 0, 90),
-    crash: parseIntegerOption(options, 'crash', 0, 0, 100),
+    writers: parseIntegerOption(options, 'writers', { fallback: peers, min: 1, max: peers }),
+    loss: parseIntegerOption(options, 'loss', { fallback: 0, min: 0, max: 90 }),
+    crash: parseIntegerOption(options, 'crash', { fallback: 0, min: 0, max: 100 }),
     partitionMs: parseDurationOption(options, 'partition', MAX_PARTITION_MS) ?? 0,
     delayMs: parseDurationOption(options, 'delay', MAX_DELAY_MS) ?? null,
     writes,
-    seed: parseIntegerOption(options, 'seed', 1, 0, Number.MAX_SAFE_INTEGER),
+    seed: parseIntegerOption(options, 'seed', { fallback: 1, min: 0, max: Number.MAX_SAFE_INTEGER }),
   };
 }
 
 /** Defaults to a full mesh if a real cluster of this size would form one. */
 function parseDegree(options: RawOptions, peers: number): number | 'mesh' {
   if (options['degree'] === undefined) return peers <= MAX_MESH_PEERS ? 'mesh' : DEFAULT_DEGREE;
-  const degree = parseIntegerOption(options, 'degree', DEFAULT_DEGREE, 1, 64);
+  const degree = parseIntegerOption(options, 'degree', { fallback: DEFAULT_DEGREE, min: 1, max: 64 });
   if (degree < peers) return degree;
   throw invalidOptionError(
     `--degree ${degree} is too large for ${peers} peers: a peer can have at most ${peers - 1} neighbours`,
@@ -56,9 +57,7 @@ function parseDegree(options: RawOptions, peers: number): number | 'mesh' {
 function parseIntegerOption(
   options: RawOptions,
   name: string,
-  fallback: number,
-  min: number,
-  max: number,
+  { fallback, min, max }: { fallback: number; min: number; max: number },
 ): number {
   const text = options[name];
   return text === undefined ? fallback : parseInteger('simulate', `--${name}`, text, min, max);
@@ -69,7 +68,7 @@ function parseDurationOption(options: RawOptions, name: string, maxMs: number): 
   if (text === undefined) return undefined;
   const millis = parseDuration(text);
   if (millis !== undefined && millis <= maxMs) return millis;
-  const max = maxMs < 60_000 ? `${maxMs / 1000}s` : `${maxMs / 60_000}m`;
+  const max = maxMs < MINUTE_MS ? `${maxMs / 1000}s` : `${maxMs / MINUTE_MS}m`;
   throw invalidOptionError(
     `--${name} must be a duration up to ${max}, such as ${EXAMPLES[name]}, got ${JSON.stringify(text)}`,
   );

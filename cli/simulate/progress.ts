@@ -31,8 +31,11 @@ export class SimulationProgress {
  * Formats the progress line, for example `43.2%, writes and faults, at 13.9 s of virtual time, 25 s left`.
  */
 export function formatProgress({ stage, share, virtualMs }: ExperimentProgress, ranSeconds: number): string {
-  const isKnown = stage === 'writing' && share > 0;
-  const left = isKnown ? [`${formatSeconds((ranSeconds * (1 - share)) / share)} left`] : [];
-  const at = `at ${(virtualMs / 1000).toFixed(1)} s of virtual time`;
-  return [`${(Math.floor(1000 * share) / 10).toFixed(1)}%`, STAGES[stage], at, ...left].join(', ');
+  const percent = Math.floor(1000 * share) / 10;
+  const virtualSeconds = virtualMs / 1000;
+  const line = `${percent.toFixed(1)}%, ${STAGES[stage]}, at ${virtualSeconds.toFixed(1)} s of virtual time`;
+  const canEstimate = stage === 'writing' && share > 0;
+  if (!canEstimate) return line;
+  const leftSeconds = (ranSeconds * (1 - share)) / share;
+  return `${line}, ${formatSeconds(leftSeconds)} left`;
 }

@@ -2,9 +2,12 @@ import type { ExperimentResult } from '../../simulator/experiment/options.js';
 import { TREE_WARM_UP_WRITES } from '../../simulator/experiment/measurement-window.js';
 import { pc } from '../format/colors.js';
 import { formatTable } from '../format/table.js';
+import { MINUTE_MS } from '../../src/model/base/time-units.js';
 
 /** The width of a full bar, in columns. */
 const WIDTH = 40;
+/** A lower redundancy needs no explanation. */
+const NOTABLE_REDUNDANCY = 0.1;
 
 export function formatReport(result: ExperimentResult): string {
   const { options, convergenceMs, writes, hops, redundancy, duplicates, byDeltas } = result;
@@ -44,15 +47,15 @@ export function formatReport(result: ExperimentResult): string {
       `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`,
     ],
   ];
-  return [
-    `${formatGraph(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`,
-    formatTable(['', ''], rows).split('\n').slice(1).join('\n'),
-    ...(spread.length > 0
-      ? [pc.bold('share of peers that had received a write, by time since the write')]
-      : []),
-    ...spread.map(({ afterMs, share }) => formatBar(afterMs, share)),
-    '',
-  ].join('\n');
+  const title = `${formatGraph(result)}, ${writes} writes; ${faults.join(', ')}; seed ${seed}\n`;
+  // The first line of the table is its empty header.
+  const tableLines = formatTable(['', ''], rows).split('\n').slice(1);
+  const lines = [title, ...tableLines];
+  if (spread.length > 0) {
+    lines.push(pc.bold('share of peers that had received a write, by time since the write'));
+  }
+  for (const { afterMs, share } of spread) lines.push(formatBar(afterMs, share));
+  return `${lines.join('\n')}\n`;
 }
 
 /** Example: `30.1 per write: 24.0 push, 5.1 have, 1.0 others` */
@@ -83,7 +86,7 @@ function formatWarmRows({ grown, redundancy, options }: ExperimentResult): strin
       ],
     ];
   }
-  if (redundancy < 0.1 || options.degree === 'mesh') return [];
+  if (redundancy < NOTABLE_REDUNDANCY || options.degree === 'mesh') return [];
   const cause = `no peer wrote more than ${TREE_WARM_UP_WRITES} times, so no broadcast tree formed and redundancy is close to that of flooding`;
   return [
     ['after warm-up', cause],
@@ -95,12 +98,13 @@ function formatBar(afterMs: number, share: number): string {
   const filled = Math.round(share * WIDTH);
   // Round down, so that 100% means all peers.
   const percent = Math.floor(share * 1000) / 10;
-  return `${formatTime(afterMs).padStart(8)}  ${'█'.repeat(filled)}${'·'.repeat(WIDTH - filled)} ${percent.toFixed(1)}%`;
+  const bar = '█'.repeat(filled).padEnd(WIDTH, '·');
+  return `${formatTime(afterMs).padStart(8)}  ${bar} ${percent.toFixed(1)}%`;
 }
 
 function formatTime(millis: number): string {
   if (millis < 1000) return `${Math.round(millis)} ms`;
-  return millis < 60_000 ? `${(millis / 1000).toFixed(1)} s` : `${(millis / 60_000).toFixed(1)} min`;
+  return millis < MINUTE_MS ? `${(millis / 1000).toFixed(1)} s` : `${(millis / MINUTE_MS).toFixed(1)} min`;
 }
 
 const formatKibibytes = (bytes: number): string => `${(bytes / 1024).toFixed(1)} KiB`;

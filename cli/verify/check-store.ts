@@ -67,9 +67,9 @@ export function formatStoreReport({ buckets, problems }: StoreReport): string {
   const advice =
     'when the peer reads the corrupt data, it starts a new store, fetches data from other peers and restores the writes that they lack';
   const found = problems.map(({ file, at }) => `${file}: corrupt at byte ${at}`);
-  const parts = [
-    ...(rows.length > 0 ? [formatTable(['bucket', 'keys', 'entries', 'tombstones'], rows).trimEnd()] : []),
-    problems.length > 0 ? [pc.red(found.join('\n')), '', advice].join('\n') : pc.green('the store is intact'),
-  ];
+  const parts: string[] = [];
+  if (rows.length > 0) parts.push(formatTable(['bucket', 'keys', 'entries', 'tombstones'], rows).trimEnd());
+  if (problems.length > 0) parts.push(pc.red(found.join('\n')), advice);
+  else parts.push(pc.green('the store is intact'));
   return `${parts.join('\n\n')}\n`;
 }

@@ -25,7 +25,8 @@ export async function comparePeers(
   peer: string | undefined,
 ): Promise<BucketComparison[]> {
   const client = await session.connect();
-  const timeoutMs = COMPARISON_MS * (peer === undefined ? await countLinked(client) : 1);
+  const peerCount = peer === undefined ? await countLinked(client) : 1;
+  const timeoutMs = COMPARISON_MS * peerCount;
   const buckets = await listBucketNames(client, session.options.bucket);
   const progress = new TransferProgress({ label: 'verify', total: buckets.length, unit: 'buckets' });
   const comparisons: BucketComparison[] = [];
@@ -43,7 +44,8 @@ export async function comparePeers(
         // A comparison with one peer covers only the local copies.
         if (peer === undefined) printDiagnostic(formatName(`warning: skipped ${bucket}: ${message}`));
       }
-      progress.update(++done, done);
+      done++;
+      progress.update(done, done);
     }
   } finally {
     clearInterval(timer);
@@ -72,15 +74,15 @@ async function listBucketNames(client: Connection, bucket: string | undefined): 
 
 /** Formats a table of the comparisons, followed by the differing keys. */
 export function formatComparisons(comparisons: readonly BucketComparison[]): string {
-  const rows = comparisons.map((one) => [
-    formatPeer(one),
-    formatBucket(one),
-    formatResult(one.result),
-    formatCount(one.behind),
-    formatCount(one.ahead),
-    formatCount(one.result === 'refused' ? null : one.differences),
-    one.roundTrips.toLocaleString('en-US'),
-    one.bytes.toLocaleString('en-US'),
+  const rows = comparisons.map((comparison) => [
+    formatPeer(comparison),
+    formatBucket(comparison),
+    formatResult(comparison.result),
+    formatCount(comparison.behind),
+    formatCount(comparison.ahead),
+    formatCount(comparison.result === 'refused' ? null : comparison.differences),
+    comparison.roundTrips.toLocaleString('en-US'),
+    comparison.bytes.toLocaleString('en-US'),
   ]);
   const head = [
     'peer',
@@ -93,11 +95,9 @@ export function formatComparisons(comparisons: readonly BucketComparison[]): str
     'bytes',
   ];
   const remarks = [...comparisons.flatMap(formatRemarks), ...describeSkippedShards(comparisons)];
-  const parts = [
-    formatTable(head, rows).trimEnd(),
-    ...(remarks.length > 0 ? [remarks.join('\n')] : []),
-    formatVerdict(comparisons),
-  ];
+  const parts = [formatTable(head, rows).trimEnd()];
+  if (remarks.length > 0) parts.push(remarks.join('\n'));
+  parts.push(formatVerdict(comparisons));
   return `${parts.join('\n\n')}\n`;
 }
 
@@ -114,14 +114,13 @@ function formatVerdict(comparisons: readonly BucketComparison[]): string {
 }
 
 function describeSkippedShards(comparisons: readonly BucketComparison[]): string[] {
-  return [...new Map(comparisons.map(({ bucket, shards = 1 }) => [bucket, shards]))].flatMap(
-    ([bucket, shards]) => {
-      const { size } = new Set(comparisons.filter((one) => one.bucket === bucket).map(({ shard }) => shard));
-      return size < shards
-        ? `bucket ${bucket}: compared ${size} of ${shards} shards; the others have no second copy to compare with`
-        : [];
-    },
-  );
+  const shardCounts = new Map(comparisons.map(({ bucket, shards = 1 }) => [bucket, shards]));
+  return [...shardCounts].flatMap(([bucket, shards]) => {
+    const ofBucket = comparisons.filter((comparison) => comparison.bucket === bucket);
+    const { size } = new Set(ofBucket.map(({ shard }) => shard));
+    if (size >= shards) return [];
+    return `bucket ${bucket}: compared ${size} of ${shards} shards; the others have no second copy to compare with`;
+  });
 }
 
 const formatBucket = ({ bucket, shard }: BucketComparison): string =>

@@ -16,7 +16,8 @@ function formatPath(path: readonly PropertyKey[]): string {
     .map((step) => {
       if (typeof step === 'number') return `[${step}]`;
       const name = String(step);
-      return /^[\w$-]+$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
+      const isPlainName = /^[\w$-]+$/.test(name);
+      return isPlainName ? `.${name}` : `[${JSON.stringify(name)}]`;
     })
     .join('')
     .replace(/^\./, '');
@@ -42,10 +43,10 @@ export function toProblems(issues: readonly z.core.$ZodIssue[], schema: z.ZodTyp
   return issues.flatMap((issue): ConfigProblem[] => {
     if (issue.code === 'unrecognized_keys') {
       json ??= z.toJSONSchema(schema, { io: 'input' });
-      const known = listFieldNames(json, issue.path);
+      const fieldNames = listFieldNames(json, issue.path);
       return issue.keys.map((name) => ({
         path: [...issue.path, name],
-        text: describeUnknownField(name, known),
+        text: describeUnknownField(name, fieldNames),
       }));
     }
     if (issue.code === 'invalid_key') {
@@ -79,14 +80,17 @@ function listFieldNames(schema: JsonSchema, path: readonly PropertyKey[]): strin
   return typeof node === 'object' ? Object.keys(node.properties ?? {}) : [];
 }
 
-function describeUnknownField(name: string, known: readonly string[]): string {
-  if (known.length === 0) return 'unknown field';
-  const nearest = closest(name.toLowerCase(), known);
-  const near =
-    distance(name.toLowerCase(), nearest.toLowerCase()) <= Math.max(2, Math.floor(name.length / 3));
-  return near
+/** A longer name may have more typos and still get a suggestion. */
+const CHARS_PER_TYPO = 3;
+
+function describeUnknownField(name: string, fieldNames: readonly string[]): string {
+  if (fieldNames.length === 0) return 'unknown field';
+  const nearest = closest(name.toLowerCase(), fieldNames);
+  const maxEdits = Math.max(2, Math.floor(name.length / CHARS_PER_TYPO));
+  const edits = distance(name.toLowerCase(), nearest.toLowerCase());
+  return edits <= maxEdits
     ? `unknown field; did you mean ${nearest}?`
-    : `unknown field; valid fields: ${known.join(', ')}`;
+    : `unknown field; valid fields: ${fieldNames.join(', ')}`;
 }
 
 const HINT = 'docs/reference/config.md lists every field';
@@ -97,10 +101,8 @@ const HINT = 'docs/reference/config.md lists every field';
  */
 export function configError(source: string, problems: readonly ConfigProblem[]): RumeurError {
   const lines = problems.map(({ path, text }) => (path.length === 0 ? text : `${formatPath(path)}: ${text}`));
-  const summary =
-    lines.length === 1
-      ? (lines[0] ?? '')
-      : [`${lines.length} problems`, ...lines.map((line) => `  ${line}`)].join('\n');
+  if (lines.length !== 1) lines.unshift(`${lines.length} problems`);
+  const summary = lines.join('\n  ');
   const hint = problems.find((problem) => problem.hint !== undefined)?.hint ?? HINT;
   return new RumeurError('CONFIG_INVALID', `${source}: ${summary}`, { hint });
 }

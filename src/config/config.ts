@@ -58,20 +58,20 @@ const NO_ENVIRONMENT = new EnvironmentOverrides({}, false);
 
 /**
  * Validates a config and fills in the defaults.
- * @param given parsed JSON, or an object from the embedding program
+ * @param rawConfig parsed JSON, or an object from the embedding program
  * @param source names the config in error messages: the file's path or "the config"
  * @param defaultName the peer's name if the config has none. Default: `peer-<port>`.
- * @param environment overrides the fields of `given`
+ * @param environment overrides the fields of `rawConfig`
  * @throws RumeurError `CONFIG_INVALID`, listing each problem with its path, the value found and the value
  *   expected
  */
 export function parseConfig(
-  given: unknown,
+  rawConfig: unknown,
   source = 'the config',
   defaultName?: string,
   environment = NO_ENVIRONMENT,
 ): Config {
-  const input = environment.applyTo(given);
+  const input = environment.applyTo(rawConfig);
   const checked = configSchema.safeParse(input, { reportInput: true });
   const problems = checked.success
     ? [...findLeaderProblems(checked.data), ...findSecurityProblems(checked.data)]
@@ -80,29 +80,36 @@ export function parseConfig(
   if (!checked.success || problems.length > 0) {
     throw configError(
       source,
-      problems.map((one) => environment.attributeToVariable(one)),
+      problems.map((problem) => environment.attributeToVariable(problem)),
     );
   }
   const fields = checked.data;
-  const buckets = Object.entries(fields.buckets).map(
-    ([bucket, { voters, ...rest }]) =>
-      [
-        bucket,
-        voters ? { ...rest, voters: typeof voters === 'number' ? voters : voters.map(parsePeerUrl) } : rest,
-      ] as const,
-  );
-  const name = fields.name ?? defaultName ?? (fields.port === 0 ? 'peer' : `peer-${fields.port}`);
+  const nameFromPort = fields.port === 0 ? 'peer' : `peer-${fields.port}`;
+  const name = fields.name ?? defaultName ?? nameFromPort;
+  const peers = fields.peers.map((address) => parseDnsEntry(address)?.entry ?? parsePeerUrl(address));
+  const defaultDurability = fields.storage === 'memory' ? 'memory' : 'fsync';
   return {
     ...fields,
     name,
     cluster: normalizeCluster(fields),
     security: { ...fields.security, mode: resolveSecurityMode(fields) },
     advertise: fields.advertise === undefined ? undefined : parsePeerUrl(fields.advertise),
-    peers: [...new Set(fields.peers.map((one) => parseDnsEntry(one)?.entry ?? parsePeerUrl(one)))],
+    peers: [...new Set(peers)],
     dataDir: fields.dataDir ?? `.rumeur/${name}`,
-    durability: fields.durability ?? (fields.storage === 'memory' ? 'memory' : 'fsync'),
-    buckets: { default: { policy: 'lww' }, ...Object.fromEntries(buckets) },
+    durability: fields.durability ?? defaultDurability,
+    buckets: normalizeBuckets(fields.buckets),
   };
+}
+
+/** Adds the default bucket, and converts the addresses of voters to canonical URLs. */
+function normalizeBuckets(buckets: Fields['buckets']): Config['buckets'] {
+  const normalized: Record<string, Config['buckets'][string]> = { default: { policy: 'lww' } };
+  for (const [name, { voters, ...rest }] of Object.entries(buckets)) {
+    if (voters === undefined) normalized[name] = rest;
+    else if (typeof voters === 'number') normalized[name] = { ...rest, voters };
+    else normalized[name] = { ...rest, voters: voters.map(parsePeerUrl) };
+  }
+  return normalized;
 }
 
 /** Validates the election timing, and the fields that apply only to some buckets. */
@@ -135,14 +142,17 @@ function findLeaderProblems({
         text: `found ${replicas}, expected it only with shards`,
       });
     }
-    if (!getPolicy(policy).usesConsensus && (voters ?? forward) !== undefined) {
+    const hasLeaderFields = voters !== undefined || forward !== undefined;
+    if (hasLeaderFields && !getPolicy(policy).usesConsensus) {
       problems.push({
         path: ['buckets', name, 'policy'],
         text: `found ${formatValue(policy)}, expected "leader" with voters or forward`,
       });
     }
     const urls = typeof voters === 'object' ? voters.map(parsePeerUrl) : [];
-    const duplicate = urls.find((url, i) => urls.slice(0, i).some((other) => isSameAddress(url, other)));
+    const isRepeated = (url: string, index: number): boolean =>
+      urls.slice(0, index).some((earlier) => isSameAddress(url, earlier));
+    const duplicate = urls.find(isRepeated);
     if (duplicate !== undefined) {
       problems.push({
         path: ['buckets', name, 'voters'],
@@ -168,8 +178,8 @@ function findCrossFieldProblems(input: unknown): ConfigProblem[] {
     });
   }
   if (isRecord(gossip)) {
-    problems.push(...checkAtLeast(gossip, 'pingTimeoutMs', 15_000, 'pingMs', 5000));
-    problems.push(...checkAtLeast(gossip, 'evictAfterMs', 604_800_000, 'durableWatermarkIntervalMs', 5000));
+    problems.push(...checkAtLeast(gossip, 'pingTimeoutMs', 'pingMs'));
+    problems.push(...checkAtLeast(gossip, 'evictAfterMs', 'durableWatermarkIntervalMs'));
   }
   // Check reserved names here, because Zod silently skips a `__proto__` key in a record.
   for (const name of ['__proto__', ...SYSTEM_BUCKETS]) {
@@ -189,14 +199,15 @@ function findCrossFieldProblems(input: unknown): ConfigProblem[] {
  */
 function checkAtLeast(
   gossip: Readonly<Record<string, unknown>>,
-  name: string,
-  defaultValue: number,
-  minName: string,
-  defaultMin: number,
+  name: keyof Fields['gossip'],
+  minName: keyof Fields['gossip'],
 ): ConfigProblem[] {
-  const value = gossip[name] ?? defaultValue;
-  const min = gossip[minName] ?? defaultMin;
-  if (typeof value !== 'number' || typeof min !== 'number' || value >= min) return [];
+  const defaults = configSchema.shape.gossip.parse({});
+  const value = gossip[name] ?? defaults[name];
+  const min = gossip[minName] ?? defaults[minName];
+  // The schema reports a value of another type.
+  if (typeof value !== 'number' || typeof min !== 'number') return [];
+  if (value >= min) return [];
   const text = `found ${formatValue(value)}, expected at least ${minName}, which is ${formatValue(min)}`;
   return [{ path: ['gossip', name], text }];
 }

@@ -1,4 +1,4 @@
-import { parsePeerUrl } from '../model/base/addresses.js';
+import { parsePeerUrl, MAX_PORT } from '../model/base/addresses.js';
 import { RumeurError } from '../model/base/errors.js';
 
 /** An entry of `peers` that names a set of peers in DNS. */
@@ -10,6 +10,7 @@ export interface DnsPeers {
   readonly port: number | undefined;
 }
 
+/** Matches `dns:<host>:<port>` and `dns+srv:<service>`. */
 const DNS_ENTRY = /^dns(?::(?<host>[\w.-]{1,253}):(?<port>\d{1,5})|\+srv:(?<service>[\w.-]{1,253}))$/;
 
 /** Whether an address has the scheme `dns:` or `dns+srv:`. `dns:3001` is a port of the host `dns`. */
@@ -20,7 +21,7 @@ export function parseDnsEntry(address: string | number): DnsPeers | undefined {
   const entry = String(address).trim().toLowerCase();
   const { host, port, service } = DNS_ENTRY.exec(entry)?.groups ?? {};
   if (service !== undefined) return { entry, host: service, port: undefined };
-  const isValid = host !== undefined && Number(port) >= 1 && Number(port) <= 65_535;
+  const isValid = host !== undefined && Number(port) >= 1 && Number(port) <= MAX_PORT;
   return isValid ? { entry, host, port: Number(port) } : undefined;
 }
 

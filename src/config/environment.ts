@@ -45,11 +45,11 @@ const SERVICE_URL = /^(tcp|udp|sctp):\/\//;
  * Maps `gossip.lazyPushIntervalMs` to `RUMEUR_GOSSIP_LAZY_PUSH_INTERVAL_MS`, and `cluster.name` to
  * `RUMEUR_CLUSTER`.
  */
-const toVariableName = (path: Path): string =>
-  `RUMEUR_${path
-    .join('_')
-    .replace(/_name$/, '')
-    .replace(/[A-Z]/g, (letter) => `_${letter}`)}`.toUpperCase();
+function toVariableName(path: Path): string {
+  const joined = path.join('_').replace(/_name$/, '');
+  const snakeCase = joined.replace(/[A-Z]/g, (letter) => `_${letter}`);
+  return PREFIX + snakeCase.toUpperCase();
+}
 
 /** The config fields that environment variables set. */
 export class EnvironmentOverrides {
@@ -62,14 +62,17 @@ export class EnvironmentOverrides {
   constructor(variables: EnvironmentVariables, isOnlySource: boolean) {
     this.#isOnlySource = isOnlySource;
     const found = new Map<string, string>();
-    for (const [variable, name] of Object.entries(isOnlySource ? GENERIC_VARIABLES : {})) {
-      if (variables[variable]) found.set(name, variable);
+    if (isOnlySource) {
+      for (const [variable, name] of Object.entries(GENERIC_VARIABLES)) {
+        if (variables[variable]) found.set(name, variable);
+      }
     }
     for (const [name, text] of Object.entries(variables)) {
       if (text && isConfigVariable(name, text)) found.set(name, name);
     }
     if (found.size === 0) return;
-    const fields = new Map(listFields(z.toJSONSchema(configSchema, { io: 'input' })));
+    const jsonSchema = z.toJSONSchema(configSchema, { io: 'input' });
+    const fields = new Map(listFields(jsonSchema));
     for (const [name, variable] of found) {
       const field = fields.get(name);
       if (field) {
@@ -99,12 +102,13 @@ export class EnvironmentOverrides {
    * Rewrites a config problem so that it names the environment variable from which the invalid value came.
    */
   attributeToVariable(problem: ConfigProblem): ConfigProblem {
-    const given = this.#overrides.find(({ path }) => path.every((step, i) => step === problem.path[i]));
-    if (!given && !this.#isOnlySource) return problem;
-    const path = given
-      ? [given.variable, ...problem.path.slice(given.path.length)]
-      : [toVariableName(problem.path)];
-    return { ...problem, path };
+    const containsProblem = (path: Path): boolean => path.every((step, i) => step === problem.path[i]);
+    const override = this.#overrides.find(({ path }) => containsProblem(path));
+    if (override) {
+      const innerPath = problem.path.slice(override.path.length);
+      return { ...problem, path: [override.variable, ...innerPath] };
+    }
+    return this.#isOnlySource ? { ...problem, path: [toVariableName(problem.path)] } : problem;
   }
 }
 
@@ -114,6 +118,9 @@ const isConfigVariable = (name: string, text: string): boolean =>
   !KUBERNETES_SERVICE_VARIABLE.test(name) &&
   !SERVICE_URL.test(text);
 
+const CHARS_PER_TYPO = 4;
+const MAX_TYPOS = 3;
+
 /**
  * Returns the known variable that the user probably meant by `name`. Longer names are allowed a greater edit
  * distance.
@@ -122,16 +129,19 @@ function findIntendedVariable(name: string, known: readonly string[]): string | 
   const upper = name.toUpperCase();
   const sortLetters = (text: string): string => text.split('').sort().join('');
   const transposed = known.find(
-    (one) => distance(upper, one) <= 2 && sortLetters(one) === sortLetters(upper),
+    (variable) => distance(upper, variable) <= 2 && sortLetters(variable) === sortLetters(upper),
   );
   if (transposed !== undefined) return transposed;
   const nearest = closest(upper, known);
-  const maxEdits = Math.min(3, Math.max(1, Math.floor((name.length - PREFIX.length) / 4)));
+  const editsForLength = Math.floor((name.length - PREFIX.length) / CHARS_PER_TYPO);
+  const maxEdits = Math.min(MAX_TYPOS, Math.max(1, editsForLength));
   if (distance(upper, nearest) <= maxEdits) return nearest;
   // Check whether the name lacks a suffix, for example RUMEUR_CLUSTER_SECRET instead of
   // RUMEUR_CLUSTER_SECRET_FILE. This check skips the CLI's variables, because scripts commonly define their
   // own RUMEUR_TOKEN, which is not a typo for RUMEUR_TOKEN_FILE.
-  const suffixed = known.find((one) => [`${upper}_MS`, `${upper}_BYTES`, `${upper}_FILE`].includes(one));
+  const suffixed = known.find((variable) =>
+    [`${upper}_MS`, `${upper}_BYTES`, `${upper}_FILE`].includes(variable),
+  );
   return suffixed !== undefined && CLI_VARIABLES.includes(suffixed) ? undefined : suffixed;
 }
 
@@ -158,9 +168,8 @@ function parseValue(text: string, { type, items }: Schema): unknown {
   if (type === 'string') return text;
   if (type === 'array') {
     const parts = text.split(',').map((part) => part.trim());
-    return parts
-      .filter((part) => part !== '')
-      .map((part) => parseValue(part, typeof items === 'object' ? (items as Schema) : {}));
+    const itemSchema = typeof items === 'object' ? (items as Schema) : {};
+    return parts.filter((part) => part !== '').map((part) => parseValue(part, itemSchema));
   }
   try {
     return JSON.parse(text);
@@ -170,10 +179,11 @@ function parseValue(text: string, { type, items }: Schema): unknown {
 }
 
 /** Returns a copy of a config with one field set. */
-const setField = (config: unknown, [name = '', ...rest]: Path, value: unknown): unknown => {
-  const fields = Object(typeof config === 'string' ? { name: config } : config) as Record<
-    PropertyKey,
-    unknown
-  >;
-  return { ...fields, [name]: rest.length === 0 ? value : setField(fields[name], rest, value) };
-};
+function setField(config: unknown, path: Path, value: unknown): unknown {
+  const [name, ...innerPath] = path;
+  if (name === undefined) return value;
+  // A string, as in `"cluster": "shop"`, is short for a section with only a name.
+  const section = typeof config === 'string' ? { name: config } : config;
+  const fields = Object(section) as Record<PropertyKey, unknown>;
+  return { ...fields, [name]: setField(fields[name], innerPath, value) };
+}

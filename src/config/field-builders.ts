@@ -18,8 +18,8 @@ export function booleanField(description: string) {
 }
 
 export function enumField<const T extends readonly [string, ...string[]]>(values: T, description: string) {
-  const error =
-    values.length === 1 ? `"${values[0]}"` : `one of ${values.map((value) => `"${value}"`).join(', ')}`;
+  const quoted = values.map((value) => `"${value}"`).join(', ');
+  const error = values.length === 1 ? quoted : `one of ${quoted}`;
   return z.enum(values, { error }).describe(description);
 }
 

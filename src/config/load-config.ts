@@ -7,6 +7,8 @@ import { EnvironmentOverrides, type EnvironmentVariables } from './environment.j
 
 /** No real config is this large. The limit avoids loading a data file that was passed by mistake. */
 const MAX_FILE_BYTES = 1_048_576;
+/** The limit of the config field `name`. */
+const MAX_NAME_LENGTH = 64;
 
 /**
  * Loads a config from a file or an object, and makes its paths absolute.
@@ -21,10 +23,11 @@ export async function loadConfig(
   cwd: string = process.cwd(),
   variables: EnvironmentVariables = {},
 ): Promise<Config> {
-  if (typeof from !== 'string') return resolvePaths(parseConfig(applyEphemeralDefault(from)), cwd);
+  if (typeof from !== 'string') return resolvePaths(parseConfig(applyStorageDefault(from)), cwd);
   const path = resolve(cwd, from);
-  const input = parseJson(await readText(path), from);
-  const config = parseConfig(await input, from, toPeerName(path), new EnvironmentOverrides(variables, false));
+  const input = await parseJson(await readText(path), from);
+  const environment = new EnvironmentOverrides(variables, false);
+  const config = parseConfig(input, from, toPeerName(path), environment);
   return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
 }
 
@@ -50,11 +53,11 @@ export function configFromEnv(
  * Defaults to memory storage for a peer that uses port 0 and has neither a name nor a `dataDir`. Such a peer
  * has no stable data directory, so it could not find its data after a restart.
  */
-function applyEphemeralDefault(config: ConfigInput): ConfigInput {
+function applyStorageDefault(config: ConfigInput): ConfigInput {
   const { port, name, dataDir, storage, durability } = Object(config) as ConfigInput;
-  const isEphemeral =
+  const isAnonymous =
     port === 0 && [name, dataDir, storage, durability].every((field) => field === undefined);
-  return isEphemeral ? { ...config, storage: 'memory' } : config;
+  return isAnonymous ? { ...config, storage: 'memory' } : config;
 }
 
 /**
@@ -69,19 +72,22 @@ const isInstalled = (path: string): boolean => path.split(sep).includes('node_mo
  */
 export async function loadConnectors(file: string): Promise<Config['connectors']> {
   const path = resolve(file);
-  const { connectors } = Object(await parseJson(await readText(path), file)) as { connectors?: unknown };
-  return (await resolvePaths(parseConfig({ port: 0, connectors }, file), dirname(path))).connectors;
+  const input = await parseJson(await readText(path), file);
+  const { connectors } = Object(input) as { connectors?: unknown };
+  const config = parseConfig({ port: 0, connectors }, file);
+  return config.connectors && resolveConnectors(config.connectors, dirname(path));
 }
 
 /** Resolves the fields of a section that hold a path: `transform`, `module` and those that end in `File`. */
-const resolveFiles = <T extends object>(section: T, base: string): T => {
-  const paths = Object.entries(section).flatMap(([name, value]: [string, unknown]) =>
-    /File$|^(transform|module)$/.test(name) && typeof value === 'string'
-      ? [[name, resolve(base, value)]]
-      : [],
-  );
-  return paths.length === 0 ? section : ({ ...section, ...Object.fromEntries(paths) } as T);
-};
+function resolveFiles<T extends object>(section: T, base: string): T {
+  // A section without paths is not copied, because it may be the instance of a sink.
+  let resolved = section;
+  for (const [name, value] of Object.entries(section)) {
+    const isPath = name === 'transform' || name === 'module' || name.endsWith('File');
+    if (isPath && typeof value === 'string') resolved = { ...resolved, [name]: resolve(base, value) };
+  }
+  return resolved;
+}
 
 /** Validates the definitions, and resolves their paths. */
 async function resolveConnectors(
@@ -99,10 +105,11 @@ async function resolveConnectors(
 
 async function resolvePaths(config: Config, base: string): Promise<Config> {
   const { backup, connectors } = config;
+  const hasBackupDirectory = backup !== undefined && !backup.to.startsWith('s3://');
   return {
     ...config,
     dataDir: resolve(base, config.dataDir),
-    ...(backup && !backup.to.startsWith('s3://') && { backup: { ...backup, to: resolve(base, backup.to) } }),
+    ...(hasBackupDirectory && { backup: { ...backup, to: resolve(base, backup.to) } }),
     ...(connectors && { connectors: await resolveConnectors(connectors, base) }),
     cluster: resolveFiles(config.cluster, base),
     tls: resolveFiles(config.tls, base),
@@ -114,7 +121,7 @@ function toPeerName(path: string): string {
   const plain = basename(path)
     .replace(/\.json$/i, '')
     .replace(/[\s\p{Cc}\\:]/gu, '-');
-  return plain.slice(0, 64) || 'peer';
+  return plain.slice(0, MAX_NAME_LENGTH) || 'peer';
 }
 
 async function readText(path: string): Promise<string> {
@@ -182,9 +189,10 @@ async function locateSyntaxError(
   try {
     parse(text);
   } catch (thrown) {
-    const found = /^([^]*) at position (\d+)$/.exec(thrown instanceof Error ? thrown.message : '');
-    if (found?.[1] !== undefined) {
-      return { message: found[1].replaceAll('\n', '\\n'), position: Number(found[2]) };
+    const report = thrown instanceof Error ? thrown.message : '';
+    const { problem, position } = /^(?<problem>.*) at position (?<position>\d+)$/s.exec(report)?.groups ?? {};
+    if (problem !== undefined) {
+      return { message: problem.replaceAll('\n', '\\n'), position: Number(position) };
     }
   }
   return { message: cause instanceof Error ? cause.message : String(cause), position: 0 };

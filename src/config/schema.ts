@@ -17,6 +17,8 @@ import { MAX_REPLICAS } from '../model/placement/statements.js';
 import { MAX_SHARDS } from '../model/placement/stored-names.js';
 import { MAX_LABELS, MAX_VOTERS } from '../protocol/limits.js';
 import { callerLimits, securityFields } from './security-schema.js';
+import { MAX_PORT } from '../model/base/addresses.js';
+import { DAY_MS, HOUR_MS } from '../model/base/time-units.js';
 
 const STORAGES = ['disk', 'memory'] as const;
 const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
@@ -24,10 +26,6 @@ const DURABILITIES = ['fsync', 'buffered', 'memory'] as const;
 export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'leader'] as const;
 const LOG_LEVELS = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 const LOG_FORMATS = ['pretty', 'json'] as const;
-
-/** The upper limit of most timer settings. */
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 /** Names appear in output lines and in paths, so they must not contain whitespace or separators. */
 const NAME = /^(?!\.{1,2}$)[^\s\p{Cc}/\\:]{1,64}$/u;
@@ -55,7 +53,7 @@ function checkSeed(value: string, context: z.core.$RefinementCtx): void {
 const ADDRESS = 'a URL, "host:port" or the port of a peer on this machine';
 const addressField = (check: typeof checkUrl) =>
   z.union(
-    [z.string({ error: ADDRESS }).superRefine(check), integerField(1, 65_535, 'A port of this machine.')],
+    [z.string({ error: ADDRESS }).superRefine(check), integerField(1, MAX_PORT, 'A port of this machine.')],
     { error: ADDRESS },
   );
 
@@ -273,6 +271,7 @@ const limits = section(
 const backup = section(
   {
     to: stringField(
+      // Any path, but no URL with a scheme other than s3.
       /^(?!(?!s3:)\w{2,}:\/\/)[^\0]+$/,
       'a directory or "s3://bucket/prefix"',
       'Where backups are stored: a directory, relative to the config file, or s3://bucket/prefix. S3 uses the AWS_* environment variables.',
@@ -285,11 +284,11 @@ const backup = section(
   'Scheduled backups. The peers that have this setting take each backup at one of them.',
 );
 
+type ConnectorInput = z.input<typeof connectorDefinition>;
+
+const anyObject: z.ZodType = z.looseObject({}, { error: 'an object' });
 /** `loadConfig` validates each definition, so that only a peer with connectors loads their schema. */
-const connector = z.looseObject({}, { error: 'an object' }) as z.ZodType as z.ZodType<
-  z.input<typeof connectorDefinition>,
-  z.input<typeof connectorDefinition>
->;
+const connector = anyObject as z.ZodType<ConnectorInput, ConnectorInput>;
 const connectors = z
   .record(z.string(), connector, { error: 'an object of connector names' })
   .describe(
@@ -317,7 +316,7 @@ export const configSchema = z
         '1 to 64 characters without whitespace, slashes or colons',
         "The display name of this peer. Default: the config file's name without .json.",
       ).optional(),
-      port: integerField(0, 65_535, 'The TCP port to listen on; 0 lets the system choose.'),
+      port: integerField(0, MAX_PORT, 'The TCP port to listen on; 0 lets the system choose.'),
       host: host
         .default('127.0.0.1')
         .describe(

@@ -1,4 +1,4 @@
-import { isIP } from 'node:net';
+import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
 import { isLoopbackHost } from '../model/base/address-checks.js';
 import { DIGEST } from '../model/security/key-fingerprint.js';
@@ -8,7 +8,11 @@ import { SECURITY_MODES, type SecurityMode } from './security-mode.js';
 import { parseGrant } from '../model/security/grant.js';
 
 const GRANT = 'a read or write grant, such as "read catalog:*"';
-const isAnonymousGrant = (text: string): boolean => parseGrant(text)?.accesses.includes('admin') === false;
+
+function isAnonymousGrant(text: string): boolean {
+  const grant = parseGrant(text);
+  return grant !== undefined && !grant.accesses.includes('admin');
+}
 
 const anonymousGrants = z
   .array(z.string({ error: GRANT }).refine(isAnonymousGrant, { error: GRANT }), { error: 'a list of grants' })
@@ -40,32 +44,36 @@ type QuotaDefaults = Record<
   number
 >;
 
+/** These bounds are high enough to turn a quota off. */
+const MAX_QUOTA = 1e9;
+const MAX_BYTE_QUOTA = 2 ** 40;
+
 const quotaSection = (defaults: QuotaDefaults, description: string) =>
   section(
     {
       operationsPerSecond: integerField(
         1,
-        1e9,
+        MAX_QUOTA,
         'Socket.IO events and HTTP requests per second, with bursts of twice as many.',
       ).default(defaults.operationsPerSecond),
       bytesPerSecond: integerField(
         1024,
-        2 ** 40,
+        MAX_BYTE_QUOTA,
         'Bytes received and sent per second, with bursts of twice as many.',
       ).default(defaults.bytesPerSecond),
       watches: integerField(
         1,
-        1e9,
+        MAX_QUOTA,
         'Maximum number of open watches, subscriptions and change feeds.',
       ).default(defaults.watches),
       connections: integerField(
         1,
-        1e9,
+        MAX_QUOTA,
         'Maximum number of concurrent Socket.IO clients and HTTP requests.',
       ).default(defaults.connections),
       pendingRequests: integerField(
         1,
-        1e9,
+        MAX_QUOTA,
         'Maximum number of operations waiting for the disk, a quorum, a leader or a lock.',
       ).default(defaults.pendingRequests),
     },
@@ -99,9 +107,15 @@ const name = stringField(
 
 const RANGE = 'an IP address, or a range such as "10.0.0.0/8"';
 
+/** An IP address with an optional prefix length, as in `10.0.0.0/8`. */
+const ADDRESS_RANGE = /^(?<address>[\da-f:.]+)(?:\/(?<bits>[1-9]\d*))?$/i;
+const IPV4_BITS = 32;
+const IPV6_BITS = 128;
+
 function isAddressRange(range: string): boolean {
-  const [, address = '', bits = '1'] = /^([\da-f:.]+)(?:\/([1-9]\d*))?$/i.exec(range) ?? [];
-  return isIP(address) > 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+  const { address = '', bits = '1' } = ADDRESS_RANGE.exec(range)?.groups ?? {};
+  if (isIPv4(address)) return Number(bits) <= IPV4_BITS;
+  return isIPv6(address) && Number(bits) <= IPV6_BITS;
 }
 
 /** The config fields for authentication, TLS and auditing. */
@@ -183,7 +197,8 @@ function findFieldNeedingKey(fields: SecurityFields): string | undefined {
   if (security.trustedPeers.length > 0) return 'security.trustedPeers';
   if (security.anonymousGrants.length > 0) return 'security.anonymousGrants';
   if (trustedProxies.length > 0) return 'trustedProxies';
-  return (tls.certFile ?? tls.caFile) === undefined ? undefined : 'tls';
+  if (tls.certFile !== undefined || tls.caFile !== undefined) return 'tls';
+  return undefined;
 }
 
 /**
@@ -195,8 +210,9 @@ function findFieldNeedingKey(fields: SecurityFields): string | undefined {
  * parsed a second time.
  */
 export function resolveSecurityMode(fields: SecurityFields): SecurityMode | undefined {
+  if (fields.security.mode !== undefined) return fields.security.mode;
   const isLocal = isLoopbackHost(fields.host) && findFieldNeedingKey(fields) === undefined;
-  return fields.security.mode ?? (isLocal ? undefined : 'required');
+  return isLocal ? undefined : 'required';
 }
 
 export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
@@ -209,7 +225,9 @@ export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
       hint: `change the mode, or remove ${field}`,
     });
   }
-  if ((fields.tls.certFile === undefined) !== (fields.tls.keyFile === undefined)) {
+  const hasCertificate = fields.tls.certFile !== undefined;
+  const hasKey = fields.tls.keyFile !== undefined;
+  if (hasCertificate !== hasKey) {
     problems.push({ path: ['tls'], text: 'found only one of certFile and keyFile, expected both' });
   }
   return problems;

@@ -8,11 +8,10 @@ export function describePlacement({
   shards,
   replicas,
 }: Pick<BucketDetails, 'on' | 'shards' | 'replicas'>): string {
-  const peers =
-    on.length > 0 ? `peers with ${on.join(' or ')}` : shards === null ? 'every peer' : 'any peers';
-  return shards === null
-    ? `on ${peers}`
-    : `${pluralize(shards, 'shard')} with ${pluralize(replicas ?? 0, 'replica')}, on ${peers}`;
+  const selected = on.length > 0 ? `peers with ${on.join(' or ')}` : undefined;
+  if (shards === null) return `on ${selected ?? 'every peer'}`;
+  const copies = `${pluralize(shards, 'shard')} with ${pluralize(replicas ?? 0, 'replica')}`;
+  return `${copies}, on ${selected ?? 'any peers'}`;
 }
 
 /** Describes the progress of a move, or returns `undefined` if all assigned copies are complete. */
@@ -33,11 +32,9 @@ export function listHolderRows({ placement }: BucketDetails): HolderRow[] {
   const rows = new Map<string, HolderRow>();
   for (const { shard, holders } of placement) {
     for (const { id, name, zone, state: copy, assigned, reachable } of holders) {
-      const notes = [
-        ...(assigned || copy === 'leaving' ? [] : ['not assigned']),
-        ...(reachable ? [] : ['unreachable']),
-      ];
-      const state = [copy, ...notes].join(', ');
+      let state: string = copy;
+      if (!assigned && copy !== 'leaving') state += ', not assigned';
+      if (!reachable) state += ', unreachable';
       const row = getOrCreate(rows, `${id} ${state}`, () => ({ name: name ?? id, zone, state, shards: [] }));
       if (shard !== null) row.shards.push(shard);
     }

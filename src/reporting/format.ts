@@ -1,3 +1,5 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../model/base/time-units.js';
+
 const NUMBERS = new Intl.NumberFormat('en', { maximumFractionDigits: 1 });
 const LISTS = new Intl.ListFormat('en-GB');
 
@@ -8,35 +10,46 @@ export const pluralize = (count: number, noun: string): string =>
   `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
 /** Formats "a, b and c". Shortens a long list to its first few items. */
-export const formatList = (names: readonly string[], maxItems = 4): string =>
-  LISTS.format(
-    names.length > maxItems
-      ? [...names.slice(0, maxItems - 1), `${names.length - maxItems + 1} more`]
-      : names,
-  );
+export function formatList(names: readonly string[], maxItems = 4): string {
+  if (names.length <= maxItems) return LISTS.format(names);
+  const shown = names.slice(0, maxItems - 1);
+  return LISTS.format([...shown, `${names.length - shown.length} more`]);
+}
+
+/** Seconds and minutes count up to this number, because rounding 1.4 minutes to 1 would lose too much. */
+const MAX_UNIT_COUNT = 90;
 
 export function formatDuration(ms: number): string {
-  if (ms > 0 && ms < 0.5) return '<1 ms';
-  if (ms < 1_000) return `${Math.round(ms)} ms`;
-  if (ms < 90_000) return `${ms < 10_000 ? formatNumber(ms / 1_000) : Math.round(ms / 1_000)} s`;
-  if (ms < 5_400_000) return `${Math.round(ms / 60_000)} min`;
-  return ms < 172_800_000 ? `${Math.round(ms / 3_600_000)} h` : pluralize(Math.round(ms / 86_400_000), 'day');
+  if (ms > 0 && Math.round(ms) === 0) return '<1 ms';
+  if (ms < SECOND_MS) return `${Math.round(ms)} ms`;
+  if (ms < 10 * SECOND_MS) return `${formatNumber(ms / SECOND_MS)} s`;
+  if (ms < MAX_UNIT_COUNT * SECOND_MS) return `${Math.round(ms / SECOND_MS)} s`;
+  if (ms < MAX_UNIT_COUNT * MINUTE_MS) return `${Math.round(ms / MINUTE_MS)} min`;
+  if (ms < 2 * DAY_MS) return `${Math.round(ms / HOUR_MS)} h`;
+  return pluralize(Math.round(ms / DAY_MS), 'day');
 }
 
 /** Formats an elapsed time in whole seconds, so that the display changes slowly enough to read. */
-export const formatElapsed = (ms: number): string =>
-  formatDuration(1_000 * Math.max(1, Math.floor(ms / 1_000)));
-
-export function formatSize(bytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
-  return `${formatNumber(bytes / 1_000 ** power)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
+export function formatElapsed(ms: number): string {
+  const seconds = Math.max(1, Math.floor(ms / SECOND_MS));
+  return formatDuration(seconds * SECOND_MS);
 }
 
-/** Escapes invisible and bidirectional control characters in a key. */
+export function formatSize(bytes: number): string {
+  let size = bytes;
+  for (const unit of ['B', 'kB', 'MB', 'GB']) {
+    if (size < 1000) return `${formatNumber(size)} ${unit}`;
+    size /= 1000;
+  }
+  return `${formatNumber(size)} TB`;
+}
+
+/** Escapes invisible and bidirectional control characters in a key, and a space at either end. */
 export const escapeKey = (key: string): string =>
   key.replace(
     /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu,
-    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 
-export const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) => all + one, 0);
+export const sum = (numbers: readonly number[]): number =>
+  numbers.reduce((total, number) => total + number, 0);

@@ -35,7 +35,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   client: ['model', 'contract'],
   integrations: ['model', 'contract'],
   // The `rumeur` sink uses the public client as its driver.
-  connectors: ['model', 'contract', 'client/connect', 'security/server-verification/trust-fingerprint'],
+  connectors: ['model', 'contract', 'client/connect', 'security/server-verification/fingerprint-agent'],
   reporting: ['model', 'contract'],
   backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
   services: [

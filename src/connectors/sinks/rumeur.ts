@@ -227,8 +227,8 @@ export class RumeurSink implements Sink {
 }
 
 async function loadFingerprintTrust(fingerprint: string): Promise<{ readonly agent: object }> {
-  const { trustFingerprint } = await import('../../security/server-verification/trust-fingerprint.js');
-  return trustFingerprint(fingerprint);
+  const { createFingerprintAgent } = await import('../../security/server-verification/fingerprint-agent.js');
+  return { agent: createFingerprintAgent(fingerprint) };
 }
 
 async function connectTarget(

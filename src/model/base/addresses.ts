@@ -1,5 +1,7 @@
 import { RumeurError } from './errors.js';
 
+export const MAX_PORT = 65_535;
+
 /** Where an address came from: `peers` in the config, a DNS answer, an `addPeer` call, or another peer. */
 export type AddressSource = 'config' | 'dns' | 'added' | 'gossip';
 
@@ -73,7 +75,7 @@ function canonicalize(text: string, scheme: 'http' | 'https' | undefined, author
 
 function parsePort(text: string, digits: string): number {
   const port = /^\d{1,9}$/.test(digits) ? Number(digits) : 0;
-  if (port < 1 || port > 65_535) {
+  if (port < 1 || port > MAX_PORT) {
     throw createAddressError(text, 'no valid port', 'the port must be an integer from 1 to 65535');
   }
   return port;

@@ -13,7 +13,8 @@ export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarnin
   const all = new Map<string, ReportedWarning>();
   for (const { name, status } of listRespondingPeers(clusterStatus)) {
     for (const warning of status.bucketWarnings ?? []) {
-      getOrCreate(all, warning.message, () => ({ ...warning, peers: new Set<string>() })).peers.add(name);
+      const reported = getOrCreate(all, warning.message, () => ({ ...warning, peers: new Set<string>() }));
+      reported.peers.add(name);
     }
   }
   return [...all.values()];
@@ -23,11 +24,13 @@ export function listBucketWarnings(clusterStatus: ClusterStatus): ReportedWarnin
  * Returns the buckets that the connected peer serves. It forwards requests for those that it does not hold.
  */
 export function listOwnBuckets({ peers, self, placement = {} }: ClusterStatus): Map<string, BucketSummary> {
-  const buckets = new Map(Object.entries(peers.find(({ id }) => id === self)?.status?.buckets ?? {}));
+  const ownStatus = peers.find(({ id }) => id === self)?.status;
+  const buckets = new Map(Object.entries(ownStatus?.buckets ?? {}));
   for (const [name, { policy, keys, access }] of Object.entries(placement)) {
     if (access === 'none') continue;
-    const atHolder = peers.find(({ status }) => status?.buckets[name])?.status?.buckets[name];
-    buckets.set(name, { policy, hash: null, ...(buckets.get(name) ?? atHolder), keys });
+    const [atHolder] = peers.flatMap(({ status }) => status?.buckets[name] ?? []);
+    const summary = buckets.get(name) ?? atHolder;
+    buckets.set(name, { policy, hash: null, ...summary, keys });
   }
   return buckets;
 }
@@ -39,8 +42,10 @@ const mayHold = ({ status }: ClusterPeer, bucket: string): boolean =>
 /**
  * Whether every write to a bucket should reach a peer. A write to a sharded bucket reaches only some holders.
  */
-export const isKnownTarget = ({ placement }: ClusterStatus, peer: ClusterPeer, bucket: string): boolean =>
-  typeof placement?.[bucket]?.shards !== 'number' && mayHold(peer, bucket);
+export function isKnownTarget({ placement }: ClusterStatus, peer: ClusterPeer, bucket: string): boolean {
+  const isSharded = typeof placement?.[bucket]?.shards === 'number';
+  return !isSharded && mayHold(peer, bucket);
+}
 
 /** Returns how many peers a write to a bucket should reach. */
 export const countHolders = ({ peers, placement }: ClusterStatus, bucket: string): number =>

@@ -19,6 +19,7 @@ import {
   countMissingWrites,
   listNames,
   listLeaderBuckets,
+  getDemoState,
 } from './peer-conditions.js';
 
 /** The action that the console offers for a finding. */
@@ -49,9 +50,10 @@ const pickForm = (subjects: readonly unknown[], one: string, several: string): s
   subjects.length === 1 ? one : several;
 
 const checkPartitions: Check = ({ clusterStatus, groups }) => {
-  const [main = [], [isolated, ...othersIsolated] = []] = groups;
+  const [main = [], second = []] = groups;
+  const [isolated] = second;
   if (!isolated) return undefined;
-  const isAlone = groups.length === 2 && othersIsolated.length === 0 && main.length > 1;
+  const isAlone = groups.length === 2 && second.length === 1 && main.length > 1;
   const sizes = formatList(
     groups.map(({ length }) => String(length)),
     Infinity,
@@ -72,16 +74,15 @@ const checkFailedPeers: Check = ({ up }) => {
   if (!first) return undefined;
   const areFull = all.every(({ status }) => status.failure?.code === 'DISK_FULL');
   const names = formatList(listNames(all));
-  return {
-    state: 'fault',
-    sentence: areFull
-      ? pickForm(all, `The disk of ${names} is full`, `The disks of ${names} are full`)
-      : `${names} ${pickForm(all, 'rejects', 'reject')} all writes`,
-    detail: areFull
-      ? 'Writes fail there. Free some disk space, and the peer resumes automatically.'
-      : `${first.name} reports: ${first.status.failure?.message}.`,
-    remedy: suggestInspecting(first),
-  };
+  const remedy = suggestInspecting(first);
+  if (areFull) {
+    const sentence = pickForm(all, `The disk of ${names} is full`, `The disks of ${names} are full`);
+    const detail = 'Writes fail there. Free some disk space, and the peer resumes automatically.';
+    return { state: 'fault', sentence, detail, remedy };
+  }
+  const sentence = `${names} ${pickForm(all, 'rejects', 'reject')} all writes`;
+  const detail = `${first.name} reports: ${first.status.failure?.message}.`;
+  return { state: 'fault', sentence, detail, remedy };
 };
 
 /** Reports peers that are short of memory. Only the peers in the most severe memory state are listed. */
@@ -105,18 +106,18 @@ const checkMemory: Check = ({ up }) => {
  * Reports peers that do not respond. Such a peer may be down or just partitioned. It is reported as down only
  * if the demo controller confirms that, or if its host refuses connections.
  */
-const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
+const checkUnresponsive: Check = ({ clusterStatus }) => {
+  const { peers } = clusterStatus;
   const all = peers.filter(({ status }) => !status);
   const [first] = all;
   if (!first) return undefined;
-  const demoStates = all.map(({ name }) => demo?.peers.find((one) => one.name === name)?.state);
-  const stoppedPeer = all.find((_, i) => demoStates[i] === 'stopped' || demoStates[i] === 'killed');
-  const isKnown = all.every((peer, i) => isDown(peer) || (demoStates[i] ?? 'running') !== 'running');
-  const condition = !isKnown
-    ? 'unreachable'
-    : demoStates.every((state) => state === 'starting')
-      ? 'starting'
-      : 'down';
+  const stateOf = (peer: ClusterPeer): string => getDemoState(clusterStatus, peer);
+  const stoppedPeer = all.find((peer) => ['stopped', 'killed'].includes(stateOf(peer)));
+  const isKnown = all.every((peer) => isDown(peer) || stateOf(peer) !== 'running');
+  const areStarting = all.every((peer) => stateOf(peer) === 'starting');
+  const outage = isKnown ? 'down' : 'unreachable';
+  const condition = areStarting ? 'starting' : outage;
+  const duration = areStarting ? '' : `, for ${formatElapsed(first.unresponsiveMs)}`;
   const recoveryNote = pickForm(
     all,
     'It will catch up when it is back.',
@@ -130,7 +131,7 @@ const checkUnresponsive: Check = ({ clusterStatus: { peers, demo } }) => {
     state: 'down',
     sentence: pickForm(
       all,
-      `${first.name} is ${condition}${condition === 'starting' ? '' : `, for ${formatElapsed(first.unresponsiveMs)}`}`,
+      `${first.name} is ${condition}${duration}`,
       `${all.length} of ${peers.length} peers are ${condition}: ${formatList(listNames(all))}`,
     ),
     detail: isKnown
@@ -145,15 +146,20 @@ const checkLeaders: Check = ({ clusterStatus, groups }) => {
   if (!leaderBucket) return undefined;
   const { bucket, latest, needed, sides } = leaderBucket;
   const largestSide = Math.max(0, ...sides.map(({ length }) => length));
-  const why =
-    largestSide >= needed
-      ? 'An election is in progress'
-      : `It needs ${needed} of its ${latest.voters.length} voters, but at most ${largestSide} can reach each other`;
+  const voterCount = latest.voters.length;
+  const lacksQuorum = voterCount > 0 && largestSide < needed;
+  let why = 'An election is in progress';
+  if (voterCount === 0) why = `Reported cause: ${latest.warning}`;
+  if (lacksQuorum) {
+    why = `It needs ${needed} of its ${voterCount} voters, but at most ${largestSide} can reach each other`;
+  }
+  // A peer that does not respond could be the leader. Only a demo can see across a partition.
+  const seesAllPeers = clusterStatus.demo !== undefined || clusterStatus.peers.every(({ status }) => status);
   return {
     state: 'conflict',
-    sentence: `The bucket ${bucket} has no ${clusterStatus.demo || clusterStatus.peers.every(({ status }) => status) ? '' : 'reachable '}leader`,
-    detail: `${latest.voters.length === 0 ? `Reported cause: ${latest.warning}` : why}. The bucket is read-only until it has a leader.`,
-    hint: largestSide < needed && latest.voters.length > 0 ? latest.warning : undefined,
+    sentence: `The bucket ${bucket} has no ${seesAllPeers ? 'leader' : 'reachable leader'}`,
+    detail: `${why}. The bucket is read-only until it has a leader.`,
+    hint: lacksQuorum ? latest.warning : undefined,
   };
 };
 
@@ -164,8 +170,9 @@ const checkLeaders: Check = ({ clusterStatus, groups }) => {
 const checkVoters: Check = ({ clusterStatus, groups }) => {
   for (const { bucket, leader, views, spare } of listLeaderBuckets(clusterStatus, groups)) {
     const view = leader && views.get(leader.id);
-    const missing = view?.voters.filter(({ state }) => state !== 'up') ?? [];
-    if (!view || missing.length === 0) continue;
+    if (!view) continue;
+    const missing = view.voters.filter(({ state }) => state !== 'up');
+    if (missing.length === 0) continue;
     const voters = `${pickForm(missing, 'the voter', 'the voters')} ${formatList(listNames(missing))}`;
     return {
       state: 'fault',
@@ -199,12 +206,14 @@ const checkTransactions: Check = ({ clusterStatus, groups }) => {
  * because other checks report those.
  */
 const checkWrites: Check = ({ clusterStatus, groups, up }) => {
-  const explained = listLeaderBuckets(clusterStatus, groups).flatMap(({ bucket, leader }) =>
-    leader ? [] : bucket,
-  );
-  for (const peer of up.filter((one) => !one.status.failure && !isStarting(one))) {
+  const leaderless = listLeaderBuckets(clusterStatus, groups)
+    .filter(({ leader }) => !leader)
+    .map(({ bucket }) => bucket);
+  for (const peer of up) {
+    if (peer.status.failure || isStarting(peer)) continue;
     for (const [bucket, { writeError }] of Object.entries(peer.status.buckets)) {
-      if (!writeError || writeError.code === 'MEMORY_FULL' || explained.includes(bucket)) continue;
+      if (!writeError || writeError.code === 'MEMORY_FULL') continue;
+      if (leaderless.includes(bucket)) continue;
       return {
         state: 'fault',
         sentence: `${peer.name} rejects writes to the bucket ${bucket}`,
@@ -217,13 +226,14 @@ const checkWrites: Check = ({ clusterStatus, groups, up }) => {
   return undefined;
 };
 
-/** @param isBlocking selects the warnings that make writes fail, or the others */
+/** `isBlocking` selects the warnings that make writes fail, or the others */
 const checkBucketWarnings =
-  (isBlocking: boolean): Check =>
+  ({ isBlocking }: { isBlocking: boolean }): Check =>
   ({ clusterStatus }) => {
-    const [first, ...others] = listBucketWarnings(clusterStatus).filter(
-      (warning) => (toWriteError(warning) !== undefined) === isBlocking,
-    );
+    const [first, ...others] = listBucketWarnings(clusterStatus).filter((warning) => {
+      const blocksWrites = toWriteError(warning) !== undefined;
+      return blocksWrites === isBlocking;
+    });
     if (!first) return undefined;
     const { bucket, message, hint, peers } = first;
     const more =
@@ -239,20 +249,20 @@ const checkBucketWarnings =
 
 const checkReplacedMembers: Check = ({ up }) => {
   const [member] = up.flatMap(({ status }) => status.replacedMembers ?? []);
-  return (
-    member && {
-      state: 'behind',
-      sentence: `${member.name} came back with a new identity`,
-      detail: 'Writes that wait for all peers fail until the old identity is evicted.',
-      hint: describeReplacedMember(member),
-    }
-  );
+  if (!member) return undefined;
+  return {
+    state: 'behind',
+    sentence: `${member.name} came back with a new identity`,
+    detail: 'Writes that wait for all peers fail until the old identity is evicted.',
+    hint: describeReplacedMember(member),
+  };
 };
 
 const checkBackups: Check = ({ up }) => {
   for (const { status } of up) {
     const { backup, uptimeMs } = status;
-    if (!backup || !(backup.lastError ?? isBackupOverdue(backup, uptimeMs))) continue;
+    if (!backup) continue;
+    if (!backup.lastError && !isBackupOverdue(backup, uptimeMs)) continue;
     return {
       state: 'fault',
       sentence: backup.lastError ? 'The last scheduled backup failed' : 'The scheduled backup is overdue',
@@ -277,8 +287,9 @@ const checkRefusedBuckets: Check = ({ up }) => {
   const share = (peer: RespondingPeer): number =>
     refusals(peer).length / Math.max(1, peer.status.links.length);
   const [outlier] = up.toSorted((a, b) => share(b) - share(a));
-  const [refusal] = outlier ? refusals(outlier) : [];
-  if (!outlier || !refusal) return undefined;
+  if (!outlier) return undefined;
+  const [refusal] = refusals(outlier);
+  if (!refusal) return undefined;
   const [bucket, why] = refusal;
   const policies = new Set(up.flatMap(({ status }) => status.buckets[bucket]?.policy ?? []));
   return {
@@ -295,19 +306,18 @@ const checkRefusedBuckets: Check = ({ up }) => {
 const checkClocks: Check = ({ up }) => {
   const all = up.filter(hasWrongClock);
   const [first] = all;
-  return (
-    first && {
-      state: 'fault',
-      sentence: pickForm(
-        all,
-        `The clock of ${first.name} is ${formatClockOffset(first)}`,
-        `The clocks of ${formatList(listNames(all))} are off`,
-      ),
-      detail:
-        'The wrong write may win a conflict, and writes from too far in the future are deferred. Correct the clock, for example with NTP.',
-      remedy: suggestInspecting(first),
-    }
-  );
+  if (!first) return undefined;
+  return {
+    state: 'fault',
+    sentence: pickForm(
+      all,
+      `The clock of ${first.name} is ${formatClockOffset(first)}`,
+      `The clocks of ${formatList(listNames(all))} are off`,
+    ),
+    detail:
+      'The wrong write may win a conflict, and writes from too far in the future are deferred. Correct the clock, for example with NTP.',
+    remedy: suggestInspecting(first),
+  };
 };
 
 /**
@@ -337,18 +347,21 @@ const checkLag: Check = ({ groups }) => {
 };
 
 const checkDivergence: Check = ({ up, clusterStatus }) => {
-  const outlier = up.map((peer) => findDivergedBucket(peer, clusterStatus));
-  const bucket = outlier.find((one) => one !== undefined);
-  const all = up.filter((_, i) => bucket !== undefined && outlier[i] === bucket);
-  return (
-    all[0] && {
-      state: 'fault',
-      sentence: `${formatList(listNames(all))} ${pickForm(all, 'holds different', 'hold different')} data in ${bucket}`,
-      detail:
-        'The peers have received the same writes, but their data differs. They repair this automatically. Use "Compare data" to list the affected keys.',
-      remedy: suggestInspecting(all[0]),
-    }
-  );
+  const diverged = up.flatMap((peer) => {
+    const bucket = findDivergedBucket(peer, clusterStatus);
+    return bucket === undefined ? [] : { peer, bucket };
+  });
+  const [first] = diverged;
+  if (!first) return undefined;
+  const { bucket } = first;
+  const all = diverged.filter((copy) => copy.bucket === bucket).map(({ peer }) => peer);
+  return {
+    state: 'fault',
+    sentence: `${formatList(listNames(all))} ${pickForm(all, 'holds different', 'hold different')} data in ${bucket}`,
+    detail:
+      'The peers have received the same writes, but their data differs. They repair this automatically. Use "Compare data" to list the affected keys.',
+    remedy: suggestInspecting(first.peer),
+  };
 };
 
 const checkStarting: Check = ({ up }) => {
@@ -378,14 +391,15 @@ const checkMoves: Check = ({ clusterStatus: { placement = {} } }) => {
 const checkConflicts: Check = ({ clusterStatus }) => {
   const all = [...listOwnBuckets(clusterStatus)].filter(([, { conflicts = 0 }]) => conflicts > 0);
   const keys = sum(all.map(([, { conflicts = 0 }]) => conflicts));
-  return (
-    all[0] && {
-      state: 'conflict',
-      sentence: `${keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`} more than one value`,
-      detail: `There were concurrent writes in ${formatList(all.map(([name]) => name))}. All values are kept until you resolve the conflict.`,
-      remedy: { do: 'resolve', bucket: all[0][0] },
-    }
-  );
+  const names = all.map(([name]) => name);
+  const [bucket] = names;
+  if (bucket === undefined) return undefined;
+  return {
+    state: 'conflict',
+    sentence: `${keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`} more than one value`,
+    detail: `There were concurrent writes in ${formatList(names)}. All values are kept until you resolve the conflict.`,
+    remedy: { do: 'resolve', bucket },
+  };
 };
 
 function buildHealthyFinding(cluster: CheckInput): HealthFinding {
@@ -408,11 +422,11 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
       detail: 'Write a value and watch it reach the other peers.',
     };
   }
-  const ms =
-    clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null)?.ms ?? null;
-  const isPartial =
-    clusterStatus.placement !== undefined ||
-    new Set(up.map(({ status }) => Object.keys(status.buckets).sort().join())).size > 1;
+  const timedWrite = clusterStatus.writes.find((write) => write.replicas === up.length && write.ms !== null);
+  const ms = timedWrite?.ms ?? null;
+  const bucketLists = up.map(({ status }) => Object.keys(status.buckets).sort().join());
+  const isPartial = clusterStatus.placement !== undefined || new Set(bucketLists).size > 1;
+  const verdict = isPartial ? 'are in sync' : 'hold the same data';
   const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
   return {
     state: 'sync',
@@ -421,7 +435,7 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
     sentence:
       isMoving || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked and keeping up with writes`
-        : `${all} ${isPartial ? 'are in sync' : 'hold the same data'}`,
+        : `${all} ${verdict}`,
     detail: ms === null ? contents : `${contents} A recent write reached all peers in ${formatDuration(ms)}.`,
   };
 }
@@ -436,7 +450,7 @@ const CHECKS = {
   MEMORY_LOW: checkMemory,
   PEER_UNREACHABLE: checkUnresponsive,
   PEER_STARTING: checkStarting,
-  BUCKET_UNUSABLE: checkBucketWarnings(true),
+  BUCKET_UNUSABLE: checkBucketWarnings({ isBlocking: true }),
   NO_LEADER: checkLeaders,
   VOTER_MISSING: checkVoters,
   TRANSACTION_STUCK: checkTransactions,
@@ -446,7 +460,7 @@ const CHECKS = {
   WRITES_FAIL: checkWrites,
   BUCKET_MOVING: checkMoves,
   PEER_BEHIND: checkLag,
-  BUCKET_PLACEMENT: checkBucketWarnings(false),
+  BUCKET_PLACEMENT: checkBucketWarnings({ isBlocking: false }),
   BACKUP_FAILING: checkBackups,
   CONNECTOR_FAILING: checkConnectors,
   MEMBER_REPLACED: checkReplacedMembers,
@@ -471,8 +485,6 @@ export const runHealthCheck = (code: HealthCode, clusterStatus: ClusterStatus): 
  */
 export function runHealthChecks(clusterStatus: ClusterStatus): [HealthFinding, ...HealthFinding[]] {
   const cluster = toCheckInput(clusterStatus);
-  const [worst = buildHealthyFinding(cluster), ...others] = Object.values(CHECKS).flatMap(
-    (check) => check(cluster) ?? [],
-  );
-  return [worst, ...others];
+  const [worst, ...others] = Object.values(CHECKS).flatMap((check) => check(cluster) ?? []);
+  return worst ? [worst, ...others] : [buildHealthyFinding(cluster)];
 }

@@ -1,5 +1,10 @@
 import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
-import type { PeerSummary, ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
+import type {
+  DemoPeer,
+  PeerSummary,
+  ClusterStatus,
+  ClusterPeer,
+} from '../../contract/schemas/diagnostics.js';
 import { LAG_THRESHOLD_MS } from '../../contract/limits.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
@@ -38,8 +43,18 @@ export const isBehind = (peer: ClusterPeer): boolean =>
   peer.behindMs >= LAG_THRESHOLD_MS && countMissingWrites(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>
   Math.abs(clockAheadMs) >= MAX_CLOCK_OFFSET_MS;
-export const formatClockOffset = ({ clockAheadMs: ms }: ClusterPeer): string =>
-  `${formatDuration(1_000 * Math.round(Math.abs(ms) / 1_000))} ${ms > 0 ? 'ahead' : 'behind'}`;
+
+export function formatClockOffset({ clockAheadMs }: ClusterPeer): string {
+  const seconds = Math.round(Math.abs(clockAheadMs) / 1_000);
+  const direction = clockAheadMs > 0 ? 'ahead' : 'behind';
+  return `${formatDuration(1_000 * seconds)} ${direction}`;
+}
+
+/** Returns the state of a peer's process in a demo. Outside a demo, every peer counts as running. */
+export function getDemoState({ demo }: ClusterStatus, peer: ClusterPeer): DemoPeer['state'] {
+  const demoPeer = demo?.peers.find(({ name }) => name === peer.name);
+  return demoPeer?.state ?? 'running';
+}
 
 export const isStarting = ({ status }: ClusterPeer): boolean =>
   status !== null && !status.failure && status.links.length === 0 && status.uptimeMs < STARTUP_GRACE_MS;
@@ -50,9 +65,11 @@ export const isStarting = ({ status }: ClusterPeer): boolean =>
  * it is not reported as a partition.
  */
 export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][] {
-  const all = listRespondingPeers(clusterStatus).filter(
-    (peer) => peer.status.links.length > 0 || !(peer.status.failure ?? isStarting(peer)),
-  );
+  const all = listRespondingPeers(clusterStatus).filter((peer) => {
+    if (peer.status.links.length > 0) return true;
+    return !peer.status.failure && !isStarting(peer);
+  });
+  // A union-find forest, in which linked peers have the same root.
   const parents = new Map<string, string>();
   const findRoot = (id: string): string => (parents.has(id) ? findRoot(parents.get(id) as string) : id);
   for (const { id, status } of all) {
@@ -71,18 +88,31 @@ export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][]
  * @returns the name of a diverged bucket, if there is one
  */
 export function findDivergedBucket(peer: ClusterPeer, { peers }: ClusterStatus): string | undefined {
-  const getHashes = ({ status, lag }: ClusterPeer, bucket: string): Record<string, string | null> => {
-    const { policy, hash = null, copyHashes } = status?.buckets[bucket] ?? {};
-    return policy !== peer.status?.buckets[bucket]?.policy || Object.hasOwn(lag, bucket)
-      ? {}
-      : (copyHashes ?? { [bucket]: hash });
-  };
-  return Object.keys(peer.status?.buckets ?? {}).find((bucket) =>
-    Object.entries(getHashes(peer, bucket)).some(([copy, own]) => {
-      const all = peers.flatMap((one) => getHashes(one, bucket)[copy] ?? []);
-      return own !== null && 2 * all.filter((hash) => hash === own).length <= all.length;
-    }),
-  );
+  for (const [bucket, { policy }] of Object.entries(peer.status?.buckets ?? {})) {
+    const ownHashes = getComparableHashes(peer, bucket, policy);
+    const hashesOfPeers = peers.map((holder) => getComparableHashes(holder, bucket, policy));
+    for (const [copy, ownHash] of Object.entries(ownHashes)) {
+      if (ownHash === null) continue;
+      const hashes = hashesOfPeers.flatMap((byCopy) => byCopy[copy] ?? []);
+      const agreeing = hashes.filter((hash) => hash === ownHash);
+      if (agreeing.length <= hashes.length / 2) return bucket;
+    }
+  }
+  return undefined;
+}
+
+/** Returns the hash of each copy of a bucket at a peer. */
+function getComparableHashes(
+  { status, lag }: ClusterPeer,
+  bucket: string,
+  policy: string,
+): Record<string, string | null> {
+  const summary = status?.buckets[bucket];
+  // Buckets with different policies do not replicate to each other.
+  if (summary?.policy !== policy) return {};
+  // A peer that lacks writes is expected to differ.
+  if (Object.hasOwn(lag, bucket)) return {};
+  return summary.copyHashes ?? { [bucket]: summary.hash };
 }
 
 export interface PeerCondition {
@@ -97,17 +127,13 @@ export function getPeerCondition(
   clusterStatus: ClusterStatus,
   groups: readonly (readonly ClusterPeer[])[],
 ): PeerCondition {
-  const { status, name, unresponsiveMs } = peer;
+  const { status, unresponsiveMs } = peer;
   const missing = countMissingWrites(peer);
-  const demoState = clusterStatus.demo?.peers.find((one) => one.name === name)?.state ?? 'running';
   if (!status) {
-    return {
-      state: 'down',
-      note:
-        demoState === 'running'
-          ? `${isDown(peer) ? 'down' : 'unreachable'} for ${formatElapsed(unresponsiveMs)}`
-          : demoState,
-    };
+    const demoState = getDemoState(clusterStatus, peer);
+    if (demoState !== 'running') return { state: 'down', note: demoState };
+    const condition = isDown(peer) ? 'down' : 'unreachable';
+    return { state: 'down', note: `${condition} for ${formatElapsed(unresponsiveMs)}` };
   }
   if (status.failure) {
     return { state: 'fault', note: status.failure.code === 'DISK_FULL' ? 'disk full' : 'rejects writes' };
@@ -122,9 +148,9 @@ export function getPeerCondition(
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${formatClockOffset(peer)}` };
   if (isBehind(peer)) return { state: 'behind', note: `${formatNumber(missing)} behind` };
   const refused = status.links.filter((link) => link.refused);
-  return 2 * refused.length > status.links.length || findDivergedBucket(peer, clusterStatus) !== undefined
-    ? { state: 'fault', note: 'a bucket differs' }
-    : { state: 'sync' };
+  const isMostlyRefused = refused.length > status.links.length / 2;
+  const differs = isMostlyRefused || findDivergedBucket(peer, clusterStatus) !== undefined;
+  return differs ? { state: 'fault', note: 'a bucket differs' } : { state: 'sync' };
 }
 
 /** The state of a leader bucket, combined from the reports of all peers. */
@@ -151,6 +177,7 @@ export function listLeaderBuckets(
   groups: readonly (readonly RespondingPeer[])[],
 ): LeaderBucketView[] {
   const peers = listRespondingPeers(clusterStatus);
+  const respondingIds = new Set(peers.map(({ id }) => id));
   const buckets = new Set(peers.flatMap(({ status }) => Object.keys(status.buckets)));
   return [...buckets].flatMap((bucket) => {
     const reports = peers
@@ -161,19 +188,20 @@ export function listLeaderBuckets(
       .sort(({ view: a }, { view: b }) => b.term - a.term || b.commitIndex - a.commitIndex);
     if (!reports[0]) return [];
     // Prefer the report of a healthy peer, because a peer whose store has failed reports no voters.
-    const latest = (reports.find(({ peer }) => !peer.status.failure) ?? reports[0]).view;
-    const needed = (latest.voters.length >> 1) + 1;
-    const countSpareVoters = ({ voters }: Leadership): number =>
-      voters.filter(({ state, id }) => state === 'up' && peers.some((peer) => peer.id === id)).length -
-      needed;
+    const best = reports.find(({ peer }) => !peer.status.failure) ?? reports[0];
+    const latest = best.view;
+    const needed = Math.floor(latest.voters.length / 2) + 1;
+    const voterIds = new Set<string>(latest.voters.map(({ id }) => id));
+    const countSpareVoters = ({ voters }: Leadership): number => {
+      const available = voters.filter(({ state, id }) => state === 'up' && respondingIds.has(id));
+      return available.length - needed;
+    };
     const isStale = ({ term }: Leadership): boolean =>
       reports.filter(({ view }) => view.term > term).length >= needed;
     const leading = reports.find(
       ({ view }) => view.role === 'leader' && countSpareVoters(view) >= 0 && !isStale(view),
     );
-    const sides = groups.map((group) =>
-      listNames(group.filter(({ id }) => latest.voters.some((voter) => voter.id === id))),
-    );
+    const sides = groups.map((group) => listNames(group.filter(({ id }) => voterIds.has(id))));
     const views = new Map(reports.map(({ peer, view }) => [peer.id, view]));
     return {
       bucket,

@@ -21,10 +21,11 @@ export class ClusterMonitor {
 
   constructor(context: MonitorContext) {
     this.#context = context;
-    this.#timer = setInterval(
-      () => context.recorder.endInterval(readLocalMetrics(context.readState()), performance.now()),
-      SAMPLE_INTERVAL_MS,
-    ).unref();
+    const sample = (): void => {
+      const metrics = readLocalMetrics(context.readState());
+      context.recorder.endInterval(metrics, performance.now());
+    };
+    this.#timer = setInterval(sample, SAMPLE_INTERVAL_MS).unref();
   }
 
   async clusterStatus(checkup = false): Promise<ClusterStatus> {
@@ -57,11 +58,17 @@ export class ClusterMonitor {
   }
 
   handleMessage(message: StatusRequest | StatusResponse): void {
-    if (message.type === 'statusResponse') return this.#query?.addResponse(message.round, message.text);
+    if (message.type === 'statusResponse') {
+      this.#query?.addResponse(message.round, message.text);
+      return;
+    }
     const { sender: to, round, checkupFor } = message;
     const respond = (checkup?: Checkup): void =>
       this.#context.enqueue({ kind: 'statusResponse', to, round, text: this.nodeSummary(message, checkup) });
-    if (checkupFor === undefined) return respond();
+    if (checkupFor === undefined) {
+      respond();
+      return;
+    }
     this.#loadQuery()
       .then(({ checkups }) => checkups.run(checkupFor))
       .then(respond)
@@ -72,7 +79,8 @@ export class ClusterMonitor {
   /** Loads the query code and its schemas on first use. */
   async #loadQuery(): Promise<ClusterQuery> {
     const { ClusterQuery } = await import('./cluster-query.js');
-    return (this.#query ??= new ClusterQuery(this.#context));
+    this.#query ??= new ClusterQuery(this.#context);
+    return this.#query;
   }
 
   close(): void {

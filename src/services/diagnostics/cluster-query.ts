@@ -6,7 +6,14 @@ import { omitLocalBuckets, ResponseCollector, type PeerResponse } from './respon
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
-import type { DemoTopology, ClusterStatus, Trace, WriteId } from '../../contract/schemas/diagnostics.js';
+import type {
+  Checkup,
+  ClusterPeer,
+  DemoTopology,
+  ClusterStatus,
+  Trace,
+  WriteId,
+} from '../../contract/schemas/diagnostics.js';
 import type { FaultInjector } from './fault-injector.js';
 import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { PeerId } from '../../model/base/ids.js';
@@ -57,6 +64,11 @@ export interface MonitorContext extends CheckupContext {
   clock(): number;
   /** Passes a `ReplicaInput` to the replica, if the replica is running. */
   enqueue(input: ReplicaInput): void;
+}
+
+function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined): ClusterPeer {
+  if (!checkup || !peer.status) return peer;
+  return { ...peer, status: { ...peer.status, checkup } };
 }
 
 /**
@@ -126,27 +138,23 @@ export class ClusterQuery {
     const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
     this.#wantsCheckup = false;
     const startedAt = performance.now();
-    const [{ responses: received, expected, demo }, checkup] = await Promise.all([
-      this.#gather(
-        builders.map(({ traced }) => traced),
-        checkupFor,
-      ),
+    const traced = builders.map((builder) => builder.traced);
+    const [round, checkup] = await Promise.all([
+      this.#gather(traced, checkupFor),
       checkupFor && this.checkups.run(checkupFor),
     ]);
+    const { expected, demo } = round;
     const local = this.#context.readState();
-    const responses = received.map((response) => omitLocalBuckets(local.engine.placement, response));
+    const responses = round.responses.map((response) => omitLocalBuckets(local.engine.placement, response));
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     for (const [index, builder] of builders.entries()) builder.update(responses, index);
     const peers = this.#lagTable.update(responses, expected, startedAt);
     const { recorder } = this.#context;
-    recorder.addClusterStatus(peers, this.#sampler.update(responses, this.#context.clock()));
+    const convergenceTimes = this.#sampler.update(responses, this.#context.clock());
+    recorder.addClusterStatus(peers, convergenceTimes);
     const status = {
       self: (responses[0] as PeerResponse).id,
-      peers: peers.map((peer) =>
-        checkup && peer.status && peer.id === checkupFor
-          ? { ...peer, status: { ...peer.status, checkup } }
-          : peer,
-      ),
+      peers: peers.map((peer) => (peer.id === checkupFor ? addCheckup(peer, checkup) : peer)),
       writes: this.#sampler.latest.map(({ propagation }) => propagation),
       writesPerSecond: recorder.writesPerSecond,
       ...(demo && { demo }),
@@ -172,19 +180,21 @@ export class ClusterQuery {
       unreachable.map((peer) => ({ ...peer, disconnectedMs: 0 })),
     );
     const timeoutMs = checkupFor ? CHECKUP_TIMEOUT_MS : PROBE_TIMEOUT_MS;
-    const probes = findMissing(collector.responses, listExpectedPeers(context.readState())).map(
-      async (peer, i): Promise<ExpectedPeer[]> => {
-        if (peer.url === null || i >= MAX_PROBES) return [peer];
-        const fetched = await fetchSummary(peer.url, timeoutMs, context.secureChannels);
-        if ('lastError' in fetched) return [{ ...peer, ...fetched }];
-        return collector.add(fetched.text)
-          ? []
-          : [{ ...peer, lastError: 'the address responds, but not as a peer of this cluster' }];
-      },
-    );
-    const expected = [...(await Promise.all(probes)).flat(), ...reportedUnreachable];
+    const missing = findMissing(collector.responses, listExpectedPeers(context.readState()));
+    const probes = missing.map(async (peer, i): Promise<ExpectedPeer[]> => {
+      if (peer.url === null || i >= MAX_PROBES) return [peer];
+      const fetched = await fetchSummary(peer.url, timeoutMs, context.secureChannels);
+      if ('lastError' in fetched) return [{ ...peer, ...fetched }];
+      const isValid = collector.add(fetched.text);
+      if (isValid) return [];
+      return [{ ...peer, lastError: 'the address responds, but not as a peer of this cluster' }];
+    });
+    const failedProbes = (await Promise.all(probes)).flat();
     const unnamed = collector.awaited.map((id) => ({ id, name: null, url: null, disconnectedMs: 0 }));
-    return { responses: collector.responses, expected: [...expected, ...unnamed] };
+    return {
+      responses: collector.responses,
+      expected: [...failedProbes, ...reportedUnreachable, ...unnamed],
+    };
   }
 
   async #queryLinkedPeers(
@@ -193,9 +203,10 @@ export class ClusterQuery {
     checkupFor: PeerId | undefined,
   ): Promise<void> {
     if (collector.isComplete) return;
+    this.#round++;
     this.#context.enqueue({
       kind: 'statusRequest',
-      round: ++this.#round,
+      round: this.#round,
       traced,
       ...(checkupFor && { checkupFor }),
     });
@@ -203,11 +214,16 @@ export class ClusterQuery {
     let timer: NodeJS.Timeout | undefined;
     await new Promise<void>((resolve) => {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.
-      let waited = 0;
-      let until = minWaitMs;
-      timer = setInterval(() => (waited += MIN_INTERVAL_MS) >= until && resolve(), MIN_INTERVAL_MS);
+      let waitedMs = 0;
+      let limitMs = minWaitMs;
+      timer = setInterval(() => {
+        waitedMs += MIN_INTERVAL_MS;
+        if (waitedMs >= limitMs) resolve();
+      }, MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
-        if (collector.add(text)) until = Math.max(minWaitMs, Math.min(waited + QUIET_MS, MAX_ROUND_MS));
+        const isValid = collector.add(text);
+        const extendedMs = Math.min(waitedMs + QUIET_MS, MAX_ROUND_MS);
+        if (isValid) limitMs = Math.max(minWaitMs, extendedMs);
         if (collector.isComplete) resolve();
       };
     });

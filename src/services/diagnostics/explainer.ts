@@ -16,9 +16,19 @@ import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 
 /** The maximum number of members of a set that an explanation lists. */
-const MAX_MEMBERS = 100;
+const MAX_SET_MEMBERS = 100;
 
 type PeerNames = Pick<Engine['inspector'], 'identifyPeer' | 'identifyWriter'>;
+
+function describeValue(
+  { policy }: BucketState,
+  entry: Entry,
+  maxValueBytes: number | undefined,
+): Pick<CurrentWrite, 'value' | 'omitted'> {
+  const omitted = measureOversizedValue(policy, entry, maxValueBytes);
+  if (omitted !== undefined) return { value: '', omitted };
+  return { value: decodeWriteValue(policy, entry) };
+}
 
 /** Builds the explanation of a key from the store, the provenance log and the member records. */
 export class Explainer {
@@ -53,9 +63,10 @@ export class Explainer {
   #explainSet(bucket: BucketState, key: string): Pick<Explanation, 'writes' | 'replaced' | 'more'> {
     const writes: CurrentWrite[] = [];
     const replaced: ReplacedWrite[] = [];
-    let members = 0;
+    let count = 0;
     for (const { member, cell } of this.#reader.memberCells(bucket, key)) {
-      if (++members > MAX_MEMBERS) return { writes, replaced, more: true };
+      count++;
+      if (count > MAX_SET_MEMBERS) return { writes, replaced, more: true };
       writes.push(...this.#explainCurrent(bucket, cell).map((write) => ({ member, ...write })));
       const entries = this.#provenance.listReplaced(bucket.name, memberKey(key, member));
       replaced.push(
@@ -66,20 +77,17 @@ export class Explainer {
   }
 
   #explainCurrent(bucket: BucketState, cell: Cell, maxValueBytes?: number): CurrentWrite[] {
-    const { policy } = bucket;
     const visible = filterVisible(cell, this.#now);
     // Hide TTL renewals that lost a conflict with another write. They have no effect, and would look like
     // deletes in the explanation.
     return withoutShadowed(cell).map((entry) => {
       // The store keeps an expired value for a while, but the value must not be returned to clients.
       const isVisible = visible.includes(entry);
-      const omitted = isVisible ? measureOversizedValue(policy, entry, maxValueBytes) : undefined;
+      const content = isVisible ? describeValue(bucket, entry, maxValueBytes) : { value: null };
       const expiresAt = getExpiry(entry);
       const tags = entry.meta?.tags?.length ?? 0;
       return {
-        ...(omitted === undefined
-          ? { value: isVisible ? decodeWriteValue(policy, entry) : null }
-          : { value: '', omitted }),
+        ...content,
         ...(expiresAt < EPHEMERAL_EXPIRY && {
           expiresAt,
           ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())),
@@ -94,7 +102,8 @@ export class Explainer {
   #explainOwner(entry: Entry): Pick<ExplainedWrite, 'ephemeral'> {
     const [host] = entry.meta?.owner ?? [];
     if (host === undefined) return {};
-    const state = !hasValue(entry) ? 'released' : this.#now.liveHosts?.has(host) ? 'live' : 'unreachable';
+    const hostState = this.#now.liveHosts?.has(host) ? 'live' : 'unreachable';
+    const state = hasValue(entry) ? hostState : 'released';
     return { ephemeral: { host: this.#names.identifyPeer(getHostPeer(host)), state } };
   }
 
@@ -116,12 +125,13 @@ export class Explainer {
     arrival: Arrival | undefined,
   ): ExplainedWrite {
     const usesConsensus = policy.usesConsensus;
+    const localVia = usesConsensus ? 'committed' : 'written';
     return {
       ...formatWriteId(entry),
       time: usesConsensus ? null : stampMillis(entry.stamp),
       writerId: entry.writerId,
       peer: this.#names.identifyWriter(entry.writerId),
-      received: arrival ? this.#describeArrival(arrival, usesConsensus ? 'committed' : 'written') : null,
+      received: arrival ? this.#describeArrival(arrival, localVia) : null,
     };
   }
 

@@ -8,6 +8,7 @@ import { describeDialFailure } from '../../net/disconnect-reasons.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { PEERS_PATH } from '../../net/url-paths.js';
 import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
+import { HTTP_STATUS } from '../../model/base/http-status.js';
 
 /** The unvalidated response body, or the reason why there is none. */
 type FetchResult = { readonly text: string } | { readonly lastError: string };
@@ -23,10 +24,9 @@ export async function fetchSummary(
     const secureSocket = await secureChannels?.dial(url, signal);
     // Try the path under `PEERS_PATH` first. If the peer shares an HTTP server with an application, all other
     // paths belong to that application.
-    const text = secureSocket
-      ? await readBody(`${url}/node-summary`, signal, secureSocket)
-      : ((await readBody(`${url}${PEERS_PATH}node-summary`, signal)) ??
-        (await readBody(`${url}/node-summary`, signal)));
+    let text: string | undefined;
+    if (!secureSocket) text = await readBody(`${url}${PEERS_PATH}node-summary`, signal);
+    text ??= await readBody(`${url}/node-summary`, signal, secureSocket);
     return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
   } catch (error) {
     if (error instanceof RumeurError) return { lastError: error.message };
@@ -39,19 +39,19 @@ async function readBody(
   signal: AbortSignal,
   secureSocket?: Socket,
 ): Promise<string | undefined> {
-  const request = (url.startsWith('https') ? https : http).get(
-    url,
-    secureSocket ? { signal, createConnection: () => secureSocket } : { signal, agent: false },
-  );
+  const transport = url.startsWith('https') ? https : http;
+  const connection = secureSocket ? { createConnection: () => secureSocket } : { agent: false };
+  const request = transport.get(url, { signal, ...connection });
   // Prevent an unhandled 'error' event. An error that occurs after the response headers is still thrown when
   // the body is read.
   request.on('error', () => undefined);
   try {
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
-    if (response.statusCode !== 200) return undefined;
+    if (response.statusCode !== HTTP_STATUS.ok) return undefined;
     let text = '';
     for await (const chunk of response.setEncoding('utf8')) {
-      if ((text += chunk as string).length > MAX_SUMMARY_BYTES) return undefined;
+      text += chunk as string;
+      if (text.length > MAX_SUMMARY_BYTES) return undefined;
     }
     return text;
   } finally {

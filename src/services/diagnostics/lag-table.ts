@@ -55,19 +55,20 @@ export class LagTable {
     this.#rows = new Map<string, Row>();
     this.#updatedAt = now;
     const watermark = { at: now, all: mergeVectors(responses) };
-    const median = computeMedianOffset(responses.slice(1).map(({ clockOffsetMs }) => clockOffsetMs));
+    const remoteOffsets = responses.slice(1).map(({ clockOffsetMs }) => clockOffsetMs);
+    const median = computeMedianOffset(remoteOffsets);
     const responsive = responses.map((last): ClusterPeer => {
       const { id, name, url, status, clockOffsetMs } = last;
-      const watermarks = [...(previous.get(id)?.watermarks ?? []), watermark].filter(
-        (one) => !covers(last, one),
-      );
+      const earlier = previous.get(id)?.watermarks ?? [];
+      const watermarks = [...earlier, watermark].filter((candidate) => !covers(last, candidate));
       this.#rows.set(id, {
         last,
         unresponsiveSince: undefined,
         watermarks: watermarks.toSpliced(1, watermarks.length - MAX_WATERMARKS),
       });
-      const lag = Object.fromEntries(countLag(last, watermark));
-      const behindMs = Math.round(now - (watermarks[0]?.at ?? now));
+      const lag = countLag(last, watermark);
+      const behindSince = watermarks[0]?.at ?? now;
+      const behindMs = Math.round(now - behindSince);
       return {
         id,
         name,
@@ -83,7 +84,7 @@ export class LagTable {
       ({ id, name, url, disconnectedMs, ...rest }): ClusterPeer => {
         const { last, unresponsiveSince = now - disconnectedMs, watermarks = [] } = previous.get(id) ?? {};
         this.#rows.set(id, { last, unresponsiveSince, watermarks });
-        const lag = Object.fromEntries(last ? countLag(last, watermark) : []);
+        const lag = last ? countLag(last, watermark) : {};
         const unresponsiveMs = Math.round(now - unresponsiveSince);
         return {
           id,
@@ -125,37 +126,53 @@ export function findMissing(
 /** Returns a key that distinguishes buckets with the same name but a different policy or bootstrap config. */
 function identifyBucket({ status }: PeerResponse, bucket: string): string {
   const { policy, leadership } = status.buckets[bucket] ?? {};
-  return `${bucket} ${policy} ${Math.floor((leadership?.commitIndex ?? 0) / INDEXES_PER_EPOCH)}`;
+  const epoch = leadership ? Math.floor(leadership.commitIndex / INDEXES_PER_EPOCH) : 0;
+  return `${bucket} ${policy} ${epoch}`;
 }
 
 function mergeVectors(responses: readonly PeerResponse[]): Watermark['all'] {
   const all = new Map<string, VersionVector>();
-  for (const one of responses) {
-    for (const [bucket, vector] of one.vectors) {
-      getOrCreate(all, identifyBucket(one, bucket), () => new VersionVector()).merge(vector);
+  for (const response of responses) {
+    for (const [bucket, vector] of response.vectors) {
+      const union = getOrCreate(all, identifyBucket(response, bucket), () => new VersionVector());
+      union.merge(vector);
     }
   }
   return new Map([...all].map(([kind, dots]) => [kind, { dots, count: dots.count() }]));
 }
 
-const covers = (peer: PeerResponse, { all }: Watermark): boolean =>
-  [...peer.vectors].every(([bucket, own]) => all.get(identifyBucket(peer, bucket))?.dots.within(own) ?? true);
+function covers(peer: PeerResponse, { all }: Watermark): boolean {
+  for (const [bucket, vector] of peer.vectors) {
+    const union = all.get(identifyBucket(peer, bucket));
+    if (union && !union.dots.within(vector)) return false;
+  }
+  return true;
+}
 
 /**
  * Counts the writes that `peer` lacks in each bucket. The cost depends only on the size of that peer's
  * vectors.
  */
-const countLag = (peer: PeerResponse, { all }: Watermark): [bucket: string, writes: number][] =>
-  [...peer.vectors].flatMap(([bucket, own]) => {
-    const whole = all.get(identifyBucket(peer, bucket));
-    const lag = whole ? whole.count - own.intersect(whole.dots).count() : 0;
-    return lag > 0 ? [[bucket, lag]] : [];
-  });
+function countLag(peer: PeerResponse, { all }: Watermark): Record<string, number> {
+  const lags = new Map<string, number>();
+  for (const [bucket, vector] of peer.vectors) {
+    const union = all.get(identifyBucket(peer, bucket));
+    if (!union) continue;
+    const lag = union.count - vector.intersect(union.dots).count();
+    if (lag > 0) lags.set(bucket, lag);
+  }
+  return Object.fromEntries(lags);
+}
+
+/** Peers with the same name are shown with this many characters of their ids. */
+const ID_PREFIX_LENGTH = 4;
 
 function disambiguateNames(peers: readonly ClusterPeer[]): ClusterPeer[] {
   const counts = new Map<string, number>();
   for (const { name } of peers) counts.set(name, (counts.get(name) ?? 0) + 1);
   return peers.map((peer) =>
-    counts.get(peer.name) === 1 ? peer : { ...peer, name: `${peer.name} ${peer.id.slice(0, 4)}` },
+    counts.get(peer.name) === 1
+      ? peer
+      : { ...peer, name: `${peer.name} ${peer.id.slice(0, ID_PREFIX_LENGTH)}` },
   );
 }

@@ -6,6 +6,10 @@ import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { ignoreUnsupported } from '../../storage/optional-file-features.js';
 
+const TEST_FLUSHES = 3;
+/** One block of a typical file system. */
+const TEST_WRITE_BYTES = 4096;
+
 export type DiskCheckup = Pick<Checkup, 'disk' | 'diskError'>;
 
 /** Measures the space and the flush time of a directory, with a temporary file. Never rejects. */
@@ -17,10 +21,10 @@ export async function measureDisk(directory: string): Promise<DiskCheckup> {
     if (!space || space.blocks === 0) return {};
     let usedBytes = 0;
     for (const name of await readdir(directory)) {
+      if (!name.endsWith('.log')) continue;
       // Compaction may remove a segment after it was listed.
-      if (name.endsWith('.log')) {
-        usedBytes += (await stat(join(directory, name)).catch(() => null))?.size ?? 0;
-      }
+      const segment = await stat(join(directory, name)).catch(() => undefined);
+      if (segment) usedBytes += segment.size;
     }
     return { disk: { freeBytes: space.bavail * space.bsize, usedBytes, flushMs } };
   } catch (error) {
@@ -36,9 +40,9 @@ async function measureFlush(directory: string): Promise<number> {
     // Remove the name first, so that a crash during a slow flush leaves no file.
     await rm(path);
     let fastestMs = Infinity;
-    for (let i = 0; i < 3; i++) {
+    for (let i = 0; i < TEST_FLUSHES; i++) {
       const startedAt = performance.now();
-      await file.write(Buffer.alloc(4096));
+      await file.write(Buffer.alloc(TEST_WRITE_BYTES));
       await file.datasync();
       fastestMs = Math.min(fastestMs, performance.now() - startedAt);
     }

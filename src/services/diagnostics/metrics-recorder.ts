@@ -53,7 +53,7 @@ export class MetricsRecorder {
     this.#convergenceLatency.push(...delays);
     const behind = peers
       .filter(({ behindMs }) => behindMs >= LAG_THRESHOLD_MS)
-      .map(({ name, lag }) => [name, Object.values(lag).reduce((sum, count) => sum + count, 0)] as const);
+      .map((peer) => [peer.name, sumLag(peer)] as const);
     this.#clusterLag = {
       behind: { ...this.#clusterLag?.behind, ...Object.fromEntries(behind) },
       unreachable: peers.filter(({ status }) => !status).map(({ name }) => name),
@@ -76,9 +76,8 @@ export class MetricsRecorder {
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };
-    if (this.#ring.push({ point, convergenceLatency: this.#convergenceLatency }) > MAX_SAMPLES) {
-      this.#ring.shift();
-    }
+    this.#ring.push({ point, convergenceLatency: this.#convergenceLatency });
+    if (this.#ring.length > MAX_SAMPLES) this.#ring.shift();
     this.#writes = 0;
     this.#replicationLatency = [];
     this.#convergenceLatency = [];
@@ -96,11 +95,13 @@ export class MetricsRecorder {
   }
 }
 
+const sumLag = ({ lag }: ClusterPeer): number => Object.values(lag).reduce((sum, count) => sum + count, 0);
+
 const round = (number: number): number => Math.round(100 * number) / 100;
 
 function summarizeLatency(times: readonly number[]): LatencySummary | null {
   if (times.length === 0) return null;
   const sorted = Float64Array.from(times).sort();
-  const percentile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] as number;
-  return { count: sorted.length, p50Ms: percentile(0.5), p99Ms: percentile(0.99) };
+  const quantile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] as number;
+  return { count: sorted.length, p50Ms: quantile(0.5), p99Ms: quantile(0.99) };
 }

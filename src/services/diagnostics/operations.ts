@@ -37,16 +37,17 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     http: { method: 'GET', path: '/explain/{key}' },
     uses: ['diagnostics', 'kv'],
     handler: ({ services, codec }, [key], options) => {
-      const format = ({ value, ...rest }: CurrentWrite): ExplainedValue<'json'> =>
-        value === null
-          ? { deleted: true, ...rest }
-          : { ...(rest.omitted === undefined && codec.decodeListed(value, options)), ...rest };
-      return andThen(
-        readWithConsistency(services.kv, options, () =>
-          services.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
-        ),
-        ({ writes, ...rest }) => ({ value: { ...rest, writes: writes.map(format) } }),
+      const format = ({ value, ...rest }: CurrentWrite): ExplainedValue<'json'> => {
+        if (value === null) return { deleted: true, ...rest };
+        if (rest.omitted !== undefined) return rest;
+        return { ...codec.decodeListed(value, options), ...rest };
+      };
+      const explanation = readWithConsistency(services.kv, options, () =>
+        services.diagnostics.explain(getBucket(options), key, options.maxValueBytes),
       );
+      return andThen(explanation, ({ writes, ...rest }) => ({
+        value: { ...rest, writes: writes.map(format) },
+      }));
     },
   }),
   defineOperation({
@@ -100,8 +101,9 @@ export const DIAGNOSTICS_OPERATIONS: readonly Operation[] = [
     uses: ['diagnostics', 'placement'],
     handler: async ({ services }, [version], options) => {
       const { stored } = services.placement.resolve(getBucket(options));
-      const bucket = stored[options.shard ?? (stored.length > 1 ? -1 : 0)];
-      if (bucket === undefined) {
+      const lacksShard = stored.length > 1 && options.shard === undefined;
+      const bucket = stored[options.shard ?? 0];
+      if (lacksShard || bucket === undefined) {
         throw invalidArgument(
           `option "shard" must be from 0 to ${stored.length - 1}`,
           '`explain` returns the shard of a key',

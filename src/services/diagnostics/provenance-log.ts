@@ -79,6 +79,8 @@ type Preview = Pick<ReplacedEntry, 'preview' | 'bytes'>;
 const ERASED: Preview = { preview: undefined, bytes: 0 };
 const TOMBSTONE: Preview = { preview: null, bytes: 0 };
 
+const holdsOnlyValues = (cell: Cell): boolean => cell.length > 0 && cell.every(isLive);
+
 /**
  * Records how the current writes arrived and which writes they replaced, since this peer started. A write
  * that was already superseded on arrival is not recorded.
@@ -103,7 +105,7 @@ export class ProvenanceLog {
     // Keep a preview of the old value only if another value overwrote it, so that deleted or expired values
     // cannot be read through `explain`. A key with no stored versions is treated as deleted, because its
     // tombstone or expired value may have been garbage-collected.
-    const isOverwrite = before.length > 0 && cell.length > 0 && before.every(isLive) && cell.every(isLive);
+    const isOverwrite = holdsOnlyValues(before) && holdsOnlyValues(cell);
     if (!isOverwrite) this.#erasePreviews(bucket, entry.key);
     if (before.length === 0) return;
     const superseded = without(before, cell).slice(-MAX_REPLACED).reverse();
@@ -128,10 +130,14 @@ export class ProvenanceLog {
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
     let byKey = this.#replaced.get(bucket);
-    if (!byKey) this.#replaced.set(bucket, (byKey = new QuickLRU({ maxSize: MIN_KEYS })));
+    if (!byKey) {
+      byKey = new QuickLRU({ maxSize: MIN_KEYS });
+      this.#replaced.set(bucket, byKey);
+    }
     const replaced = superseded.map((old) => (isOverwrite ? retainValue(old, key, at) : omitValue(old, at)));
     const earlier = byKey.get(key);
-    byKey.set(key, earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced);
+    const newest = earlier ? replaced.concat(earlier).slice(0, MAX_REPLACED) : replaced;
+    byKey.set(key, newest);
   }
 
   /** Removes the records of a dropped copy, including the previews of its values. */
@@ -143,7 +149,8 @@ export class ProvenanceLog {
   #erasePreviews(bucket: BucketName, key: string): void {
     const entries = this.#replaced.get(bucket)?.get(key);
     for (const stored of entries ?? []) {
-      if (stored.value?.preview !== null) stored.value = ERASED;
+      const isTombstone = stored.value?.preview === null;
+      if (!isTombstone) stored.value = ERASED;
     }
   }
 
@@ -206,9 +213,10 @@ export class ProvenanceLog {
  * be freed.
  */
 function retainValue(old: Entry, key: string, at: number): StoredEntry {
-  const isLight =
-    old instanceof FrameEntry && !(old.frame.isLoaded && old.frame.length > MAX_PINNED_FRAME_BYTES);
-  if (isLight) return { entry: old.withKey(key), value: undefined, at };
+  if (old instanceof FrameEntry) {
+    const pinsLargeFrame = old.frame.isLoaded && old.frame.length > MAX_PINNED_FRAME_BYTES;
+    if (!pinsLargeFrame) return { entry: old.withKey(key), value: undefined, at };
+  }
   const { writerId, seq, stamp } = old;
   return { entry: { writerId, seq, stamp }, value: buildPreview(old), at };
 }
@@ -220,16 +228,19 @@ function omitValue(old: Entry, at: number): StoredEntry {
 
 function buildPreview(entry: Entry): Preview {
   const value = readValue(entry);
-  return { preview: value && truncate(value), bytes: value ? Buffer.byteLength(value) : 0 };
+  if (!value) return { preview: value, bytes: 0 };
+  return { preview: truncate(value), bytes: Buffer.byteLength(value) };
 }
 
 /**
  * Returns a copy of the start of `text`. The result of `String.slice` alone would keep the whole string in
  * memory.
  */
-const truncate = (text: string): string =>
+function truncate(text: string): string {
+  const bytes = Buffer.from(text.slice(0, PREVIEW_BYTES));
   // A `StringDecoder` holds back an incomplete last character.
-  new StringDecoder().write(Buffer.from(text.slice(0, PREVIEW_BYTES)).subarray(0, PREVIEW_BYTES));
+  return new StringDecoder().write(bytes.subarray(0, PREVIEW_BYTES));
+}
 
 function readValue(entry: Entry): string | null | undefined {
   try {

@@ -31,8 +31,10 @@ export const toResponse = (
 /** Validates the summary of another peer. Returns `undefined` if it is malformed. */
 export function parseResponse(json: unknown, requestedAt: number, now: number): PeerResponse | undefined {
   const first = nodeSummary.safeParse(json);
-  const isAdapted = first.error?.issues.every((issue) => adaptLaterVersion(json, issue));
-  const { data } = isAdapted ? nodeSummary.safeParse(json) : first;
+  if (first.success) return toResponse(first.data, requestedAt, now);
+  const isAdapted = first.error.issues.every((issue) => adaptLaterVersion(json, issue));
+  if (!isAdapted) return undefined;
+  const { data } = nodeSummary.safeParse(json);
   return data && toResponse(data, requestedAt, now);
 }
 
@@ -47,7 +49,9 @@ function adaptLaterVersion(json: unknown, issue: z.core.$ZodIssue): boolean {
     return issue.keys.every((key) => Reflect.deleteProperty(find(issue.path), key));
   }
   const isErrorCode = issue.code === 'invalid_value' && issue.path.at(-1) === 'code';
-  return isErrorCode && Reflect.set(find(issue.path.slice(0, -1)), 'code', 'INTERNAL');
+  if (!isErrorCode) return false;
+  const error = find(issue.path.slice(0, -1));
+  return Reflect.set(error, 'code', 'INTERNAL');
 }
 
 /** The config buckets of a `member` are not replicated, so their vectors and hashes must not be compared. */
@@ -102,12 +106,11 @@ export class ResponseCollector {
 
   /** @returns whether `text` is a valid summary from a peer of this cluster */
   add(text: string): boolean {
-    if ((this.#size += text.length) > MAX_TOTAL_CHARACTERS || this.#responses.size >= MAX_MEMBERS) {
-      return false;
-    }
-    const response = isJson(text)
-      ? parseResponse(JSON.parse(text), this.#own.clock, this.#clock())
-      : undefined;
+    this.#size += text.length;
+    if (this.#size > MAX_TOTAL_CHARACTERS) return false;
+    if (this.#responses.size >= MAX_MEMBERS) return false;
+    if (!isJson(text)) return false;
+    const response = parseResponse(JSON.parse(text), this.#own.clock, this.#clock());
     if (response?.cluster !== this.#own.cluster) return false;
     if (!this.#responses.has(response.id)) this.#keep(response);
     return true;

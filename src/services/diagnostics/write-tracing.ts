@@ -35,9 +35,11 @@ export class TraceBuilder {
   update(responses: readonly PeerResponse[], index: number): void {
     this.isComplete = index >= 0;
     for (const peer of responses) {
-      const has = peer.vectors.get(this.name.bucket)?.covers(this.traced);
-      if (has === true) this.addArrival(peer, peer.arrivals[index] ?? null);
-      else if (has === false) this.isComplete = false;
+      const vector = peer.vectors.get(this.name.bucket);
+      // A peer that does not hold the bucket never receives the write.
+      if (!vector) continue;
+      if (vector.covers(this.traced)) this.addArrival(peer, peer.arrivals[index] ?? null);
+      else this.isComplete = false;
     }
   }
 
@@ -73,14 +75,15 @@ export class TraceBuilder {
   }
 
   #arrivals(): TracedArrival[] {
-    const writtenAt = [...this.#observations.values()].find(
-      (observation) => observation && !observation.from,
-    )?.at;
+    const atWriter = [...this.#observations.values()].find((observation) => observation && !observation.from);
+    const writtenAt = atWriter?.at;
     const found = new Map<string, TracedArrival>();
     const resolveArrival = (peer: string): TracedArrival => {
       const unknown = { peer, from: null, via: null, hops: null, ms: null };
       const observation = this.#observations.get(peer);
-      if (!observation || found.has(peer)) return found.get(peer) ?? unknown;
+      if (!observation) return unknown;
+      const resolved = found.get(peer);
+      if (resolved) return resolved;
       // Store a placeholder first, to stop the recursion if the senders form a cycle. A cycle occurs if peer
       // A sends a write to peer B, loses the write, and then receives it again from B.
       found.set(peer, unknown);
@@ -89,17 +92,27 @@ export class TraceBuilder {
         peer,
         from: parent?.peer ?? null,
         via: observation.from?.via ?? 'written',
-        hops: !parent ? 0 : parent.hops === null ? null : parent.hops + 1,
+        hops: countHops(parent),
         // Clock skew can make a peer appear to receive the write before its sender did, so clamp the time.
         ms: writtenAt === undefined ? null : Math.max(observation.at - writtenAt, parent?.ms ?? 0),
       };
       found.set(peer, arrival);
       return arrival;
     };
-    return [...this.#observations.keys()]
-      .map(resolveArrival)
-      .sort((a, b) => (a.ms ?? Infinity) - (b.ms ?? Infinity) || (a.hops ?? 0) - (b.hops ?? 0));
+    return [...this.#observations.keys()].map(resolveArrival).sort(compareArrivals);
   }
+}
+
+/** Returns `null` if the path from the writer to the sender is unknown. */
+function countHops(sender: TracedArrival | undefined): number | null {
+  if (!sender) return 0;
+  return sender.hops === null ? null : sender.hops + 1;
+}
+
+/** Sorts by time, with unknown times last, and then by hops. */
+function compareArrivals(a: TracedArrival, b: TracedArrival): number {
+  if (a.ms !== b.ms) return (a.ms ?? Infinity) - (b.ms ?? Infinity);
+  return (a.hops ?? 0) - (b.hops ?? 0);
 }
 
 /** The maximum number of new writes that one status query selects for tracing and includes in its result. */
@@ -164,22 +177,27 @@ export class TraceSampler {
    * of the write when it was last found missing from some peer.
    */
   #measureConvergence(builder: TraceBuilder, now: number): number | undefined {
-    const watch = this.#untimed.get(builder);
-    if (watch && !builder.isComplete) watch.lackedMs = now - watch.at;
-    if (!watch || !builder.isComplete) return undefined;
+    const timing = this.#untimed.get(builder);
+    if (!timing) return undefined;
+    if (!builder.isComplete) {
+      timing.lackedMs = now - timing.at;
+      return undefined;
+    }
     this.#untimed.delete(builder);
     const { replicas, ms } = builder.propagation;
-    return replicas > 1 ? (ms ?? watch.lackedMs) : undefined;
+    return replicas > 1 ? (ms ?? timing.lackedMs) : undefined;
   }
 
   #findNewWrites(responses: readonly PeerResponse[], now: number): TraceBuilder[] {
     const followed = new Set(this.builders.map(({ name }) => toWriteKey(name)));
+    const isNew = (peer: PeerResponse, write: WriteId): boolean => {
+      const key = toWriteKey(write);
+      const wasReported = this.#reported.get(peer.id)?.has(key);
+      return !wasReported && !followed.has(key);
+    };
     const newWrites = responses.flatMap((peer) =>
       peer.status.writes
-        .filter(
-          (write) =>
-            !followed.has(toWriteKey(write)) && this.#reported.get(peer.id)?.has(toWriteKey(write)) !== true,
-        )
+        .filter((write) => isNew(peer, write))
         .map((write) => ({ peer, write, at: write.at - peer.clockOffsetMs })),
     );
     this.#reported = new Map(responses.map(({ id, status }) => [id, new Set(status.writes.map(toWriteKey))]));

@@ -70,7 +70,8 @@ export function nameClusterStatus(
   }));
   const named = { ...status, peers, writes: status.writes.map((write) => nameWrite(placement, write)) };
   if (!placed) return named;
-  const keys = new Map(Object.entries(groupByName(placement, countKeys(status), (a, b) => a + b)));
+  const keyCounts = groupByName(placement, countKeys(status), (a, b) => a + b);
+  const keys = new Map(Object.entries(keyCounts));
   const sizes = groupByName(placement, measureShards(status), (a, b) => [...a, ...b]);
   const sizesByName = new Map(Object.entries(sizes));
   const rows = Object.entries(placed).map(([name, summary]) => {
@@ -165,7 +166,7 @@ function mergeStatuses(a: BucketStatus, b: BucketStatus): BucketStatus {
     ...mergeCounts(a, b),
     tombstones: a.tombstones + b.tombstones,
     gcBlockedBy: [...blockers.values()].sort((x, y) => x.since - y.since).slice(0, MAX_GC_BLOCKERS),
-    hash: (BigInt(`0x${a.hash}`) ^ BigInt(`0x${b.hash}`)).toString(16).padStart(a.hash.length, '0'),
+    hash: combineHashes(a.hash, b.hash),
     vector: {},
     inSync: a.inSync && b.inSync,
   };
@@ -174,5 +175,17 @@ function mergeStatuses(a: BucketStatus, b: BucketStatus): BucketStatus {
 const mergeLags = (a: BucketLag, b: BucketLag): BucketLag => ({
   behind: a.behind + b.behind,
   ahead: a.ahead + b.ahead,
-  since: a.since === null || b.since === null ? (a.since ?? b.since) : Math.min(a.since, b.since),
+  since: findEarlier(a.since, b.since),
 });
+
+function findEarlier(a: number | null, b: number | null): number | null {
+  if (a === null) return b;
+  if (b === null) return a;
+  return Math.min(a, b);
+}
+
+/** Returns the XOR of two hexadecimal hashes, so that the order of the shards does not matter. */
+function combineHashes(a: string, b: string): string {
+  const combined = BigInt(`0x${a}`) ^ BigInt(`0x${b}`);
+  return combined.toString(16).padStart(a.length, '0');
+}

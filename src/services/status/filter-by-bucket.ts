@@ -22,7 +22,8 @@ export function filterByBucket(full: Status, bucket: string | undefined): Status
     placement: allPlaced,
     ...status
   } = full;
-  const [buckets = {}, placement] = [filter(status.buckets), filter(allPlaced)];
+  const buckets = filter(status.buckets) ?? {};
+  const placement = filter(allPlaced);
   const deferredUntil = filter(allDeferrals);
   if (Object.keys(buckets).length === 0 && !placement) {
     const hint = `the buckets are: ${Object.keys({ ...status.buckets, ...allPlaced }).join(', ')}`;
@@ -41,7 +42,8 @@ export function filterByBucket(full: Status, bucket: string | undefined): Status
 }
 
 function filterPeer({ refused: allRefusals, ...peer }: PeerSync, filter: Filter): PeerSync {
-  const [buckets = {}, refused] = [filter(peer.buckets), filter(allRefusals)];
+  const buckets = filter(peer.buckets) ?? {};
+  const refused = filter(allRefusals);
   const lags = Object.values(buckets);
   return {
     ...peer,

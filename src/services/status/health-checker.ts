@@ -52,10 +52,12 @@ export class HealthChecker {
     this.#hasSynced = startup === undefined;
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const leaving = this.isStopping ? 'the peer is stopping' : writeRefusal?.message;
+    const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
+    const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
-      store: state.error?.message ?? (state.isComplete ? undefined : 'store is recovering from corruption'),
-      sync: leaving ?? (isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : startup),
+      store: state.error?.message ?? recovering,
+      sync: leaving ?? stale ?? startup,
     };
   }
 
@@ -68,9 +70,14 @@ export class HealthChecker {
     if (source !== undefined) behind = `${CATCHING_UP} with ${source}`;
     else if (group) behind = `${CATCHING_UP} as a voter of '${toUserName(group.name)}'`;
     else if (isIsolated && isEmpty) behind = `${CATCHING_UP}: it has no data, and reaches none of its peers`;
-    if (behind !== undefined) this.#waitingSince = now;
-    if (behind !== undefined || now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return behind;
-    if (isWaiting || isIsolated || dns?.status.some(({ resolvedAt }) => resolvedAt === null)) {
+    if (behind !== undefined) {
+      this.#waitingSince = now;
+      return behind;
+    }
+    // The remaining problems depend on other peers, so the wait for them is bounded.
+    if (now - this.#waitingSince >= MAX_UNREACHABLE_WAIT_MS) return undefined;
+    const isResolving = dns?.status.some(({ resolvedAt }) => resolvedAt === null);
+    if (isWaiting || isIsolated || isResolving) {
       return `${CATCHING_UP}: it is waiting for other peers`;
     }
     return groups.every(({ state }) => state.leaderName !== undefined) ? undefined : 'no leader is known yet';
@@ -116,9 +123,11 @@ export class ReadinessWaiter {
     const reason = store ?? sync;
     for (const waiter of this.#waiting) {
       const isLate = performance.now() >= waiter.deadline;
-      if (!closed && reason !== undefined && !isLate) continue;
+      if (closed) waiter.settle(closed);
+      else if (reason === undefined) waiter.settle();
+      else if (isLate) waiter.settle(notReadyError(reason));
+      else continue;
       this.#waiting.delete(waiter);
-      waiter.settle(closed ?? (reason === undefined ? undefined : notReadyError(reason)));
     }
     if (this.#waiting.size > 0) setTimeout(() => this.#poll(), POLL_INTERVAL_MS);
   }

@@ -2,6 +2,7 @@ import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import type { LatencyStats, Percentiles } from '../../contract/schemas/status.js';
 import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
 import { ERROR_TABLE } from '../../model/base/error-table.js';
+import { MINUTE_MS } from '../../model/base/time-units.js';
 
 const MIN_SERVER_ERROR_STATUS = 500;
 
@@ -58,16 +59,15 @@ export class LatencyTracker {
   read(): LatencyStats {
     const writes = this.#writes.read();
     const replication = this.#arrivals.read();
-    return {
-      ...(writes ? { writes: { ...writes.times, successRate: 1 - writes.failed / writes.times.count } } : {}),
-      ...(replication ? { replication: replication.times } : {}),
-    };
+    const stats = replication ? { replication: replication.times } : {};
+    if (!writes) return stats;
+    const successRate = 1 - writes.failed / writes.times.count;
+    return { writes: { ...writes.times, successRate }, ...stats };
   }
 }
 
 /** The length of the sliding window in minutes, including the current minute. */
 const MINUTES = 5;
-const MINUTE_MS = 60_000;
 /**
  * The first 1,024 events of each minute are all timed. After that, one event in 16 is timed, with a weight of
  * 16.
@@ -109,7 +109,8 @@ export class WindowedHistogram {
 
   add(ms: number, count: number): void {
     const { times } = this.#currentMinute();
-    const step = Math.ceil(STEPS * Math.log10(Math.max(ms, MIN_MS) / MIN_MS));
+    const powersOfTen = Math.log10(Math.max(ms, MIN_MS) / MIN_MS);
+    const step = Math.ceil(STEPS * powersOfTen);
     const index = Math.min(step, times.length - 1);
     times[index] = (times[index] ?? 0) + count;
   }
@@ -138,21 +139,26 @@ export class WindowedHistogram {
     // Also skip minutes in the future, which exist if the clock was set back.
     const recent = this.#minutes.filter(({ number }) => number <= now && number > now - MINUTES);
     const failed = recent.reduce((sum, minute) => sum + minute.failed, 0);
-    const done = Array.from({ length: STEPS * POWERS }, (_, step) =>
+    const bins = Array.from({ length: STEPS * POWERS }, (_, step) =>
       recent.reduce((sum, { times }) => sum + (times[step] ?? 0), 0),
     );
-    const succeeded = done.reduce((sum, count) => sum + count, 0);
+    const succeeded = bins.reduce((sum, count) => sum + count, 0);
     if (succeeded + failed === 0) return undefined;
-    const percentile = (share: number): number | null => {
+    const quantile = (share: number): number | null => {
+      if (succeeded === 0) return null;
       let left = share * succeeded;
-      const step = done.findIndex((count) => (left -= count) <= 0);
-      return succeeded === 0 ? null : Number((MIN_MS * 10 ** (step / STEPS)).toPrecision(2));
+      const step = bins.findIndex((count) => {
+        left -= count;
+        return left <= 0;
+      });
+      const upperBoundMs = MIN_MS * 10 ** (step / STEPS);
+      return Number(upperBoundMs.toPrecision(2));
     };
     const times = {
       count: succeeded + failed,
-      p50Ms: percentile(0.5),
-      p95Ms: percentile(0.95),
-      p99Ms: percentile(0.99),
+      p50Ms: quantile(0.5),
+      p95Ms: quantile(0.95),
+      p99Ms: quantile(0.99),
     };
     return { times, failed };
   }

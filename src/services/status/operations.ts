@@ -47,9 +47,8 @@ export const STATUS_OPERATIONS: readonly Operation[] = [
       const keys = auth.isAllowed('read', listed, ALL_KEYS) ? await listKeys(services, listed) : [];
       const status = await readStatus(services, auth, options.bucket);
       const buckets = Object.values(status.buckets);
-      const group = [status.buckets[DEFAULT_BUCKET], ...buckets].find(
-        (bucket) => bucket?.leadership,
-      )?.leadership;
+      const groups = buckets.flatMap(({ leadership }) => leadership ?? []);
+      const group = status.buckets[DEFAULT_BUCKET]?.leadership ?? groups[0];
       return {
         value: {
           nodeId: status.name,

@@ -15,6 +15,7 @@ interface Permissions {
 }
 
 type Summary = Required<Pick<PeerReport, 'zone' | 'isServing' | 'known' | 'reachable' | 'peers'>> & {
+  /** `shards` has one digit for each shard: 1 if this peer serves it, and otherwise 0. */
   readonly copies: readonly (readonly [bucket: string, shards: string])[];
 };
 
@@ -80,16 +81,17 @@ export class PeerReporter {
       .peers()
       .filter(({ temporary }) => !temporary)
       .map((row) => ({ ...row, isReachable: row.state === 'connected' || row.state === 'alive' }));
-    const peers = rows
-      .sort((a, b) => Number(b.isReachable) - Number(a.isReachable))
-      .flatMap(({ id, url, isReachable }) =>
-        id === null ? [] : { id, url: isReachable ? url : null, zone: placement.getLabels(id)['zone'] },
-      );
+    const reachable = rows.filter(({ isReachable }) => isReachable);
+    const unreachable = rows.filter(({ isReachable }) => !isReachable);
+    const peers = [...reachable, ...unreachable].flatMap(({ id, url, isReachable }) => {
+      if (id === null) return [];
+      return { id, url: isReachable ? url : null, zone: placement.getLabels(id)['zone'] };
+    });
     return {
       zone: placement.getLabels(peerId)['zone'],
       isServing: (store ?? sync ?? writeError) === undefined,
       known: 1 + rows.length,
-      reachable: 1 + rows.filter(({ isReachable }) => isReachable).length,
+      reachable: 1 + reachable.length,
       peers: peers.slice(0, MAX_REPORTED_PEERS),
       copies: this.#listCopies(),
     };
@@ -102,7 +104,8 @@ export class PeerReporter {
       const serving = stored.map((shard) => placement.getCopyState(shard) === 'serving');
       const shard = stored[serving.indexOf(true)] ?? stored[0];
       if (shard === undefined || !placement.isPlaced(shard)) return [];
-      return [[toDisplayName(placement, shard), serving.map(Number).join('')] as const];
+      const digits = serving.map((isServing) => (isServing ? '1' : '0')).join('');
+      return [[toDisplayName(placement, shard), digits] as const];
     });
   }
 }

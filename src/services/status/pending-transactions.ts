@@ -7,7 +7,8 @@ export function summarizeTransactions(
   now: number,
 ): Pick<Leadership, 'transactions'> {
   if (all.length === 0) return {};
-  const lockedKeys = all.reduce((sum, one) => sum + one.lockedKeys, 0);
-  const oldestMs = Math.round(Math.max(0, ...all.map(({ startedAt }) => now - startedAt)));
+  const lockedKeys = all.reduce((sum, transaction) => sum + transaction.lockedKeys, 0);
+  const ages = all.map(({ startedAt }) => now - startedAt);
+  const oldestMs = Math.round(Math.max(0, ...ages));
   return { transactions: { pending: all.length, lockedKeys, oldestMs } };
 }

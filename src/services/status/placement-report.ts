@@ -1,5 +1,10 @@
 import type { Config } from '../../config/config.js';
-import type { BucketDetails, BucketHolder, PlacementSummary } from '../../contract/schemas/buckets.js';
+import type {
+  BucketDetails,
+  BucketHolder,
+  NamedBucketWarning,
+  PlacementSummary,
+} from '../../contract/schemas/buckets.js';
 import type { Status } from '../../contract/schemas/status.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 
@@ -15,23 +20,24 @@ export function reportPlacement(
   buckets: readonly (readonly [name: string, BucketDetails])[],
 ): PlacementReport {
   const placed = new Map<string, PlacementSummary>();
-  const bucketWarnings = buckets.flatMap(
-    ([bucket, { policy, on, shards, replicas, placement, warnings }]) => {
-      const holders = placement.flatMap((shard) => shard.holders);
-      const access = findAccess(engine, config, holders);
-      if (on.length > 0 || shards !== null) {
-        placed.set(bucket, {
-          policy,
-          on,
-          shards,
-          replicas,
-          access,
-          copies: countCopies(holders, engine.peerId),
-        });
-      }
-      return access === 'none' ? [] : warnings.map((warning) => ({ bucket, ...warning }));
-    },
-  );
+  const bucketWarnings: NamedBucketWarning[] = [];
+  for (const [bucket, details] of buckets) {
+    const { policy, on, shards, replicas, placement, warnings } = details;
+    const holders = placement.flatMap((shard) => shard.holders);
+    const access = findAccess(engine, config, holders);
+    if (on.length > 0 || shards !== null) {
+      placed.set(bucket, {
+        policy,
+        on,
+        shards,
+        replicas,
+        access,
+        copies: countCopies(holders, engine.peerId),
+      });
+    }
+    if (access === 'none') continue;
+    for (const warning of warnings) bucketWarnings.push({ bucket, ...warning });
+  }
   return {
     ...(placed.size > 0 && { placement: Object.fromEntries(placed) }),
     ...(bucketWarnings.length > 0 && { bucketWarnings }),

@@ -1,16 +1,16 @@
 import { getArgument, getRestArguments, type CommandContext } from '../command.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 
 /**
  * Adds or removes the set members that follow the key on the command line. Prints how many were added or
  * removed.
  */
-export async function changeMembers(event: 'sadd' | 'srem', context: CommandContext): Promise<undefined> {
+export async function changeSetMembers(event: 'sadd' | 'srem', context: CommandContext): Promise<undefined> {
   const { session } = context;
   const key = getArgument(context, 0);
   const client = await session.connect();
   const { value } = await client.call(event, key, getRestArguments(context, 1), session.eventOptions());
   const changed = 'added' in value ? value.added : value.removed;
-  await print(session.json ? `${JSON.stringify(value)}\n` : `${changed}\n`);
+  await printResult(session, value, `${changed}\n`);
   return undefined;
 }

@@ -39,9 +39,11 @@ const WARNING_CODES: Partial<Record<BucketWarning['code'], ProblemCode>> = {
 /** Returns the findings in the order of `CHECKS`. A check without a finding has passed. */
 export function diagnose(facts: Facts): Finding[] {
   const { running, command, now } = facts;
-  const findings = [...checkConfig(facts), ...(running ? checkRunning(running, now) : checkStopped(facts))];
-  if (running) findings.push(...checkConnectors(running.cluster, facts));
-  return CHECKS.flatMap((name) => findings.filter(({ check }) => check === name)).map((finding) =>
+  const findings = [...checkConfig(facts)];
+  if (running) findings.push(...checkRunning(running, now), ...checkConnectors(running.cluster, facts));
+  else findings.push(...checkStopped(facts));
+  const ordered = CHECKS.flatMap((name) => findings.filter(({ check }) => check === name));
+  return ordered.map((finding) =>
     finding.fix ? { ...finding, fix: formatFix(finding.fix, command) } : finding,
   );
 }
@@ -68,9 +70,9 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
       yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
     }
   }
-  const isOpen = local
-    ? allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host)
-    : running?.status.insecure && !isLoopbackUrl(running.status.url);
+  let isOpen = false;
+  if (local) isOpen = allowsUnauthenticated(local.config) && !isLoopbackHost(local.config.host);
+  else if (running?.status.insecure) isOpen = !isLoopbackUrl(running.status.url);
   if (isOpen) {
     yield report(
       'SECURITY_OFF',
@@ -84,7 +86,8 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
   const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
   // A peer that rejects the caller is running, so its port is expected to be in use.
   const isSilent = statusError?.code === 'PEER_UNREACHABLE';
-  if (listenError && (isSilent || listenError.code !== 'IN_USE')) {
+  const holdsOwnPort = listenError?.code === 'IN_USE' && !isSilent;
+  if (listenError && !holdsOwnPort) {
     yield report(
       'PORT_UNAVAILABLE',
       `${listenError.message}; ${statusError?.message}`,
@@ -112,11 +115,9 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
       yield reportLink({ name: null, url }, explainLinkFailure({ reason: error }, { url, ownUrl }));
     }
   }
-  const covered: CheckName[] = stopped
-    ? ['config', 'peer', 'dns', 'disk']
-    : statusError
-      ? ['config', 'peer']
-      : ['config'];
+  const covered: CheckName[] = ['config'];
+  if (stopped) covered.push('peer', 'dns', 'disk');
+  else if (statusError) covered.push('peer');
   for (const check of CHECKS) {
     if (!covered.includes(check)) yield skip(check, 'the rest of this check needs a running peer');
   }
@@ -162,7 +163,9 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     }
   }
   for (const [bucket, { leadership: raft }] of Object.entries(own.buckets)) {
-    if (raft?.leader && raft.warning !== undefined && raft.voters.every(({ state }) => state === 'up')) {
+    if (!raft?.leader || raft.warning === undefined) continue;
+    // `VOTER_MISSING` already includes the warning if a voter is not up.
+    if (raft.voters.every(({ state }) => state === 'up')) {
       yield report(
         'VOTERS_UNSAFE',
         `bucket ${bucket}: ${raft.warning}`,
@@ -213,8 +216,10 @@ function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
   const reported = new Set<string | null>();
   for (const { failure, ...peer } of peers) {
     const id = peer.id ?? peer.url;
+    if (!failure) continue;
+    const isSilent = silent.some((silentPeer) => silentPeer.id === id);
     // A peer that responds again has recovered since the last dial, unless it refuses the link.
-    if (!failure || !(isRefusal(failure) || silent.some((one) => one.id === id))) continue;
+    if (!isSilent && !isRefusal(failure)) continue;
     reported.add(id);
     yield reportLink(peer, failure);
   }
@@ -230,7 +235,8 @@ function reportLink(
   { name, url }: Pick<PeerInfo, 'name' | 'url'>,
   { cause, message, fix }: LinkFailure,
 ): Finding {
-  const subject = name && url && name !== url ? `${name} at ${url}` : (name ?? url);
+  const hasNameAndUrl = name && url && name !== url;
+  const subject = hasNameAndUrl ? `${name} at ${url}` : (name ?? url);
   return report(cause, `no link with ${subject}: ${message}`, fix);
 }
 
@@ -241,16 +247,18 @@ function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
   );
   for (const { id, name, status } of peers) {
     const failed = dials.filter(({ peer, error }) => peer === id && error !== undefined);
-    const [{ url, error = '' } = { url: undefined }] = failed;
-    if (!status || url === undefined) continue;
-    const message = `${formatList(failed.map(({ from }) => from))} cannot dial ${name} at ${url}: ${error}`;
+    const [firstFailure] = failed;
+    if (!status || !firstFailure) continue;
+    const { url, error } = firstFailure;
+    const dialers = failed.map(({ from }) => from);
+    const message = `${formatList(dialers)} cannot dial ${name} at ${url}: ${error}`;
     const fix = `set "host" and "advertise" of ${name} to a reachable address, and open its port`;
     if (error === DIAL_FAILURES.nameUnknown) yield report('DNS_FAILED', message, DNS_FIX);
     else yield report('ADDRESS_UNREACHABLE', message, fix);
   }
-  const untried = peers.filter(
-    ({ id, status }) => status && !status.checkup?.temporary && !dials.some(({ peer }) => peer === id),
-  );
+  const dialled = new Set(dials.map(({ peer }) => peer));
+  const dialable = peers.filter(({ status }) => status && !status.checkup?.temporary);
+  const untried = dialable.filter(({ id }) => !dialled.has(id));
   const requirement = `that needs an advertised address and a link with ${names.get(self)}`;
   if (peers.length > 1 && untried.length > 0) {
     yield skip('network', `no peer dialled ${formatList(listNames(untried))}: ${requirement}`);
@@ -317,10 +325,11 @@ function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
       `roll back ${newest.name}, then upgrade one minor version at a time (docs/guides/upgrade.md)`,
     );
   }
-  const versions = [...new Set(up.map(({ status }) => status.version))].map(
-    (version) =>
-      `${version} on ${formatList(listNames(up.filter(({ status }) => status.version === version)))}`,
-  );
+  const distinctVersions = new Set(up.map(({ status }) => status.version));
+  const versions = [...distinctVersions].map((version) => {
+    const peers = up.filter(({ status }) => status.version === version);
+    return `${version} on ${formatList(listNames(peers))}`;
+  });
   if (versions.length > 1) {
     yield report(
       'VERSIONS_DIFFER',

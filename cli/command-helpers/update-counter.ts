@@ -1,6 +1,6 @@
 import { RumeurError } from '../../src/model/base/errors.js';
 import { type CommandContext, getArgument, parseCommitFlags, parseTtlOption } from '../command.js';
-import { print } from '../output.js';
+import { printResult } from '../output.js';
 
 export const COUNTER_TTL = [
   '--ttl <time>',
@@ -17,7 +17,7 @@ export async function updateCounter(event: 'incr' | 'decr', context: CommandCont
   const by = parseStep(context.arguments[1] ?? '1');
   const options = session.eventOptions({ ...parseCommitFlags(context), ...parseTtlOption(context) });
   const { value } = await session.callIdempotent(event, [key, by], options);
-  await print(session.json ? `${JSON.stringify(value)}\n` : `${value.value}\n`);
+  await printResult(session, value, `${value.value}\n`);
   return undefined;
 }
 
