@@ -8,8 +8,7 @@ export const COMMAND_GROUPS = {
   keys: 'Keys, counters, sets and buckets',
   streams: 'Changes, messages and locks',
   transfer: 'Backup, import and export',
-  cluster: 'Cluster',
-  security: 'Security',
+  cluster: 'Cluster and security',
   diagnostics: 'Diagnostics, maintenance and demos',
 } as const;
 
@@ -164,26 +163,26 @@ export const COMMANDS = {
     load: () => import('./commands/connector.js'),
   },
   invite: {
-    group: 'security',
+    group: 'cluster',
     aliases: [],
     shortSummary: 'creates an invitation for one new peer',
     load: loadBasic('invite'),
   },
-  join: { group: 'security', aliases: [], load: loadBasic('join') },
+  join: { group: 'cluster', aliases: [], load: loadBasic('join') },
   fingerprint: {
-    group: 'security',
+    group: 'cluster',
     aliases: [],
     summary: "prints the fingerprint of this peer's key",
     load: () => import('./commands/fingerprint.js'),
   },
   token: {
-    group: 'security',
+    group: 'cluster',
     aliases: [],
     summary: 'creates, lists and revokes client tokens',
     load: loadTabular('token'),
   },
   whoami: {
-    group: 'security',
+    group: 'cluster',
     aliases: [],
     shortSummary: "shows the caller's token name and grants",
     load: loadTabular('whoami'),
