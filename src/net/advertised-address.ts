@@ -1,6 +1,6 @@
 import { isWildcardHost } from '../model/base/address-checks.js';
 import type { ListenAddress } from './http/http-mux.js';
-import { formatAuthority } from './host-formats.js';
+import { formatAuthority } from '../model/base/host-formats.js';
 
 /**
  * The address at which a peer listens, and the URL that it advertises. The address may be unknown at first,

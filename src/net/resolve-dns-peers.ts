@@ -10,7 +10,7 @@ import { readFile } from 'node:fs/promises';
 import type { DnsPeers } from '../config/dns-peers.js';
 import { parsePeerUrl } from '../model/base/addresses.js';
 import { MAX_ADDRESSES } from '../protocol/limits.js';
-import { formatAuthority } from './host-formats.js';
+import { formatAuthority } from '../model/base/host-formats.js';
 
 const QUERY_OPTIONS = { timeout: 2000, tries: 2 };
 /** The error codes with which a server states that a name has no such records. */

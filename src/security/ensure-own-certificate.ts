@@ -3,7 +3,7 @@ import { isIP } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { isWildcardHost } from '../model/base/address-checks.js';
 import type { Config } from '../config/config.js';
-import { stripBrackets } from '../net/host-formats.js';
+import { stripBrackets } from '../model/base/host-formats.js';
 
 const DAY_MS = 86_400_000;
 /** Apple's systems reject certificates that are valid for more than 825 days. */

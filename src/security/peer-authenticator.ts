@@ -12,7 +12,7 @@ import {
 } from '../protocol/peer-authentication.js';
 import { isTrusted, type PeerIdentity } from '../protocol/authenticated-peer-identity.js';
 import { TLS_UPGRADE } from '../net/url-paths.js';
-import { formatAuthority } from '../net/host-formats.js';
+import { formatAuthority } from '../model/base/host-formats.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import { acceptTls } from './inbound-tls.js';
 import { dialMember } from './dial-member.js';

@@ -3,7 +3,7 @@ import { isIP, type Socket } from 'node:net';
 import proxyAddress from '@fastify/proxy-addr';
 import { isLoopbackHost } from '../model/base/address-checks.js';
 import type { Config } from '../config/config.js';
-import { unmapIPv4 } from '../net/host-formats.js';
+import { unmapIPv4 } from '../model/base/host-formats.js';
 import type { ConnectionFilter } from '../net/http/connection-filter.js';
 import { createOriginCheck, type OriginCheck, type RequestCheckResult } from '../net/http/origin-check.js';
 import { isAnonymousProbe } from '../net/http/request-target.js';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { SinkTlsFiles } from '../../contract/connectors/sink-options.js';
-import { stripBrackets } from '../../net/host-formats.js';
+import { stripBrackets } from '../../model/base/host-formats.js';
 
 const TLS_PROTOCOLS = ['https:', 'rediss:', 'tls:'];
 

@@ -14,7 +14,7 @@ import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } f
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';
 import { runInRequestOrder } from './pipelining.js';
-import { unmapIPv4 } from '../host-formats.js';
+import { unmapIPv4 } from '../../model/base/host-formats.js';
 
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {
   /** Whether to accept unauthenticated requests from other machines. */

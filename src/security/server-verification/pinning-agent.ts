@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect, type TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
-import { formatAuthority, stripBrackets } from '../../net/host-formats.js';
+import { formatAuthority, stripBrackets } from '../../model/base/host-formats.js';
 
 /** The default time limit for connecting to a server and verifying it. */
 const VERIFY_TIMEOUT_MS = 10_000;
