@@ -1,0 +1,179 @@
+import { compareUtf8 } from '../../../model/base/bytes.js';
+import { RumeurError } from '../../../model/base/errors.js';
+import type { Cell } from '../../../model/cell.js';
+import { checkPrecondition, type IncrementOp, resolveIncrement } from '../../../model/write-op.js';
+import type { OpResultRow, LeaderOp, SetMembersOp } from '../../../model/consensus/leader-command-types.js';
+import { dotToText } from '../../../model/vector/dot.js';
+import type { Entry } from '../../../model/entry.js';
+import { toRecordId } from '../../../model/idempotency-record-keys.js';
+import { buildMeta } from '../../../model/entry-metadata.js';
+import { type WallClock, hasValue, filterVisible } from '../../../model/ttl.js';
+import { FIRST_USER_KEY, parseSetMembers, toIndexStamp } from '../../../model/policies/leader.js';
+import { stampToText } from '../../../model/timestamp.js';
+import {
+  fingerprintRequest,
+  isFinalRejection,
+  type RecordedOutcome,
+} from '../../state/idempotency-record.js';
+import type { IdempotencyTable } from '../../state/idempotency-table.js';
+import type { Turn } from '../../core/turn.js';
+import { checkRecordable, findRecord, withRecord } from './leader-idempotency.js';
+import type { PendingState } from './pending-state.js';
+import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
+
+/** The change that an op makes to a key. Without a `value`, nothing is written. */
+interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {
+  readonly sum?: number;
+}
+
+/**
+ * Appends the writes of all ops to the pending state. If any op throws, none of the writes is appended.
+ *
+ * If the request has an idempotency key, its outcome is recorded in the same transaction, even when the
+ * outcome is a no-op or a rejection. A retry then gets the same outcome from any later leader.
+ * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`,
+ *   `ARGUMENT_INVALID`, `IDEMPOTENCY_LIMIT`, `KEY_LOCKED`
+ */
+export function executeTransaction(
+  turn: Turn,
+  pending: PendingState,
+  table: IdempotencyTable,
+  ops: readonly LeaderOp[],
+  now: WallClock,
+): readonly OpResultRow[] {
+  const idempotencyKey = ops[0]?.idempotencyKey;
+  if (idempotencyKey === undefined) {
+    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    pending.appendTransaction(entries);
+    return rowsUpTo(pending.lastIndex);
+  }
+  const key = toRecordId(idempotencyKey);
+  const fingerprint = fingerprintRequest(ops);
+  const recorded = findRecord(turn, pending, key, fingerprint);
+  if (recorded?.outcome instanceof RumeurError) throw recorded.outcome;
+  if (recorded) return recorded.outcome;
+  checkRecordable(pending, table, key);
+  const commit = (entries: readonly Entry[], outcome: RecordedOutcome): void => {
+    const record = { fingerprint, outcome };
+    pending.appendTransaction(withRecord(pending, entries, key, record, now()));
+  };
+  try {
+    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    // The last write is the idempotency record, so no row ends the transaction.
+    const rows = rowsUpTo(Infinity);
+    commit(entries, rows);
+    return rows;
+  } catch (error) {
+    if (isFinalRejection(error)) commit([], error);
+    throw error;
+  }
+}
+
+interface DryRun {
+  readonly entries: readonly Entry[];
+  /** Builds the result rows. @param last The index of the last write in the transaction. */
+  readonly rowsUpTo: (last: number) => OpResultRow[];
+}
+
+/** Evaluates the ops in order without changing the pending state. Each op sees the writes of earlier ops. */
+export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp[], now: WallClock): DryRun {
+  const entries: Entry[] = [];
+  const written = new Map<string, Entry>();
+  let bytesRead = 0;
+  const outcomes = ops.map((op): OpOutcome => {
+    if (op.key < FIRST_USER_KEY) throw createReservedKeyError();
+    pending.locks.checkWritable(op.key);
+    const own = written.get(op.key);
+    const cell = own ? [own] : pending.get(turn, op.key);
+    const visible = filterVisible(cell, now);
+    if ('ifVersion' in op) checkPrecondition(visible, op);
+    // Limit the bytes read, so that a few small ops cannot make the leader rewrite large values many times.
+    if (!('value' in op)) bytesRead += visible[0]?.value?.length ?? 0;
+    if (bytesRead > MAX_TRANSACTION_BYTES) {
+      throw createTooLargeError('transaction', bytesRead, MAX_TRANSACTION_BYTES);
+    }
+    const { value, meta, sum } = computeChange(op, cell, visible[0]);
+    if (typeof value === 'string') pending.checkMemory(turn, op.key);
+    const entry =
+      value === undefined ? undefined : pending.createEntry(entries.length, op.key, { value, meta });
+    if (entry) {
+      entries.push(entry);
+      written.set(op.key, entry);
+    }
+    return { found: visible.length > 0, entry, sum };
+  });
+  const rowsUpTo = (last: number): OpResultRow[] => outcomes.map((outcome) => toRow(outcome, last));
+  return { entries, rowsUpTo };
+}
+
+interface OpOutcome {
+  readonly found: boolean;
+  /** The write of the op, if it has changed its key. */
+  readonly entry: Entry | undefined;
+  readonly sum: number | undefined;
+}
+
+function toRow({ found, entry, sum }: OpOutcome, lastIndex: number): OpResultRow {
+  const row = entry ? toWrittenRow(found, entry, lastIndex) : { found };
+  return sum === undefined ? row : { ...row, sum };
+}
+
+function toWrittenRow(found: boolean, entry: Entry, lastIndex: number): OpResultRow {
+  const isLast = entry.seq === lastIndex;
+  const stamp = toIndexStamp(entry.seq, isLast);
+  return { found, version: dotToText(entry), timestamp: stampToText(stamp) };
+}
+
+function computeChange(op: LeaderOp, cell: Cell, current: Entry | undefined): KeyChange {
+  if ('increment' in op) return applyIncrement(op, current);
+  if ('members' in op) return changeSetMembers(op, current);
+  if ('touch' in op) {
+    if (!current) return {};
+    return { value: current.value, meta: buildMeta(op.expiresAt, current.meta?.tags) };
+  }
+  if (op.ifTag !== undefined) {
+    const tags = cell[0]?.meta?.tags;
+    if (!tags?.includes(op.ifTag)) return {};
+  }
+  // Write the delete even if the value has already expired, because that frees its memory sooner.
+  if (op.value === null) return cell.some(hasValue) ? { value: null } : {};
+  return { value: op.value, meta: buildMeta(op.expiresAt, op.tags) };
+}
+
+/** Increments a counter, which is stored as a plain integer. The TTL applies only if the key is new. */
+function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange {
+  const { key, expiresAt } = op;
+  const before = Number(current?.value ?? 0);
+  const increment = resolveIncrement(op, before);
+  const sum = before + increment;
+  if ([before, increment, sum].every(Number.isSafeInteger)) {
+    const meta = current ? current.meta : buildMeta(expiresAt);
+    return { value: String(sum), meta, sum };
+  }
+  throw new RumeurError(
+    'VALUE_INVALID',
+    `cannot increment '${key}' by ${op.increment}: the current value and the result must be safe integers`,
+    {
+      hint: 'set the key to an integer, or delete it',
+    },
+  );
+}
+
+function changeSetMembers({ key, members, areIn }: SetMembersOp, current: Entry | undefined): KeyChange {
+  const set = new Set(parseSetMembers(key, current?.value ?? undefined));
+  const before = set.size;
+  for (const element of members) {
+    if (areIn) set.add(element);
+    else set.delete(element);
+  }
+  const sum = Math.abs(set.size - before);
+  if (sum === 0) return { sum };
+  if (set.size === 0) return { value: null, sum };
+  const sorted = [...set].sort(compareUtf8);
+  return { value: JSON.stringify(sorted), meta: current?.meta, sum };
+}
+
+export const createReservedKeyError = (): RumeurError =>
+  new RumeurError('KEY_INVALID', 'key must not start with U+0000 in a leader bucket', {
+    hint: 'this prefix is reserved: start the key with any other character',
+  });
