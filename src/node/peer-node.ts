@@ -42,6 +42,7 @@ import { createServices } from './create-services.js';
 import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
+import { handOver } from '../services/lifecycle/handover.js';
 
 /**
  * Extra connections allowed on top of the limits for peer and client connections. The extra connections serve
@@ -300,8 +301,7 @@ export class PeerNode {
     await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
     await this.services.pendingFinishes.drain();
     await this.services.ephemeral.close();
-    await this.services.cluster.handOverWrites();
-    const handoverError = this.config.temporary ? await this.#handOver() : undefined;
+    const handoverError = await this.#handOver();
     const isPermanent = !this.config.temporary && this.config.storage !== 'memory';
     if (!isPermanent && !handoverError) {
       this.#refuseWrites();
@@ -321,12 +321,13 @@ export class PeerNode {
     this.#engine.writeRefusal = new RumeurError('READ_ONLY', 'this peer is stopping', { hint });
   }
 
-  /** Refuses new writes, and waits until a member has the earlier ones on disk. Returns the error, if any. */
+  /** A temporary peer may never return, so a member must have its writes on disk. Returns the error, if any. */
   async #handOver(): Promise<RumeurError | undefined> {
-    this.#refuseWrites();
+    const { temporary, handoverTimeoutMs } = this.config;
+    if (temporary) this.#refuseWrites();
+    const onDisk = temporary ? ({ members: 'all', withinMs: handoverTimeoutMs } as const) : undefined;
     try {
-      const { handOver } = await import('../services/lifecycle/on-demand.js');
-      await handOver(this.#engine, 'all', this.config.handoverTimeoutMs);
+      await handOver(this.#engine, onDisk);
       return undefined;
     } catch (thrown) {
       const error = toRumeurError(thrown);

@@ -1,5 +1,4 @@
 import { MAX_LINK_WAIT_MS } from '../../contract/limits.js';
-import { waitAtMost } from '../../contract/abort.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { InviteOptions } from '../../contract/types/invitations.js';
 import type { InviteResult, LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
@@ -19,14 +18,8 @@ import { type Survey, takeSurvey } from './survey.js';
 import { resolvePeerTarget } from './peer-target.js';
 import { toBucketComparison } from './bucket-comparison.js';
 import { pollUntil } from '../../contract/poll-until.js';
+import { compareWithNeighbours } from './compare-with-neighbours.js';
 
-/**
- * The maximum number of comparison rounds in one `checkSync` call. A round is repeated only while writes are
- * in transit.
- */
-const MAX_SYNC_CHECK_ROUNDS = 3;
-/** How long a stopping peer waits for a neighbour to receive its writes, in milliseconds. */
-const MAX_HANDOVER_MS = 500;
 const LINK_CHECK_INTERVAL_MS = 20;
 
 /** The dependencies of `ClusterService`. */
@@ -130,34 +123,8 @@ export class ClusterService {
   }
 
   /** Compares version vectors with every neighbour. Resolves when all have answered or timed out. */
-  async checkSync(): Promise<SyncCheck> {
-    for (let round = 0; round < MAX_SYNC_CHECK_ROUNDS; round++) {
-      const { timedOut = 0, isUnconfirmed = false } = await this.#engine.request({ kind: 'compare' });
-      if (timedOut > 0) return { inSync: false, timedOut };
-      // The replication status assumes that every sent write was received. Only a response from the neighbour
-      // confirms that the writes arrived.
-      const { inSync } = this.#engine.inspector.replication();
-      if (!inSync || !isUnconfirmed) return { inSync };
-    }
-    return { inSync: false };
-  }
-
-  /**
-   * Waits until a neighbour has the writes that were made at this peer, so that their sessions can continue
-   * after this peer stops. Gives up after `MAX_HANDOVER_MS`, and never rejects.
-   */
-  async handOverWrites(): Promise<void> {
-    const engine = this.#engine;
-    const { inspector } = engine;
-    const deadline = performance.now() + MAX_HANDOVER_MS;
-    while (inspector.linkCount > 0 && inspector.counters.writes > 0 && performance.now() < deadline) {
-      // A link delivers messages in order, so a response also confirms the writes that were sent earlier.
-      await waitAtMost(
-        Promise.allSettled([engine.request({ kind: 'compare' })]),
-        deadline - performance.now(),
-      );
-      if (inspector.hasPassedOnWrites() || inspector.resources().readOnly) return;
-    }
+  checkSync(): Promise<SyncCheck> {
+    return compareWithNeighbours(this.#engine, 'both');
   }
 
   /**

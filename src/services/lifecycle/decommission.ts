@@ -162,7 +162,7 @@ async function planRemoval(
 async function handOverAll({ engine, state }: DecommissionDependencies): Promise<void> {
   // A replica that restarted after a disk failure would acknowledge its own writes again.
   engine.enqueue({ kind: 'retire' });
-  await handOver(engine, 'linked', MAX_STEP_WAIT_MS);
+  await handOver(engine, { members: 'linked', withinMs: MAX_STEP_WAIT_MS });
   await recordDeparture(engine);
   await state.enter('handed-over');
 }

@@ -1,27 +1,60 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
+import { waitAtMost } from '../../contract/abort.js';
+
+/** How long a leaving peer waits for a neighbour to receive its writes, in milliseconds. */
+const MAX_NEIGHBOUR_WAIT_MS = 500;
+
+interface DiskConfirmation {
+  /**
+   * Which members may confirm a write by an earlier announcement. `linked` excludes offline members, which
+   * may never return.
+   */
+  readonly members: 'all' | 'linked';
+  readonly withinMs: number;
+}
 
 /**
- * Waits until other members have the writes of this peer on disk. The caller must refuse new writes first.
- * @param members which members may confirm a write by an earlier announcement. `linked` excludes offline
- *   members, which may never return.
- * @throws RumeurError `QUORUM_NOT_REACHED`, with the number of unconfirmed writes in `details.atRisk`
+ * Passes on the writes of a peer that leaves. It waits briefly until a neighbour has received them, so that
+ * their sessions can continue there.
+ * @param onDisk also requires that another member has the writes on disk. The caller must refuse new writes
+ *   first.
+ * @throws RumeurError `QUORUM_NOT_REACHED`, only with `onDisk`. `details.atRisk` counts the unconfirmed writes.
  */
-export async function handOver(engine: Engine, members: 'all' | 'linked', withinMs: number): Promise<void> {
+export async function handOver(engine: Engine, onDisk?: DiskConfirmation): Promise<void> {
+  await waitForNeighbour(engine);
+  if (onDisk) await waitForDisk(engine, onDisk);
+}
+
+async function waitForNeighbour(engine: Engine): Promise<void> {
+  const { inspector } = engine;
+  if (inspector.counters.writes === 0) return;
+  const deadline = performance.now() + MAX_NEIGHBOUR_WAIT_MS;
+  while (inspector.linkCount > 0 && performance.now() < deadline) {
+    // A link delivers messages in order, so a response also confirms the writes that were sent earlier.
+    const compared = engine.request({ kind: 'compare' }).catch(() => undefined);
+    await waitAtMost(compared, deadline - performance.now());
+    if (inspector.hasPassedOnWrites()) return;
+    if (inspector.resources().readOnly) return;
+  }
+}
+
+async function waitForDisk(engine: Engine, { members, withinMs }: DiskConfirmation): Promise<void> {
   await engine.whenApplied();
-  const counts = await Promise.all(
-    engine.inspector.listUnannouncedWrites(members).map(async ({ bucket, dots }) => {
-      // This peer no longer acknowledges writes, so the one acknowledgement comes from another member.
-      const request = { kind: 'confirm', bucket, dots, wanted: 1, withinMs } as const;
-      const reply = engine.failure ? undefined : await engine.request(request).catch(() => undefined);
-      return reply?.isReached ? 0 : dots.count();
-    }),
-  );
-  const atRisk = counts.reduce((sum, count) => sum + count, 0);
+  const confirmations = engine.inspector.listUnannouncedWrites(members).map(async ({ bucket, dots }) => {
+    if (engine.failure) return dots.count();
+    // This peer no longer acknowledges writes, so the one acknowledgement comes from another member.
+    const request = { kind: 'confirm', bucket, dots, wanted: 1, withinMs } as const;
+    const reply = await engine.request(request).catch(() => undefined);
+    return reply?.isReached ? 0 : dots.count();
+  });
+  const unconfirmedCounts = await Promise.all(confirmations);
+  const atRisk = unconfirmedCounts.reduce((sum, count) => sum + count, 0);
   if (atRisk === 0) return;
+  const noun = atRisk === 1 ? 'write' : 'writes';
   throw new RumeurError(
     'QUORUM_NOT_REACHED',
-    `handover failed: no permanent member has confirmed ${atRisk} ${atRisk === 1 ? 'write' : 'writes'} of this peer`,
+    `handover failed: no permanent member has confirmed ${atRisk} ${noun} of this peer`,
     {
       hint: 'these writes may exist only at this peer. If it stores its data on disk, keep the data directory, and run the peer until it reaches a permanent member',
       details: { atRisk },

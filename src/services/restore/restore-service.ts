@@ -26,6 +26,7 @@ import {
 import { createControlBucketError, isControlBucket } from './control-state.js';
 import { planKey } from './plan-key.js';
 import { parseKeyEntries } from './restore-entries.js';
+import { compareWithNeighbours } from '../cluster/compare-with-neighbours.js';
 
 /** The number of stored keys that one call of `prune` visits. It keeps the commit short. */
 const MAX_SCANNED_KEYS = 256;
@@ -75,13 +76,13 @@ export class RestoreService {
     const { engine, config } = this.#peer;
     const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
-    const { timedOut = 0 } = await engine.request({ kind: 'compare' });
+    const { inSync } = await compareWithNeighbours(engine, 'incoming');
     return {
       cluster: config.cluster.name,
       policy: policy.name,
       limits: { keyBytes, valueBytes, valueDepth, siblings },
       now: engine.now(),
-      isCaughtUp: timedOut === 0 && engine.inspector.isCaughtUp(),
+      isCaughtUp: inSync,
       unreachable: this.#countUnreachableHolders(stored),
     };
   }
