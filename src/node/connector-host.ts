@@ -22,7 +22,8 @@ const createInvoker = (dispatcher: Dispatcher): Invoker =>
 
 /** Returns `null` if the state bucket cannot be read in time. The bucket's own warnings give the reason. */
 export function readConnectors(dispatcher: Dispatcher): Promise<ConnectorStatus[] | null> {
-  const db = createEmbeddedDatabase(new CallGuard(createInvoker(dispatcher), new Lifetime()));
+  const guard = new CallGuard(createInvoker(dispatcher), new Lifetime());
+  const db = createEmbeddedDatabase(guard);
   return listConnectors(db, { signal: AbortSignal.timeout(MAX_READ_MS) }).catch(() => null);
 }
 
@@ -48,10 +49,10 @@ export class ConnectorHost {
       this.#checkRole();
       return invoker.call(...args);
     };
-    this.#db = createEmbeddedDatabase(new CallGuard({ ...invoker, call }, new Lifetime()));
-    this.#runs = Object.entries(dependencies.config.connectors ?? {}).map(([name, definition]) =>
-      this.#run(name, definition as ConnectorDefinition),
-    );
+    const guard = new CallGuard({ ...invoker, call }, new Lifetime());
+    this.#db = createEmbeddedDatabase(guard);
+    const connectors = Object.entries(dependencies.config.connectors ?? {});
+    this.#runs = connectors.map(([name, definition]) => this.#run(name, definition as ConnectorDefinition));
   }
 
   async close(): Promise<void> {
@@ -62,11 +63,12 @@ export class ConnectorHost {
 
   async #run(name: string, definition: ConnectorDefinition): Promise<void> {
     const { config, dispatcher, logger } = this.#dependencies;
+    const { status } = dispatcher.defaultCaller.services;
     const { signal } = this.#stopping;
     const fields = { event: 'connector', connector: name };
     try {
       // A peer that has not caught up could create a second state bucket, or sweep keys that it lacks.
-      await unlessAborted(signal, () => dispatcher.defaultCaller.services.status.whenReady(Infinity));
+      await unlessAborted(signal, () => status.whenReady(Infinity));
       this.#checkRole();
       await runConnector(this.#db, name, definition, {
         signal,

@@ -30,6 +30,7 @@ import { PendingFinishes } from '../services/transactions/pending-finishes.js';
 import { WatchService } from '../services/watch/watch-service.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
+import type { RestoreDependencies, RestoreService } from '../services/restore/restore-service.js';
 
 /** The dependencies of a peer's services. */
 export interface ServiceEnvironment {
@@ -88,18 +89,17 @@ export function createServices(environment: ServiceEnvironment): Services {
     engine.addListener(listener);
   }
   const state = new DecommissionState(engine, config, environment.decommissionStage);
-  const decommission: Services['decommission'] = async (peer, isDryRun) =>
-    (await import('../services/lifecycle/on-demand.js')).decommission(
-      { engine, cluster, state, config, admissions, caller: getDispatcher().defaultCaller },
-      peer,
-      isDryRun,
-    );
+  const decommission: Services['decommission'] = async (peer, isDryRun) => {
+    const lifecycle = await import('../services/lifecycle/on-demand.js');
+    const caller = getDispatcher().defaultCaller;
+    return lifecycle.decommission({ engine, cluster, state, config, admissions, caller }, peer, isDryRun);
+  };
   const tokens: Services['tokens'] = () => requireSecurity(security).tokens;
-  let restoreService: ReturnType<Services['restore']> | undefined;
-  const restore: Services['restore'] = () =>
-    (restoreService ??= import('../services/restore/restore-service.js').then(
-      ({ RestoreService }) => new RestoreService({ ...shared, kv }),
-    ));
+  let restoreService: Promise<RestoreService> | undefined;
+  const restore: Services['restore'] = () => {
+    restoreService ??= loadRestoreService({ ...shared, kv });
+    return restoreService;
+  };
   return {
     engine,
     placement,
@@ -138,13 +138,19 @@ const createClusterService = (
     },
   });
 
-const readConnectors = (
+async function loadRestoreService(dependencies: RestoreDependencies): Promise<RestoreService> {
+  const { RestoreService } = await import('../services/restore/restore-service.js');
+  return new RestoreService(dependencies);
+}
+
+function readConnectors(
   placement: PlacementService,
   dispatcher: Dispatcher,
-): ReturnType<Services['readConnectors']> =>
-  placement.find(CONNECTORS_BUCKET).length === 0
-    ? []
-    : import('./connector-host.js').then((host) => host.readConnectors(dispatcher));
+): ReturnType<Services['readConnectors']> {
+  const hasConnectors = placement.find(CONNECTORS_BUCKET).length > 0;
+  if (!hasConnectors) return [];
+  return import('./connector-host.js').then((host) => host.readConnectors(dispatcher));
+}
 
 /** Returns the calls that a backup makes to other peers. Their code is loaded on first use. */
 const routeBackups = (

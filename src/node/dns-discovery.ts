@@ -14,12 +14,12 @@ const UNLINKED_INTERVAL_MS = 1000;
  * engine closes.
  */
 export class DnsDiscovery {
-  readonly #names: Map<DnsPeers, DnsStatus>;
+  readonly #names = new Map<DnsPeers, DnsStatus>();
   readonly #wallClock: () => number;
   readonly #onLog: (event: LogEvent) => void;
 
   constructor(names: readonly DnsPeers[], wallClock: () => number, onLog: (event: LogEvent) => void) {
-    this.#names = new Map(names.map((one) => [one, { name: one.entry, addresses: [], resolvedAt: null }]));
+    for (const name of names) this.#names.set(name, { name: name.entry, addresses: [], resolvedAt: null });
     this.#wallClock = wallClock;
     this.#onLog = onLog;
   }
@@ -32,12 +32,15 @@ export class DnsDiscovery {
   start(engine: Engine): void {
     for (const name of this.#names.keys()) {
       const stop = new AbortController();
-      // This is `Infinity` while a resolution is in progress.
+      let isResolving = false;
       let dueAt = 0;
       const tick = (): void => {
-        if (dueAt === Infinity || (performance.now() < dueAt && engine.inspector.linkCount > 0)) return;
-        dueAt = Infinity;
+        if (isResolving) return;
+        const isLinked = engine.inspector.linkCount > 0;
+        if (isLinked && performance.now() < dueAt) return;
+        isResolving = true;
         void this.#resolve(name, engine, stop.signal).then(() => {
+          isResolving = false;
           dueAt = performance.now() + LINKED_INTERVAL_MS;
         });
       };
@@ -54,27 +57,38 @@ export class DnsDiscovery {
 
   async #resolve(name: DnsPeers, engine: Engine, signal: AbortSignal): Promise<void> {
     const before = this.#names.get(name) as DnsStatus;
-    const after = await resolvePeers(name, signal).then(
-      (addresses): DnsStatus => ({
-        name: name.entry,
-        addresses,
-        resolvedAt: this.#wallClock(),
-        ...(addresses.length === 0 && { error: 'the name does not exist or has no addresses' }),
-      }),
-      (error: unknown): DnsStatus => ({ ...before, error: `DNS failed: ${(error as Error).message}` }),
-    );
+    const after = await this.#lookUp(name, before, signal);
     if (signal.aborted) return;
     this.#names.set(name, after);
-    const message = `${name.entry}: ${after.error ?? `resolved to ${after.addresses.join(', ')}`}`;
-    if (after.error !== undefined) {
-      if (before.error === undefined) this.#onLog({ level: 'warn', event: 'dns-failed', message });
-    } else if (before.error !== undefined || before.addresses.join() !== after.addresses.join()) {
-      this.#onLog({ level: 'info', event: 'dns-resolved', message });
-    }
+    this.#logChange(before, after);
     // Until DNS has answered once, the replica uses the addresses that it stored before the restart. An
     // unchanged answer is sent too, because the replica may have been replaced after a disk failure.
     if (this.status.some(({ resolvedAt }) => resolvedAt !== null)) {
       engine.enqueue({ kind: 'resolved', urls: this.status.flatMap(({ addresses }) => addresses) });
+    }
+  }
+
+  async #lookUp(name: DnsPeers, before: DnsStatus, signal: AbortSignal): Promise<DnsStatus> {
+    try {
+      const addresses = await resolvePeers(name, signal);
+      const answer = { name: name.entry, addresses, resolvedAt: this.#wallClock() };
+      if (addresses.length > 0) return answer;
+      return { ...answer, error: 'the name does not exist or has no addresses' };
+    } catch (error) {
+      return { ...before, error: `DNS failed: ${(error as Error).message}` };
+    }
+  }
+
+  #logChange(before: DnsStatus, { name, addresses, error }: DnsStatus): void {
+    const wasFailing = before.error !== undefined;
+    if (error !== undefined) {
+      if (!wasFailing) this.#onLog({ level: 'warn', event: 'dns-failed', message: `${name}: ${error}` });
+      return;
+    }
+    const hasChanged = before.addresses.join() !== addresses.join();
+    if (wasFailing || hasChanged) {
+      const message = `${name}: resolved to ${addresses.join(', ')}`;
+      this.#onLog({ level: 'info', event: 'dns-resolved', message });
     }
   }
 }

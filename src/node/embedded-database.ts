@@ -7,6 +7,8 @@ import type { Database } from '../contract/database.js';
 export const createEmbeddedDatabase = (guard: CallGuard): Database =>
   createDatabase(guard, {
     requestLock,
-    runTransaction: async (...args) =>
-      (await import('../client/transactions/run-transaction.js')).runTransaction(...args),
+    runTransaction: async (...args) => {
+      const { runTransaction } = await import('../client/transactions/run-transaction.js');
+      return runTransaction(...args);
+    },
   });

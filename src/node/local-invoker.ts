@@ -5,12 +5,19 @@
 import type { Invoker, StreamItem, StreamSource } from '../contract/invoker.js';
 import { formatChange, STORED_CODEC } from '../contract/value-codec.js';
 import { StreamBuffer } from '../contract/stream-buffer.js';
-import { type RowChange, type FeedBatch, toCursorField } from '../contract/types/watch-and-topic-events.js';
+import {
+  type RowChange,
+  type FeedBatch,
+  toCursorField,
+  type TopicMessage,
+} from '../contract/types/watch-and-topic-events.js';
 import { createLocalRouter } from '../services/placement/local-router.js';
 import type { FullCaller, Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
 import { CursorCache } from '../services/watch/cursor-cache.js';
 import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
+import type { Subscriptions } from '../services/define-operation.js';
+import { assert } from '../model/base/errors.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -39,36 +46,72 @@ export function createLocalInvoker(
   };
   return {
     limits: caller.limits,
-    call: (name, args, options, _kind, signal) =>
-      dispatcher.call<typeof name, 'stored'>(name, args, options, signal ? { ...caller, signal } : caller),
+    call(name, args, options, _kind, signal) {
+      const abortableCaller = signal ? { ...caller, signal } : caller;
+      return dispatcher.call<typeof name, 'stored'>(name, args, options, abortableCaller);
+    },
     stream(name, args, options) {
-      let source: StreamSource | undefined;
-      const keep = (opened: StreamSource): string => {
-        source = opened;
-        return '';
-      };
-      const watches: FullCaller['watches'] = {
-        start: (bucket, prefix, _raw, since) =>
-          keep(openWatch(new RoutedWatch(caller, { bucket, prefix }, since))),
-        follow: (bucket, prefix, since) => keep(readFeed(caller, { bucket, prefix }, since)),
-        subscribe: (pattern) => keep(openSubscription(services, pattern)),
-        stop: () => false,
-      };
-      // Only a session or a remote holder can delay the start.
+      const watches = new LocalSubscription(caller);
       const started = dispatcher.call(name, args, options, { ...caller, watches });
-      const getSource = (): StreamSource => source as StreamSource;
-      return started instanceof Promise ? deferSource(started.then(getSource)) : getSource();
+      if (!(started instanceof Promise)) return watches.source;
+      // Only a session or a remote holder can delay the start.
+      return deferSource(started.then(() => watches.source));
     },
     close,
   };
+}
+
+/** The reader stops an embedded stream through its iterator, so the stream needs no id. */
+const NO_ID = '';
+
+/** Holds the one stream that the handler of a call starts. */
+class LocalSubscription implements Subscriptions {
+  readonly #caller: FullCaller;
+  #source: StreamSource | undefined;
+
+  constructor(caller: FullCaller) {
+    this.#caller = caller;
+  }
+
+  get source(): StreamSource {
+    assert(this.#source !== undefined, 'the handler must start a stream');
+    return this.#source;
+  }
+
+  start(bucket: string, prefix: string, _raw: boolean, since?: string): string {
+    const watch = new RoutedWatch(this.#caller, { bucket, prefix }, since);
+    this.#source = openWatch(watch);
+    return NO_ID;
+  }
+
+  follow(bucket: string, prefix: string, since: string): string {
+    this.#source = readFeed(this.#caller, { bucket, prefix }, since);
+    return NO_ID;
+  }
+
+  subscribe(pattern: string): string {
+    this.#source = openSubscription(this.#caller.services, pattern);
+    return NO_ID;
+  }
+
+  stop(): boolean {
+    return false;
+  }
 }
 
 /** Returns a stream that reads from `opening` once it has started. */
 function deferSource(opening: Promise<StreamSource>): StreamSource {
   const opened = opening.catch(() => undefined);
   return {
-    next: async () => (await opening).next(),
-    return: async () => (await (await opened)?.return?.()) ?? { done: true, value: undefined },
+    async next() {
+      const source = await opening;
+      return source.next();
+    },
+    async return() {
+      const source = await opened;
+      if (source?.return) return source.return();
+      return { done: true, value: undefined };
+    },
     end: () => void opened.then((source) => source?.end()),
   };
 }
@@ -81,7 +124,8 @@ function openWatch(watch: RoutedWatch): StreamSource {
     (push): (() => void) => {
       const onChange = (change: RowChange): void => {
         cursorCache.countDelivery();
-        push(toItem(change), change.key.length + (change.value?.length ?? 0));
+        const size = change.key.length + (change.value?.length ?? 0);
+        push(toItem(change), size);
       };
       return watch.start(onChange, (error) => buffer.fail(error));
     },
@@ -90,8 +134,12 @@ function openWatch(watch: RoutedWatch): StreamSource {
   return buffer;
 }
 
-const openSubscription = ({ pubsub }: Services, pattern: string): StreamSource =>
-  new StreamBuffer((push) => pubsub.subscribe(pattern, (one) => push({ ...one }, one.message.length)));
+function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
+  return new StreamBuffer((push) => {
+    const onMessage = (event: TopicMessage): void => push({ ...event }, event.message.length);
+    return pubsub.subscribe(pattern, onMessage);
+  });
+}
 
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */
 function readFeed(caller: FullCaller, scope: StreamScope, since: string): StreamSource {
@@ -112,7 +160,9 @@ function readFeed(caller: FullCaller, scope: StreamScope, since: string): Stream
 async function* flattenFeed(feed: AsyncIterable<FeedBatch>): AsyncGenerator<StreamItem, undefined> {
   for await (const { rows, cursor, isUpToDate } of feed) {
     for (const [i, row] of rows.entries()) {
-      yield i < rows.length - 1 ? toItem(row) : { ...toItem(row), ...toCursorField(cursor) };
+      const isLastRow = i === rows.length - 1;
+      if (isLastRow) yield { ...toItem(row), ...toCursorField(cursor) };
+      else yield toItem(row);
     }
     if (isUpToDate) yield { upToDate: true, cursor };
   }

@@ -43,12 +43,15 @@ import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 import { handOver } from '../services/lifecycle/handover.js';
+import type { ReadableStore } from '../storage/store-types.js';
 
 /**
  * Extra connections allowed on top of the limits for peer and client connections. The extra connections serve
  * page loads, HTTP polling, and connections that are about to be refused.
  */
 const SPARE_CONNECTIONS = 200;
+/** How long a stopping peer waits for the pending requests of its Socket.IO clients, in milliseconds. */
+const CLIENT_GRACE_MS = 500;
 
 /** Dependencies that the embedding program supplies, because a config file cannot express them. */
 export interface NodeEnvironment {
@@ -197,45 +200,34 @@ export class PeerNode {
     const { server, restoreFrom, generation } = environment;
     // Preload the HTTP module if this peer can become a leader. Loading the module on the first request can
     // block the event loop long enough for the peer to lose its leadership.
-    const mayLead =
-      config.connectors !== undefined ||
-      Object.values(config.buckets).some(({ policy }) => getPolicy(policy).usesConsensus);
+    const hasLeaderBucket = Object.values(config.buckets).some(
+      ({ policy }) => getPolicy(policy).usesConsensus,
+    );
+    const mayLead = hasLeaderBucket || config.connectors !== undefined;
     if (mayLead) await import('../server/http/app.js');
     // A missing S3 driver must fail the start, not the first backup.
-    if (config.backup) await (await import('../backup/targets/locations.js')).openTarget(config.backup.to);
+    if (config.backup) {
+      const { openTarget } = await import('../backup/targets/locations.js');
+      await openTarget(config.backup.to);
+    }
     const logger = await createLogger(config.name, config.log);
     const onLog = (event: LogEvent): void => writeLogEvent(logger, event);
     const opener = new ConfiguredStoreOpener(config, onLog);
     const ownAddress: AdvertisedAddress = new AdvertisedAddress(config.advertise, () => http.address);
-    const security = isSecure(config)
-      ? await (await import('./security-module.js')).openSecurityModule(config, ownAddress, { clock, onLog })
-      : undefined;
-    const dnsPeers = config.peers.flatMap((address) => parseDnsEntry(address) ?? []);
-    const dns =
-      dnsPeers.length > 0
-        ? new (await import('./dns-discovery.js')).DnsDiscovery(dnsPeers, clock, onLog)
-        : undefined;
-    const logThrottle = new LogThrottle();
-    const options: StandaloneHttpServerOptions & AttachedHttpServerOptions = {
-      ...config,
-      secureChannels: security?.secureChannels,
-      allowsUnauthenticated: allowsUnauthenticated(config),
-      connectionFilter: security?.secureListener,
-      maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
-      onError: (error) => logger.error({ err: error }, error.message),
-      onRefused: (from, { message, hint }) => {
-        const level = logThrottle.level(from, message, performance.now());
-        logger[level]({ event: 'request-refused', from, hint }, message);
-      },
-    };
+    let security: SecurityModule | undefined;
+    if (isSecure(config)) {
+      const { openSecurityModule } = await import('./security-module.js');
+      security = await openSecurityModule(config, ownAddress, { clock, onLog });
+    }
+    const dns = await createDnsDiscovery(config, clock, onLog);
+    const options = buildHttpOptions(config, security, logger);
     const http = server ? new AttachedHttpServer(server, options) : new StandaloneHttpServer(options);
     try {
-      const rebuilt =
-        restoreFrom === undefined
-          ? undefined
-          : await (
-              await import('./rebuild/open-rebuilt-store.js')
-            ).openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog, generation });
+      let rebuilt: ReadableStore | undefined;
+      if (restoreFrom !== undefined) {
+        const { openRebuiltStore } = await import('./rebuild/open-rebuilt-store.js');
+        rebuilt = await openRebuiltStore(restoreFrom, { config, opener, security, clock, onLog, generation });
+      }
       let decommissionStage: DecommissionStage | undefined;
       const listen = async (): Promise<void> => {
         decommissionStage = await readDecommissionStage(config);
@@ -265,7 +257,7 @@ export class PeerNode {
   async #scheduleBackups(schedule: NonNullable<Config['backup']>): Promise<void> {
     const { BackupScheduler } = await import('../services/backup/schedule/backup-scheduler.js');
     const { status, backupStreams } = this.services;
-    status.backupSchedule = this.#backupScheduler = new BackupScheduler({
+    this.#backupScheduler = new BackupScheduler({
       engine: this.#engine,
       config: this.config,
       schedule,
@@ -273,12 +265,14 @@ export class PeerNode {
       createBackup: () => backupStreams.create(),
       onLog: (event) => writeLogEvent(this.logger, event),
     });
+    status.backupSchedule = this.#backupScheduler;
   }
 
   async #hostConnectors(): Promise<void> {
     const { ConnectorHost } = await import('./connector-host.js');
     const { config, dispatcher, logger } = this;
-    const isRestricted = (): boolean => this.#security?.keyring.trustStore.state.isRestricted === true;
+    const trustStore = this.#security?.keyring.trustStore;
+    const isRestricted = (): boolean => trustStore?.state.isRestricted ?? false;
     this.#connectorHost = new ConnectorHost({ config, dispatcher, logger, isRestricted });
   }
 
@@ -298,7 +292,7 @@ export class PeerNode {
     if (this.#backupScheduler) await this.#backupScheduler.close();
     // These clients have no other peer to move to, so their last calls may still need the router.
     if (this.#trustedSocketIo) await this.#trustedSocketIo.close();
-    await Promise.all([this.#socketIo.close(500), this.#router.drain()]);
+    await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
     await this.services.pendingFinishes.drain();
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
@@ -335,6 +329,38 @@ export class PeerNode {
       return error;
     }
   }
+}
+
+/** Returns `undefined` if `peers` has no DNS entries. */
+async function createDnsDiscovery(
+  config: Config,
+  clock: () => number,
+  onLog: (event: LogEvent) => void,
+): Promise<DnsDiscovery | undefined> {
+  const dnsPeers = config.peers.map(parseDnsEntry).filter((entry) => entry !== undefined);
+  if (dnsPeers.length === 0) return undefined;
+  const { DnsDiscovery } = await import('./dns-discovery.js');
+  return new DnsDiscovery(dnsPeers, clock, onLog);
+}
+
+function buildHttpOptions(
+  config: Config,
+  security: SecurityModule | undefined,
+  logger: Logger,
+): StandaloneHttpServerOptions & AttachedHttpServerOptions {
+  const logThrottle = new LogThrottle();
+  return {
+    ...config,
+    secureChannels: security?.secureChannels,
+    allowsUnauthenticated: allowsUnauthenticated(config),
+    connectionFilter: security?.secureListener,
+    maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
+    onError: (error) => logger.error({ err: error }, error.message),
+    onRefused: (from, { message, hint }) => {
+      const level = logThrottle.level(from, message, performance.now());
+      logger[level]({ event: 'request-refused', from, hint }, message);
+    },
+  };
 }
 
 /** The node summary is all that an authenticated member can request without opening a peer link. */

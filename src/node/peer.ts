@@ -94,10 +94,12 @@ export const Peer = {
    *   `CLUSTER_MISMATCH`, `BUCKET_UNKNOWN`, `CLOCK_DRIFT`, `PEER_UNREACHABLE` (DNS failed)
    */
   async open(config: string | ConfigInput | AttachedServerConfig, options: OpenOptions = {}): Promise<Peer> {
-    const { config: own, server } = extractServer(config);
+    const { config: plainConfig, server } = extractServer(config);
     // Fake timers replace `Date`, so the default must look it up on each call.
     const { clock = () => Date.now(), restoreFrom, generation } = options;
-    return createPeer(await PeerNode.open(await loadConfig(own), clock, { server, restoreFrom, generation }));
+    const loadedConfig = await loadConfig(plainConfig);
+    const node = await PeerNode.open(loadedConfig, clock, { server, restoreFrom, generation });
+    return createPeer(node);
   },
 };
 
@@ -111,12 +113,13 @@ function createPeer(node: PeerNode): Peer {
    */
   const run = <T>(
     name: string,
-    known: 'timeoutMs'[],
+    optionNames: 'timeoutMs'[],
     options: unknown,
     action: () => Promise<T>,
   ): Promise<T> =>
     guard.run(options, (signal) => {
-      validateOptions({ name, args: [], options: pickOptions(...known) }, options, signal);
+      const signature = { name, args: [], options: pickOptions(...optionNames) };
+      validateOptions(signature, options, signal);
       return action().catch((thrown: unknown) => Promise.reject(toRumeurError(thrown)));
     });
   return traceCalls<Peer>({
@@ -142,15 +145,10 @@ function createPeer(node: PeerNode): Peer {
         const { reads, end } = await services.kv.snapshot();
         // The cast is safe, because `KeyReader` operations use only the `Reads` methods of the key-value
         // service.
-        const invoker = createLocalInvoker(dispatcher, close, {
-          ...services,
-          kv: reads,
-        } as unknown as Services);
-        return traceCalls({
-          ...createKeyReader(new CallGuard(invoker, guard.lifetime)),
-          close: end,
-          [Symbol.dispose]: end,
-        });
+        const snapshotServices = { ...services, kv: reads } as unknown as Services;
+        const invoker = createLocalInvoker(dispatcher, close, snapshotServices);
+        const reader = createKeyReader(new CallGuard(invoker, guard.lifetime));
+        return traceCalls({ ...reader, close: end, [Symbol.dispose]: end });
       }),
   });
 }

@@ -11,7 +11,9 @@ const OPEN_RESOURCES = new Set<string>();
  * @throws RumeurError `IN_USE`
  */
 export function registerInstance({ storage, dataDir, port }: Config): () => void {
-  const resources = [...(storage === 'memory' ? [] : [dataDir]), ...(port === 0 ? [] : [`port ${port}`])];
+  const resources: string[] = [];
+  if (storage !== 'memory') resources.push(dataDir);
+  if (port !== 0) resources.push(`port ${port}`);
   const taken = resources.find((resource) => OPEN_RESOURCES.has(resource));
   if (taken !== undefined) {
     throw new RumeurError('IN_USE', `this peer is already open in this process: ${taken} is in use`, {

@@ -49,9 +49,12 @@ export async function openSecurityModule(
     },
   });
   const secureListener = new SecureListener(config, keyring.credentials);
-  const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, () =>
-    ownAddress.advertisedUrl === null && ownAddress.port > 0 ? ownAddress.port : undefined,
-  );
+  const getUnadvertisedPort = (): number | undefined => {
+    if (ownAddress.advertisedUrl !== null) return undefined;
+    // The port is 0 until the server listens.
+    return ownAddress.port > 0 ? ownAddress.port : undefined;
+  };
+  const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, getUnadvertisedPort);
   const authenticator = new Authenticator(keyring, secureListener, audit);
   return {
     keyring,

@@ -183,8 +183,8 @@ export interface Operation<R = Reply> extends OperationSpec {
   /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
   readonly isRouted: boolean;
   /** Variants of this operation that use its `httpHandler`, or that return all pages as a `RowsReply`. */
-  readonly httpVariant?: Operation;
-  readonly ndjsonVariant?: Operation;
+  readonly httpVariant?: Operation | undefined;
+  readonly ndjsonVariant?: Operation | undefined;
 }
 
 type Handler<A extends readonly Argument[], O extends OptionSet, R, S extends ServiceName> = (
@@ -281,6 +281,9 @@ export function defineOperation<
   return buildOperation<A, O, HandlerReply<N>, S>(definition);
 }
 
+const findLeaderBucket = (consensus: Services['consensus'], { bucket }: Options): string | undefined =>
+  bucket ?? consensus.findDefaultName();
+
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
 export function buildOperation<
   const A extends readonly Argument[] = readonly [],
@@ -290,7 +293,8 @@ export function buildOperation<
 >({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R, S>): Operation<R> {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
-  const isRouted = !spec.isLocal && (needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent');
+  const hasBucket = needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent';
+  const isRouted = hasBucket && !spec.isLocal;
   const access = spec.access === 'read' ? 'read' : 'write';
   const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
     // The values that `execute` passes have the types that the definition declares.
@@ -305,7 +309,7 @@ export function buildOperation<
     const run: Operation<R>['run'] = (narrowCaller, rawArgs, options) => {
       const caller = widen(narrowCaller);
       const { placement, consensus } = caller.services;
-      const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
+      const bucket = needsLeader ? findLeaderBucket(consensus, options) : getBucket(options);
       // The handler reports that there is no default leader bucket.
       if (bucket === undefined) return execute(caller, rawArgs, options);
       if (placement.isPlain(bucket)) {
@@ -320,11 +324,9 @@ export function buildOperation<
   };
   const main = bind(handler);
   const runAll: Operation['run'] = (caller, _args, options) => readAllPages(main as Scan, caller, options);
-  return {
-    ...main,
-    ...(httpHandler && { httpVariant: bind(httpHandler) }),
-    ...(streamsPages && { ndjsonVariant: { ...main, run: runAll } }),
-  };
+  const httpVariant = httpHandler ? bind(httpHandler) : undefined;
+  const ndjsonVariant = streamsPages ? { ...main, run: runAll } : undefined;
+  return { ...main, httpVariant, ndjsonVariant };
 }
 
 /**
@@ -337,26 +339,28 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * Streams all pages of a scan. The first page is read before the promise resolves, so that an invalid request
  * fails before the response starts.
  */
-async function readAllPages(scan: Scan, caller: Caller, given: Options): Promise<Reply & RowsReply> {
+async function readAllPages(scan: Scan, caller: Caller, requested: Options): Promise<Reply & RowsReply> {
   const { placement, sessions } = widen(caller).services;
-  const name = getBucket(given);
+  const name = getBucket(requested);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));
   const reader = { ...caller, maxPageBytes: MAX_STREAM_PAGE_BYTES };
-  let remaining = given.limit ?? Infinity;
+  let remaining = requested.limit ?? Infinity;
   const read = (options: Options) =>
     scan.run(reader, [], { ...options, bucket, limit: Math.min(DEFAULT_PAGE_ROWS, remaining) });
-  const first = await read(given);
-  const session = first.session ?? given.session;
+  const first = await read(requested);
+  const session = first.session ?? requested.session;
   // Only the first page waits for a read barrier. A later page may come from another holder.
-  const consistency = given.consistency === undefined ? undefined : 'stale';
-  const range = { ...given, consistency, session } as unknown as Options;
+  const consistency = requested.consistency === undefined ? undefined : 'stale';
+  const range = { ...requested, consistency, session } as unknown as Options;
   async function* pages(): RowsReply['value'] {
-    for (let page = first; ; page = await read({ ...range, after: page.after })) {
+    let page = first;
+    for (;;) {
       const rows = page.value;
       remaining -= rows.length;
       if (rows.length > 0) yield rows;
       if (page.after === undefined || remaining <= 0) return;
+      page = await read({ ...range, after: page.after });
     }
   }
   if (session === undefined) return { value: pages() };

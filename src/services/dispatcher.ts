@@ -73,12 +73,12 @@ export function findOperation(name: unknown): Operation {
   const operation = BY_NAME.get(name);
   if (operation !== undefined) return operation;
   const names = OPERATIONS.map((op) => op.name);
-  const known = `the events are ${names.join(', ')}`;
+  const listing = `the events are ${names.join(', ')}`;
   if (typeof name !== 'string') {
-    throw new RumeurError('EVENT_UNKNOWN', 'the event name must be a string', { hint: known });
+    throw new RumeurError('EVENT_UNKNOWN', 'the event name must be a string', { hint: listing });
   }
   throw new RumeurError('EVENT_UNKNOWN', `unknown event ${quote(name)}`, {
-    hint: didYouMean(name, names, known),
+    hint: didYouMean(name, names, listing),
   });
 }
 
@@ -90,20 +90,20 @@ const NO_OPTIONS: Options = Object.freeze({});
  * @param signal the caller's abort signal. The options may contain this exact object as `signal`.
  * @throws `ARGUMENT_INVALID`
  */
-export function validateOptions(signature: Signature, given: unknown, signal?: AbortSignal): Options {
-  if (given === undefined) return NO_OPTIONS;
-  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+export function validateOptions(signature: Signature, rawOptions: unknown, signal?: AbortSignal): Options {
+  if (rawOptions === undefined) return NO_OPTIONS;
+  if (typeof rawOptions !== 'object' || rawOptions === null || Array.isArray(rawOptions)) {
     const hint = 'only an options object may follow the arguments';
-    throw createUsageError(signature, `got ${describeType(given)} instead of an options object`, hint);
+    throw createUsageError(signature, `got ${describeType(rawOptions)} instead of an options object`, hint);
   }
-  for (const name in given) {
-    const value = (given as Record<string, unknown>)[name];
-    if (value === undefined || (name === 'signal' && value === signal)) continue;
-    checkOption(name === 'session' ? OPTIONS : signature.options, name, value, (problem, hint) =>
-      createUsageError(signature, problem, hint),
-    );
+  for (const name in rawOptions) {
+    const value = (rawOptions as Record<string, unknown>)[name];
+    if (value === undefined) continue;
+    if (name === 'signal' && value === signal) continue;
+    const declared = name === 'session' ? OPTIONS : signature.options;
+    checkOption(declared, name, value, (problem, hint) => createUsageError(signature, problem, hint));
   }
-  return given;
+  return rawOptions;
 }
 
 export class Dispatcher {
@@ -132,9 +132,9 @@ export class Dispatcher {
     caller: FullCaller,
     operation: Operation,
     args: readonly unknown[],
-    given?: unknown,
+    rawOptions?: unknown,
   ): MaybePromise<Reply> {
-    const options = validateOptions(operation, given);
+    const options = validateOptions(operation, rawOptions);
     return this.meter.run(operation.name, () => caller.auth.perform(operation, caller, args, options));
   }
 
@@ -145,16 +145,17 @@ export class Dispatcher {
   call<N extends OperationName, E extends Encoding = 'json'>(
     name: N,
     args: ArgsOf<N>,
-    given?: unknown,
+    rawOptions?: unknown,
     caller?: FullCaller,
   ): MaybePromise<ReplyOf<N, E>>;
   call(
     name: string,
     args: readonly unknown[],
-    given?: unknown,
+    rawOptions?: unknown,
     caller = this.defaultCaller,
   ): MaybePromise<Reply> {
     const operation = findOperation(name);
-    return operation.run(caller, args, validateOptions(operation, given, caller.signal));
+    const options = validateOptions(operation, rawOptions, caller.signal);
+    return operation.run(caller, args, options);
   }
 }

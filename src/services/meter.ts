@@ -23,7 +23,10 @@ export function timed<T>(
   report: (outcome: Outcome, seconds: number) => void,
 ): MaybePromise<T> {
   const startedAt = performance.now();
-  const done = (outcome: Outcome): void => report(outcome, (performance.now() - startedAt) / 1000);
+  const done = (outcome: Outcome): void => {
+    const seconds = (performance.now() - startedAt) / 1000;
+    report(outcome, seconds);
+  };
   const failed = (thrown: unknown): never => {
     done(toRumeurError(thrown).code);
     throw thrown;

@@ -28,7 +28,7 @@ import type { SecurityModule } from '../security-module.js';
 import { probeSeeds } from './probe-seeds.js';
 import {
   buildCatalogBatch,
-  buildEntryBatch,
+  consumeChunk,
   buildFinalBatch,
   EMPTY_BATCH,
   toGenerationId,
@@ -38,7 +38,12 @@ import { restoreTrust } from './restore-trust.js';
 /** Loading pauses while more than this many bytes wait for the disk. */
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
 const PROGRESS_INTERVAL_MS = 1000;
+const SOURCE_HASH_LENGTH = 16;
+const TRAILING_SLASHES = /\/+$/;
+/** Up to 64 letters, digits, dots, dashes and underscores. */
 const GENERATION_NAME = /^[\w.-]{0,64}$/;
+
+type FillStore = (store: Store) => Promise<void> | void;
 
 interface RebuildContext {
   readonly config: Config;
@@ -89,39 +94,43 @@ class Rebuild {
 
   constructor(location: string, context: RebuildContext) {
     this.#location = location;
-    const normalized = location.includes('://') ? location.replace(/\/+$/, '') : resolve(location);
+    const isUrl = location.includes('://');
+    const normalized = isUrl ? location.replace(TRAILING_SLASHES, '') : resolve(location);
     const named = context.generation ? `${normalized}\0${context.generation}` : normalized;
-    this.#sourceHash = hash('sha256', named, 'base64url').slice(0, 16);
+    this.#sourceHash = hash('sha256', named, 'base64url').slice(0, SOURCE_HASH_LENGTH);
     this.#context = context;
   }
 
   /** Runs all checks. Returns the function that fills the store, or `undefined` if the store is already rebuilt. */
-  async prepare(
-    stored: StoredState | undefined,
-  ): Promise<((store: Store) => Promise<void> | void) | undefined> {
+  async prepare(stored: StoredState | undefined): Promise<FillStore | undefined> {
     const { config, security, onLog } = this.#context;
     if (stored && hasData(stored)) {
-      if (!stored.generation || !(await this.#isSourceOf(stored.generation))) {
+      const { generation } = stored;
+      const isRebuilt = generation !== undefined && (await this.#isSourceOf(generation));
+      if (!isRebuilt) {
         throw new RumeurError('INVALID_STATE', `cannot restore: ${config.dataDir} has other data`, {
           hint: 'nothing was changed: empty the directory, or start without --restore-from. To restore into a running cluster, use the "restore" command',
         });
       }
-      const message = `not restoring: this peer was already rebuilt from backup ${stored.generation.id}`;
+      const message = `not restoring: this peer was already rebuilt from backup ${generation.id}`;
       onLog({ level: 'info', event: 'restore-skipped', message });
       return undefined;
     }
-    for (const generation of await probeSeeds(config, security?.secureChannels)) {
+    const runningGenerations = await probeSeeds(config, security?.secureChannels);
+    for (const generation of runningGenerations) {
       if (!(await this.#isSourceOf(generation))) continue;
       const message = `not restoring: joining the running cluster that was rebuilt from backup ${generation.id}`;
       onLog({ level: 'warn', event: 'restore-skipped', message });
       return (store) => store.commit({ ...EMPTY_BATCH, generation });
     }
-    if (security?.keyring.trustStore.state.isRestricted === true) {
+    const trust = security?.keyring.trustStore.state;
+    if (trust?.isRestricted) {
       throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot rebuild a cluster', {
         hint: 'rebuild an admin first, and start this peer without --restore-from',
       });
     }
-    checkCompatible(await readHeader(this.#read('reading')), this.#context);
+    const unverifiedHeader = await readHeader(this.#read('reading'));
+    checkCompatible(unverifiedHeader, this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));
     return (store) => this.#load(store, header.id);
   }
@@ -146,7 +155,8 @@ class Rebuild {
   }
 
   async *#read(action: string): AsyncIterable<Uint8Array> {
-    const source = (this.#source ??= await this.#openSource());
+    this.#source ??= await this.#openSource();
+    const source = this.#source;
     let bytes = 0;
     let loggedAt = performance.now();
     for await (const part of source.read()) {
@@ -154,8 +164,7 @@ class Rebuild {
       bytes += part.length;
       if (performance.now() - loggedAt < PROGRESS_INTERVAL_MS) continue;
       loggedAt = performance.now();
-      const done = source.size ? `${Math.floor((100 * bytes) / source.size)}%` : `${bytes} bytes`;
-      const message = `${action} ${source.location}: ${done}`;
+      const message = `${action} ${source.location}: ${formatProgress(bytes, source)}`;
       this.#context.onLog({ level: 'info', event: 'restore-progress', message });
     }
   }
@@ -165,15 +174,15 @@ class Rebuild {
     const checkMemory = createLoadCheck(processHeap, config.limits.heapPercent);
     const { header, chunks } = await readBackup(this.#read('loading'), verifiedId);
     for await (const chunk of chunks) {
-      store.commit(buildEntryBatch(chunk));
+      store.commit(consumeChunk(chunk));
       if (store.backlog > MAX_BACKLOG_BYTES) await store.committed();
       await checkMemory(store.indexBytes);
     }
     if (security) await restoreTrust(security.keyring, header);
     store.commit(buildCatalogBatch(header));
     store.commit(buildFinalBatch(header, this.#sourceHash, this.#context.generation));
-    const keys =
-      TRUST_SECTION in header.sections && !security ? ', without its keys because security is off' : '';
+    const skipsKeys = TRUST_SECTION in header.sections && !security;
+    const keys = skipsKeys ? ', without its keys because security is off' : '';
     const message = `restored backup ${header.id} of ${new Date(header.createdAt).toISOString()}${keys}; locks and ephemeral keys are not restored`;
     onLog({ level: 'info', event: 'restored', message });
     if (header.inconsistent) {
@@ -186,13 +195,22 @@ class Rebuild {
   }
 }
 
-const hasData = ({ buckets, isPartial }: StoredState): boolean =>
-  isPartial ||
-  [...buckets].some(
-    ([name, { vector, raftLog }]) =>
-      (name === CATALOG_BUCKET || !isSystemBucket(name)) &&
-      (vector.size > 0 || Boolean(raftLog?.hardState.bootstrapConfig)),
-  );
+function formatProgress(bytes: number, { size }: Source): string {
+  if (!size) return `${bytes} bytes`;
+  const percent = Math.floor((100 * bytes) / size);
+  return `${percent}%`;
+}
+
+function hasData({ buckets, isPartial }: StoredState): boolean {
+  if (isPartial) return true;
+  for (const [name, { vector, raftLog }] of buckets) {
+    // Of the system buckets, only the catalog counts as data.
+    if (isSystemBucket(name) && name !== CATALOG_BUCKET) continue;
+    if (vector.size > 0) return true;
+    if (raftLog?.hardState.bootstrapConfig) return true;
+  }
+  return false;
+}
 
 function checkCompatible(
   { cluster, catalog, buckets, createdAt }: BackupHeader,
@@ -206,13 +224,18 @@ function checkCompatible(
     );
   }
   for (const { name, policy } of buckets) {
-    const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name]?.policy : undefined;
-    if (configured === policy || (!configured && findDefinition({ catalog }, name))) continue;
-    throw new RumeurError(
-      configured ? 'CONFIG_INVALID' : 'BUCKET_UNKNOWN',
-      `the backup has the bucket '${name}' with the policy "${policy}", but the config ${configured ? `gives it "${configured}"` : 'lacks it'}`,
-      { hint: `set "${name}": { "policy": "${policy}" } in "buckets"` },
-    );
+    const configured = Object.hasOwn(config.buckets, name) ? config.buckets[name] : undefined;
+    if (configured?.policy === policy) continue;
+    const subject = `the backup has the bucket '${name}' with the policy "${policy}"`;
+    const hint = `set "${name}": { "policy": "${policy}" } in "buckets"`;
+    if (configured) {
+      throw new RumeurError('CONFIG_INVALID', `${subject}, but the config gives it "${configured.policy}"`, {
+        hint,
+      });
+    }
+    // A bucket with a definition needs no entry in the config.
+    if (findDefinition({ catalog }, name)) continue;
+    throw new RumeurError('BUCKET_UNKNOWN', `${subject}, but the config lacks it`, { hint });
   }
   // Timestamps and fencing tokens after the rebuild derive from this clock.
   if (createdAt > clock() + config.gossip.maxClockDriftMs) {

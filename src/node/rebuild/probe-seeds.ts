@@ -16,20 +16,29 @@ export async function probeSeeds(
   secureChannels: SecureChannelProvider | undefined,
 ): Promise<Generation[]> {
   const options = { timeoutMs: gossip.dialTimeoutMs, maxMessageBytes: MAX_MESSAGE_BYTES, secureChannels };
-  const voters = Object.values(buckets).flatMap(({ voters: urls }) => (typeof urls === 'object' ? urls : []));
-  const resolved = peers.map(async (seed) => {
-    const name = parseDnsEntry(seed);
-    if (!name) return [seed];
-    return resolvePeers(name, new AbortController().signal).catch((cause: unknown) => {
-      const hint = 'nothing was restored, because the cluster may be running: start again when DNS works';
-      throw new RumeurError('PEER_UNREACHABLE', `DNS failed for ${seed}`, { cause, hint });
-    });
+  const seedUrls = await Promise.all(peers.map(resolveSeed));
+  const urls = seedUrls.flat();
+  for (const { voters } of Object.values(buckets)) {
+    // The setting is either a count or a list of addresses.
+    if (typeof voters === 'object') urls.push(...voters);
+  }
+  const distinctUrls = [...new Set(urls)];
+  const hellos = await Promise.all(distinctUrls.map((url) => fetchHello(url, options)));
+  const generations: Generation[] = [];
+  for (const hello of hellos) {
+    if (hello?.cluster !== cluster.name) continue;
+    if (reportsData(hello) && hello.generation) generations.push(hello.generation);
+  }
+  return generations;
+}
+
+async function resolveSeed(seed: string): Promise<readonly string[]> {
+  const name = parseDnsEntry(seed);
+  if (!name) return [seed];
+  return resolvePeers(name, new AbortController().signal).catch((cause: unknown) => {
+    const hint = 'nothing was restored, because the cluster may be running: start again when DNS works';
+    throw new RumeurError('PEER_UNREACHABLE', `DNS failed for ${seed}`, { cause, hint });
   });
-  const urls = new Set([...(await Promise.all(resolved)).flat(), ...voters]);
-  const hellos = await Promise.all(Array.from(urls, (url) => fetchHello(url, options)));
-  return hellos.flatMap((hello) =>
-    hello?.cluster === cluster.name && reportsData(hello) ? (hello.generation ?? []) : [],
-  );
 }
 
 /** Reads the `hello` that a peer sends first on every link, and disconnects. */

@@ -7,7 +7,7 @@ import { type BackupBucket, type BackupHeader, findDefinition } from '../../back
 import type { BackupChunk } from '../../backup/format/read-backup.js';
 import { CATALOG_BUCKET, type WriterId } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
-import { EMPTY_CELL, getCellKey } from '../../model/cell.js';
+import { type Cell, EMPTY_CELL, getCellKey } from '../../model/cell.js';
 import { sealEntry } from '../../model/entry.js';
 import { toCatalogEntry } from '../../model/placement/statements.js';
 import { getPolicy } from '../../model/policies/registry.js';
@@ -17,20 +17,29 @@ import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.
 
 export const EMPTY_BATCH: StoreBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
 
+/** Returns the chunk without ephemeral keys and the system keys of a leader bucket, such as locks and voters. */
+function listRestoredCells({ bucket, cells }: BackupChunk): Cell[] {
+  const policy = getPolicy(bucket.policy);
+  return cells.filter((cell) => {
+    if (policy.isReserved?.(getCellKey(cell))) return false;
+    const isEphemeral = cell.some(({ meta }) => meta?.owner);
+    return !isEphemeral;
+  });
+}
+
 /**
- * Omits ephemeral keys and the system keys of a leader bucket, such as locks and voters. Adds the causes of
- * each write to the bucket's vector, because a session would wait forever for a cause that is lost.
+ * Returns the batch that stores a chunk. It also adds the causes of each write to the vector of the chunk's
+ * bucket, because a session would wait forever for a cause that is lost.
  */
-export function buildEntryBatch({ bucket: { name, policy, vector }, cells }: BackupChunk): StoreBatch {
-  const rules = getPolicy(policy);
+export function consumeChunk(chunk: BackupChunk): StoreBatch {
+  const { name, vector } = chunk.bucket;
   const puts = [];
-  for (const cell of cells) {
-    const key = getCellKey(cell);
-    if (rules.isReserved?.(key) === true || cell.some(({ meta }) => meta?.owner)) continue;
+  for (const cell of listRestoredCells(chunk)) {
     for (const { meta } of cell) {
-      for (const cause of meta?.after ?? []) vector.add(...cause);
+      if (!meta?.after) continue;
+      for (const cause of meta.after) vector.add(...cause);
     }
-    puts.push({ bucket: name, key, before: EMPTY_CELL, after: cell });
+    puts.push({ bucket: name, key: getCellKey(cell), before: EMPTY_CELL, after: cell });
   }
   return { ...EMPTY_BATCH, puts };
 }
@@ -51,7 +60,8 @@ export function buildCatalogBatch(
   });
   const copies = header.buckets.flatMap(({ name: bucket, policy }) => {
     const epoch = findDefinition(header, bucket)?.epoch;
-    return epoch === undefined ? [] : [{ bucket, policy, epoch, state: 'complete' } as const];
+    if (epoch === undefined) return [];
+    return [{ bucket, policy, epoch, state: 'complete' } as const];
   });
   return { ...EMPTY_BATCH, puts, copies };
 }
@@ -86,7 +96,8 @@ export function buildFinalBatch(
  */
 function buildVectorRows({ name: bucket, policy, vector }: BackupBucket, extraWriter: WriterId): VectorRow[] {
   const rows = Array.from(vector.entries(), ([writerId, intervals]) => ({ bucket, writerId, intervals }));
-  return getPolicy(policy).usesConsensus
-    ? rows.map((row) => ({ ...row, intervals: [1, highest(row.intervals) + 1] }))
-    : [...rows, { bucket, writerId: extraWriter, intervals: [1, 1] }];
+  if (getPolicy(policy).usesConsensus) {
+    return rows.map((row) => ({ ...row, intervals: [1, highest(row.intervals) + 1] }));
+  }
+  return [...rows, { bucket, writerId: extraWriter, intervals: [1, 1] }];
 }

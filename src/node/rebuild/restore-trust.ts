@@ -19,14 +19,14 @@ const TRUST = z.object({ self: z.string(), records: failFastList(z.string()) });
  * @throws RumeurError `BACKUP_INVALID`, `DISK_FULL`, `DISK_FAILED`
  */
 export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupHeader): Promise<void> {
-  const { [TRUST_SECTION]: section, [PRIVATE_KEY_SECTION]: pem } = sections;
+  const section = sections[TRUST_SECTION];
   if (section === undefined) return;
-  const own = keyring.trustStore;
+  const trustStore = keyring.trustStore;
   const trust = parseAs(TRUST, section);
   if (!trust) throw createInvalidError('corrupt', 'its trust records are invalid');
-  for (const record of trust.records) own.add(record);
-  if (trust.self !== own.self) {
-    const { root, isRestricted } = new TrustState(trust.self, own.records);
+  for (const record of trust.records) trustStore.add(record);
+  if (trust.self !== trustStore.self) {
+    const { root, isRestricted } = new TrustState(trust.self, trustStore.records);
     // An admission would make the old key an admin, and would validate everything that it has signed.
     if (isRestricted) {
       throw new RumeurError(
@@ -35,15 +35,20 @@ export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupH
         { hint: 'rebuild from a backup of an admin, or from one without keys' },
       );
     }
-    own.declare({ kind: 'admit', subject: trust.self, name: peer.name, root });
-    const former = pem === undefined ? undefined : new TrustStore(new KeyPair(pem));
-    former?.declare({
-      kind: 'admit',
-      subject: own.self,
-      name: keyring.config.name,
-      at: Math.floor(keyring.hooks.clock()),
-    });
-    for (const { json } of former?.records ?? []) own.add(json);
+    trustStore.declare({ kind: 'admit', subject: trust.self, name: peer.name, root });
+    const pem = sections[PRIVATE_KEY_SECTION];
+    if (pem !== undefined) admitWithOldKey(keyring, pem);
   }
   await keyring.save();
+}
+
+function admitWithOldKey({ trustStore, config, hooks }: Keyring, pem: string): void {
+  const oldSigner = new TrustStore(new KeyPair(pem));
+  oldSigner.declare({
+    kind: 'admit',
+    subject: trustStore.self,
+    name: config.name,
+    at: Math.floor(hooks.clock()),
+  });
+  for (const { json } of oldSigner.records) trustStore.add(json);
 }

@@ -36,12 +36,12 @@ interface ClientEntry {
 
 /** Implements `openShared`. @param clients the open clients of this process */
 export async function openHandle(
-  given: string | ConfigInput,
+  input: string | ConfigInput,
   options: OpenSharedOptions,
   clients = getProcessClients(),
 ): Promise<Database> {
   const { timeoutMs, onWarning } = parseOptions(options);
-  const config = await loadSharedConfig(given);
+  const config = await loadSharedConfig(input);
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
   // The time limit is a property of the connection.
   const key = `${directoryId} ${timeoutMs}`;
@@ -60,7 +60,8 @@ export async function openHandle(
   try {
     const { invoker, session } = await entry.client;
     const lifetime = new Lifetime(entry.lifetime, session);
-    return createEmbeddedDatabase(new CallGuard(createHandleInvoker(invoker, release), lifetime));
+    const handleInvoker = createHandleInvoker(invoker, release);
+    return createEmbeddedDatabase(new CallGuard(handleInvoker, lifetime));
   } catch (error) {
     await release();
     return rethrowAsOwn(error);
@@ -121,14 +122,20 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
         const source = shared.stream(...args);
         return {
           next: () => source.next().catch(rethrowAsOwn),
-          return: async () => (await source.return?.()) ?? { done: true, value: undefined },
+          async return() {
+            if (source.return) return source.return();
+            return { done: true, value: undefined };
+          },
           end: () => source.end(),
         };
       } catch (error) {
         return rethrowAsOwn(error);
       }
     },
-    close: () => (closed ??= release().catch(rethrowAsOwn)),
+    close() {
+      closed ??= release().catch(rethrowAsOwn);
+      return closed;
+    },
   };
 }
 

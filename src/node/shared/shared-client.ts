@@ -19,7 +19,11 @@ import type { OwnerRecord } from './shared-directory.js';
 const OUTAGE_HINT =
   'nothing was executed. Check the process that last logged "shared-owner", or raise "timeoutMs" in openShared()';
 
-const expectsOwnCopy: OwnCopyHint = ({ report }, { bucket = '' }) => !report?.forwarded?.includes(bucket);
+/** The owner runs a call on its own copy, unless it has reported that it forwards the bucket. */
+const expectsOwnCopy: OwnCopyHint = ({ report }, { bucket = '' }) => {
+  const forwardedBuckets = report?.forwarded;
+  return !forwardedBuckets?.includes(bucket);
+};
 
 export interface SharedClient {
   readonly invoker: Invoker;

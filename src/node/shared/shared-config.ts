@@ -10,13 +10,13 @@ import { hashText } from '../../model/idempotency-record-keys.js';
 export type ConfigDigest = Readonly<Record<string, string>>;
 
 /** @throws RumeurError `CONFIG_INVALID` */
-export async function loadSharedConfig(given: string | ConfigInput): Promise<Config> {
-  const source = typeof given === 'string' ? given : 'the config';
-  if ('server' in (Object(given) as object)) {
+export async function loadSharedConfig(input: string | ConfigInput): Promise<Config> {
+  const source = typeof input === 'string' ? input : 'the config';
+  if ('server' in (Object(input) as object)) {
     const text = 'not allowed with openShared, because only one of the processes runs the peer';
     throw configError(source, [{ path: ['server'], text, hint: 'give the peer a "port" of its own' }]);
   }
-  const config = await loadConfig(given);
+  const config = await loadConfig(input);
   if (config.storage === 'memory') {
     const text = 'openShared needs "disk", because each takeover would lose the data in memory';
     const hint = 'set "dataDir", and omit "storage". For faster writes, set "durability" to "buffered"';
@@ -27,7 +27,8 @@ export async function loadSharedConfig(given: string | ConfigInput): Promise<Con
 
 /** Omits the default values, so that a release with new defaults can replace the processes one by one. */
 export function digestConfig(config: Config): ConfigDigest {
-  const defaults = new Map(listFields(parseConfig({ port: 0 })));
+  const defaultConfig = parseConfig({ port: 0 });
+  const defaults = new Map(listFields(defaultConfig));
   // Two paths can lead to one data directory.
   const comparable = { ...config, $schema: undefined, dataDir: undefined, peers: config.peers.toSorted() };
   const changed = listFields(comparable).filter(([path, hash]) => defaults.get(path) !== hash);
@@ -36,10 +37,13 @@ export function digestConfig(config: Config): ConfigDigest {
 
 function listFields(value: unknown, path: readonly string[] = []): [path: string, hash: string][] {
   if (value === undefined) return [];
+  const dottedPath = path.join('.');
   // A connector's transform or sink may be code, whose text and state differ between processes.
-  if (typeof value === 'function' || isSink(value)) return [[path.join('.'), 'code']];
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-    return [[path.join('.'), hashText(JSON.stringify(value))]];
+  if (typeof value === 'function' || isSink(value)) return [[dottedPath, 'code']];
+  const isLeaf = typeof value !== 'object' || value === null || Array.isArray(value);
+  if (isLeaf) {
+    const hash = hashText(JSON.stringify(value));
+    return [[dottedPath, hash]];
   }
   return Object.entries(value).flatMap(([name, field]) => listFields(field, [...path, name]));
 }

@@ -79,7 +79,8 @@ export class SharedDirectory {
   async readOwner(): Promise<OwnerRecord | undefined> {
     const directoryId = await this.ensure();
     try {
-      const { data } = ownerFile.safeParse(JSON.parse(await readFile(this.#ownerFile, 'utf8')));
+      const text = await readFile(this.#ownerFile, 'utf8');
+      const { data } = ownerFile.safeParse(JSON.parse(text));
       // A copy of a data directory must not lead to the owner of the original.
       return data?.directoryId === directoryId ? data.owner : undefined;
     } catch (error) {

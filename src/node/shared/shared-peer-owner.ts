@@ -62,9 +62,9 @@ export class SharedPeerOwner {
   }
 
   #hasSecret({ headers }: IncomingMessage): boolean {
-    const given = Buffer.from(String(headers[SECRET_HEADER]));
+    const presented = Buffer.from(String(headers[SECRET_HEADER]));
     const expected = Buffer.from(this.#secret);
-    return given.length === expected.length && timingSafeEqual(given, expected);
+    return presented.length === expected.length && timingSafeEqual(presented, expected);
   }
 
   #reportState(request: IncomingMessage, response: ServerResponse): void {
@@ -123,7 +123,8 @@ export function watchOwner(
       }
       clearTimeout(timer);
       response.resume();
-      resolve(response.statusCode === SERVING_STATUS ? { kind: 'serving', ended } : { kind: 'busy' });
+      if (response.statusCode === SERVING_STATUS) resolve({ kind: 'serving', ended });
+      else resolve({ kind: 'busy' });
     });
   });
 }

@@ -19,6 +19,7 @@ import { getPolicy } from '../../model/policies/registry.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 
 const MAX_NAMES_IN_HINT = 20;
+const MAX_QUOTED_LENGTH = 100;
 
 export interface ResolvedBucket extends BucketRef {
   /** The shortest name that selects only this bucket: `name`, or `name@id` during a conflict. */
@@ -29,6 +30,9 @@ export interface ResolvedBucket extends BucketRef {
   /** The stored name of each shard in order, or the one stored name of an unsharded bucket. */
   readonly stored: readonly BucketName[];
 }
+
+/** A bucket that only config files declare counts as the oldest. */
+const getCreationTime = ({ definition }: ResolvedBucket): number => definition?.createdAt ?? 0;
 
 export class BucketNames {
   readonly #engine: Engine;
@@ -51,47 +55,43 @@ export class BucketNames {
   /** Lists all buckets: those of the config first, and then the others by name. */
   list(): ResolvedBucket[] {
     const defined = this.#engine.placement.catalog.list().map(({ name }) => name);
-    return [...new Set([...Object.keys(this.#configured), ...defined.sort()])].flatMap((name) =>
-      this.find(name),
-    );
+    const names = new Set([...Object.keys(this.#configured), ...defined.sort()]);
+    return [...names].flatMap((name) => this.find(name));
   }
 
   /** Lists the buckets that a name selects, oldest first. Several results are a conflict. */
-  find(given: string): ResolvedBucket[] {
+  find(userName: string): ResolvedBucket[] {
     const { placement } = this.#engine;
-    const named = placement.findBuckets(toUserName(given));
-    return named
-      .filter((bucket) => given === bucket.name || given === toQualifiedName(bucket))
-      .map(({ name, id }) => {
-        const definition = placement.catalog.get({ name, id });
-        const uniqueName = named.length > 1 ? toQualifiedName({ name, id }) : name;
-        const policy = getPolicy((definition ?? this.#configured[name])?.policy ?? 'lww');
-        return {
-          name,
-          id,
-          uniqueName,
-          policy,
-          definition,
-          stored: listStoredNames(definition ?? { name, id }),
-        };
-      })
-      .sort((a, b) => (a.definition?.createdAt ?? 0) - (b.definition?.createdAt ?? 0));
+    const named = placement.findBuckets(toUserName(userName));
+    const selected = named.filter(
+      (bucket) => userName === bucket.name || userName === toQualifiedName(bucket),
+    );
+    const buckets = selected.map(({ name, id }) => {
+      const ref = { name, id };
+      const definition = placement.catalog.get(ref);
+      const uniqueName = named.length > 1 ? toQualifiedName(ref) : name;
+      const settings = definition ?? this.#configured[name];
+      const policy = getPolicy(settings?.policy ?? 'lww');
+      const stored = listStoredNames(definition ?? ref);
+      return { name, id, uniqueName, policy, definition, stored };
+    });
+    return buckets.sort((a, b) => getCreationTime(a) - getCreationTime(b));
   }
 
   /** @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT` */
-  resolve(given: string): ResolvedBucket {
+  resolve(userName: string): ResolvedBucket {
     const { placement } = this.#engine;
     if (placement !== this.#view || placement.version !== this.#version) {
       this.#resolved.clear();
       this.#view = placement;
       this.#version = placement.version;
     }
-    const cached = this.#resolved.get(given);
+    const cached = this.#resolved.get(userName);
     if (cached) return cached;
-    const [bucket, ...others] = this.find(given);
-    if (!bucket) throw this.createUnknownError(given);
+    const [bucket, ...others] = this.find(userName);
+    if (!bucket) throw this.createUnknownError(userName);
     if (others.length > 0) throw createConflictError(bucket.name, [bucket, ...others]);
-    this.#resolved.set(given, bucket);
+    this.#resolved.set(userName, bucket);
     return bucket;
   }
 
@@ -99,22 +99,24 @@ export class BucketNames {
    * Returns the stored name of an unsharded bucket. This peer need not hold it.
    * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `CROSS_SHARD` if the bucket has several shards
    */
-  resolveOne(given: string): BucketName {
-    const [stored, second] = this.resolve(given).stored;
+  resolveOne(userName: string): BucketName {
+    const [stored, second] = this.resolve(userName).stored;
     if (stored !== undefined && second === undefined) return stored;
-    throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${given}'`, {
+    throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${userName}'`, {
       hint: 'docs/guides/placement.md lists what works on a sharded bucket',
     });
   }
 
   /** For a qualified name, `details.reason` is `deleted` if the bucket will never become known. */
-  createUnknownError(given: string): RumeurError {
-    const [name = '', id] = given.split('@');
+  createUnknownError(userName: string): RumeurError {
+    const [name = '', id] = userName.split('@');
     const isDeleted = id !== undefined && this.#engine.placement.catalog.isDeleted({ name, id });
     const names = this.list().map(({ uniqueName }) => uniqueName);
     const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
-    return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${given.slice(0, 100)}'`, {
-      hint: `the buckets are: ${names.slice(0, MAX_NAMES_IN_HINT).join(', ')}${more}. Add one with \`bucket create\``,
+    const listed = names.slice(0, MAX_NAMES_IN_HINT).join(', ');
+    const shownName = userName.slice(0, MAX_QUOTED_LENGTH);
+    return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${shownName}'`, {
+      hint: `the buckets are: ${listed}${more}. Add one with \`bucket create\``,
       ...(isDeleted && { details: { reason: 'deleted' } }),
     });
   }

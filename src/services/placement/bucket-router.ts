@@ -10,6 +10,9 @@ import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { routeByKey } from './route-call.js';
 
+/** The strings in the arguments of a call are nested in at most this many further lists or objects. */
+const MAX_ARGUMENT_DEPTH = 3;
+
 /** Runs each call on this peer's copy if it is serving, and otherwise at a holder. */
 export class BucketRouter implements Router, EngineListener {
   readonly route = routeByKey;
@@ -42,28 +45,32 @@ export class BucketRouter implements Router, EngineListener {
   #createCall<R extends Reply>(
     operation: Operation<R>,
     caller: Caller,
-    given: readonly unknown[],
+    rawArgs: readonly unknown[],
     options: RoutingOptions,
   ): RoutedCall<R> {
     let formatted: unknown[] | undefined;
     /** Validates the arguments, and converts their values to stored text. */
-    const format = (): unknown[] =>
-      (formatted ??= operation.args.map((argument, i) => {
-        const parsed = argument.parse(given[i], caller, options);
+    const format = (): unknown[] => {
+      formatted ??= operation.args.map((argument, i) => {
+        const parsed = argument.parse(rawArgs[i], caller, options);
         return argument.format ? argument.format(parsed) : parsed;
-      }));
+      });
+      return formatted;
+    };
     return {
       isWrite: operation.access !== 'read',
       timeoutMs: options.timeoutMs,
       measure: () => measureText(format()) + (options.session?.length ?? 0),
-      runLocal: () => operation.execute(caller, given, options),
+      runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {
         if (options.staysLocal) return Promise.reject(createUnsafeReplayError());
         const send = (): Promise<R> => channel.call(caller, operation.name, format(), options);
-        const owner = 'ephemeral' in options && options.ephemeral === true && caller.getOwner?.();
+        const isEphemeral = 'ephemeral' in options && options.ephemeral === true;
+        const owner = isEphemeral ? caller.getOwner?.() : undefined;
         if (!owner) return send();
         const { ephemeral } = this.#getBaseCaller().services;
-        return ephemeral.writeRemote(owner, options.bucket as BucketName, String(format()[0]), send);
+        const [key] = format();
+        return ephemeral.writeRemote(owner, options.bucket as BucketName, String(key), send);
       },
     };
   }
@@ -72,8 +79,10 @@ export class BucketRouter implements Router, EngineListener {
     const order = this.#calls++;
     const enqueue = (): MaybePromise<R> =>
       this.#withForwarder((forwarder) => forwarder.submit(caller, stored, call, order));
-    const hasEarlierCalls = this.#delayed > 0 || this.#forwarder?.hasCalls(stored) === true;
-    if (hasEarlierCalls || this.#engine.placement.getCopyState(stored) !== 'serving') return enqueue();
+    // A call must not overtake earlier ones, which wait for the forwarder to load or are in its queue.
+    if (this.#delayed > 0) return enqueue();
+    if (this.#forwarder?.hasCalls(stored)) return enqueue();
+    if (this.#engine.placement.getCopyState(stored) !== 'serving') return enqueue();
     const reply = call.runLocal();
     if (!(reply instanceof Promise)) return reply;
     // The copy may stop serving while the call waits.
@@ -91,13 +100,17 @@ export class BucketRouter implements Router, EngineListener {
   #withForwarder<T>(action: (forwarder: Forwarder) => MaybePromise<T>): MaybePromise<T> {
     if (this.#forwarder && this.#delayed === 0) return action(this.#forwarder);
     this.#delayed++;
-    this.#loading ??= import('./forwarding/forwarder.js').then(
-      ({ Forwarder }) => (this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller())),
-    );
+    this.#loading ??= this.#loadForwarder();
     return this.#loading.then((forwarder) => {
       this.#delayed--;
       return action(forwarder);
     });
+  }
+
+  async #loadForwarder(): Promise<Forwarder> {
+    const { Forwarder } = await import('./forwarding/forwarder.js');
+    this.#forwarder = new Forwarder(this.#engine, this.#getBaseCaller());
+    return this.#forwarder;
   }
 
   onDelivery(delivery: Delivery): void {
@@ -121,6 +134,7 @@ export class BucketRouter implements Router, EngineListener {
 /** Sums the lengths of the strings in the arguments of a call. */
 function measureText(value: unknown, depth = 0): number {
   if (typeof value === 'string') return value.length;
-  if (typeof value !== 'object' || value === null || depth > 3) return 0;
+  if (typeof value !== 'object' || value === null) return 0;
+  if (depth > MAX_ARGUMENT_DEPTH) return 0;
   return Object.values(value).reduce<number>((sum, item) => sum + measureText(item, depth + 1), 0);
 }

@@ -6,6 +6,7 @@ import type { Caller } from '../define-operation.js';
 import type { ResolvedBucket } from './bucket-names.js';
 import { definePeerOperation } from './peer-operation.js';
 import type { BucketListing } from '../../contract/operations/operation-map.js';
+import type { BucketInfo } from '../../contract/schemas/status.js';
 
 /** A listing of buckets must not wait long for a holder, because a peer that is cut off needs it too. */
 const MAX_HOLDER_WAIT_MS = 500;
@@ -33,15 +34,20 @@ export function countKeys(
     });
     return value;
   });
-  return Promise.all(counts).then(
-    (infos) => {
-      const keys = infos.reduce((sum, info) => sum + info.keys, 0);
-      const conflicts = infos.reduce((sum, info) => sum + (info.conflicts ?? 0), 0);
-      return { policy: policy.name, keys, ...(conflicts > 0 && { conflicts }) };
-    },
-    (thrown: unknown) => {
-      if (thrown instanceof RumeurError) return { policy: policy.name };
-      throw thrown;
-    },
-  );
+  return sumCounts(policy.name, counts);
+}
+
+async function sumCounts(
+  policy: BucketInfo['policy'],
+  counts: Promise<BucketInfo>[],
+): Promise<BucketListing> {
+  try {
+    const shards = await Promise.all(counts);
+    const keys = shards.reduce((sum, shard) => sum + shard.keys, 0);
+    const conflicts = shards.reduce((sum, shard) => sum + (shard.conflicts ?? 0), 0);
+    return conflicts > 0 ? { policy, keys, conflicts } : { policy, keys };
+  } catch (thrown) {
+    if (thrown instanceof RumeurError) return { policy };
+    throw thrown;
+  }
 }

@@ -31,15 +31,14 @@ export function describeBucket(
     holders: listHolders(engine, stored),
   }));
   const warnings: BucketWarning[] = [];
-  if (named.length > 1) warnings.push(toWarning('conflict', createConflictError(bucket.name, named)));
+  if (named.length > 1) {
+    const error = createConflictError(bucket.name, named);
+    warnings.push(toWarning('conflict', error));
+  }
   const unavailable = placement.find(({ holders }) => !holders.some(isAvailable));
   if (unavailable) {
-    warnings.push(
-      toWarning(
-        'unavailable',
-        createUnavailableError(bucket.uniqueName, unavailable.shard, unavailable.holders),
-      ),
-    );
+    const error = createUnavailableError(bucket.uniqueName, unavailable.shard, unavailable.holders);
+    warnings.push(toWarning('unavailable', error));
   }
   return {
     ...identifyBucket(bucket),
@@ -67,24 +66,29 @@ export function listHolders({ placement, inspector, peerId }: Engine, stored: Bu
   const copies = new Map(placement.listCopies(stored).map((copy) => [copy.peer, copy]));
   // A temporary peer announces no copy.
   const ownState = placement.getCopyState(stored);
-  return [...new Set([...assigned, ...copies.keys(), ...(ownState ? [peerId] : [])])]
-    .map((id): BucketHolder => {
-      const copy = copies.get(id);
-      return {
-        id,
-        name: copy?.name ?? inspector.identifyPeer(id).name,
-        zone: placement.getLabels(id)['zone'] ?? null,
-        state: (id === peerId ? ownState : copy?.state) ?? 'pending',
-        assigned: assigned.has(id),
-        reachable: id === peerId || (copy?.isDown !== true && !inspector.isSuspected(id)),
-      };
-    })
-    .sort((a, b) => (a.name ?? a.id).localeCompare(b.name ?? b.id, 'en'));
+  const ids = new Set([...assigned, ...copies.keys()]);
+  if (ownState) ids.add(peerId);
+  const holders = [...ids].map((id): BucketHolder => {
+    const copy = copies.get(id);
+    const isSelf = id === peerId;
+    const state = isSelf ? ownState : copy?.state;
+    const isUp = !copy?.isDown && !inspector.isSuspected(id);
+    return {
+      id,
+      name: copy?.name ?? inspector.identifyPeer(id).name,
+      zone: placement.getLabels(id)['zone'] ?? null,
+      state: state ?? 'pending',
+      assigned: assigned.has(id),
+      reachable: isSelf || isUp,
+    };
+  });
+  const getLabel = ({ name, id }: BucketHolder): string => name ?? id;
+  return holders.sort((a, b) => getLabel(a).localeCompare(getLabel(b), 'en'));
 }
 
 /** Names a bucket, or one of its shards, in a message. */
 export const formatShard = (bucket: string, shard: number | null): string =>
-  `${shard === null ? '' : `shard ${shard} of `}bucket '${bucket}'`;
+  shard === null ? `bucket '${bucket}'` : `shard ${shard} of bucket '${bucket}'`;
 
 /** Creates the `BUCKET_UNAVAILABLE` error, which names the bucket, the shard and its holders. */
 export function createUnavailableError(

@@ -12,6 +12,9 @@ import { POLICIES } from '../../model/policies/policy.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 
+const MAX_SELECTORS = 64;
+const MAX_SELECTOR_LENGTH = 256;
+
 const NAME = defineArgument({
   name: 'name',
   description: 'the name of a bucket; `<name>@<id>` selects one of several definitions',
@@ -25,7 +28,7 @@ const SETTINGS = {
   ),
   on: defineOption<readonly string[]>(
     'label selectors such as `shop=lyon`; the peers that match any of them hold the bucket. Over HTTP, repeat the parameter for each selector',
-    () => z.array(boundedString(256)).max(64),
+    () => z.array(boundedString(MAX_SELECTOR_LENGTH)).max(MAX_SELECTORS),
   ),
   shards: integerOption('spreads the keys over this many shards. It cannot be changed', 1, MAX_SHARDS),
   replicas: integerOption('how many peers hold each shard; default: 2', 1, MAX_REPLICAS),
@@ -47,9 +50,10 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'POST', path: '/buckets/{name}' },
     uses: ['engine', 'placement'],
-    handler: async (caller, [name], options) => ({
-      value: await (await import('./change-bucket.js')).createBucket(caller, name, options),
-    }),
+    handler: async (caller, [name], options) => {
+      const { createBucket } = await import('./change-bucket.js');
+      return { value: await createBucket(caller, name, options) };
+    },
   }),
   defineOperation({
     name: 'showBucket',
@@ -82,9 +86,10 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     output: ({ reply, bucketDetails }) => reply(bucketDetails),
     http: { method: 'PUT', path: '/buckets/{name}' },
     uses: ['cluster', 'engine', 'placement'],
-    handler: async ({ services }, [name], options) => ({
-      value: await (await import('./change-bucket.js')).updateBucket(services, name, options),
-    }),
+    handler: async ({ services }, [name], options) => {
+      const { updateBucket } = await import('./change-bucket.js');
+      return { value: await updateBucket(services, name, options) };
+    },
   }),
   defineOperation({
     name: 'deleteBucket',
@@ -99,8 +104,9 @@ export const PLACEMENT_OPERATIONS: readonly Operation[] = [
     output: ({ reply, bucketIdentity }) => reply(bucketIdentity),
     http: { method: 'DELETE', path: '/buckets/{name}' },
     uses: ['consensus', 'engine', 'kv', 'placement', 'sessions'],
-    handler: async (caller, [name], options) => ({
-      value: await (await import('./change-bucket.js')).deleteBucket(caller, name, options),
-    }),
+    handler: async (caller, [name], options) => {
+      const { deleteBucket } = await import('./change-bucket.js');
+      return { value: await deleteBucket(caller, name, options) };
+    },
   }),
 ];

@@ -22,9 +22,9 @@ export class PlacementService extends BucketNames {
   }
 
   /** Describes a bucket, or the oldest definition of a name that has several. @throws `BUCKET_UNKNOWN` */
-  show(given: string): BucketDetails {
-    const [bucket] = this.find(given);
-    if (!bucket) throw this.createUnknownError(given);
+  show(userName: string): BucketDetails {
+    const [bucket] = this.find(userName);
+    if (!bucket) throw this.createUnknownError(userName);
     const details = describeBucket(this.#engine, bucket, this.find(bucket.name));
     const warnings = findPlacementWarnings(this.#engine, this.#config, bucket, details);
     return { ...details, warnings: [...details.warnings, ...warnings] };
@@ -50,15 +50,16 @@ export class PlacementService extends BucketNames {
    * Returns the stored name of a bucket that this peer serves.
    * @throws the errors of `resolveOne`, and `BUCKET_UNAVAILABLE`
    */
-  resolveLocal(given: string): BucketName {
-    const stored = this.resolveOne(given);
+  resolveLocal(userName: string): BucketName {
+    const stored = this.resolveOne(userName);
     if (this.#engine.placement.getCopyState(stored) === 'serving') return stored;
     const holders = listHolders(this.#engine, stored).map(({ name, state }) => `${name} (${state})`);
+    const holderList = holders.length > 0 ? holders.join(', ') : 'none is known';
     throw new RumeurError(
       'BUCKET_UNAVAILABLE',
-      `this call needs a local copy of bucket '${given}', which this peer does not serve`,
+      `this call needs a local copy of bucket '${userName}', which this peer does not serve`,
       {
-        hint: `snapshots and health checks are not forwarded. Use a holder: ${holders.join(', ') || 'none is known'}`,
+        hint: `snapshots and health checks are not forwarded. Use a holder: ${holderList}`,
       },
     );
   }

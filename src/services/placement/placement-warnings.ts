@@ -7,6 +7,7 @@ import { formatLabels, matchesSelectors } from '../../model/placement/selectors.
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';
 import type { ResolvedBucket } from './bucket-names.js';
+import type { BucketName } from '../../model/base/ids.js';
 
 export function* findPlacementWarnings(
   { placement, inspector, peerId }: Engine,
@@ -16,17 +17,23 @@ export function* findPlacementWarnings(
 ): Iterable<BucketWarning> {
   const declared = config.buckets[name];
   // A config bucket has no definition until a matching peer has started.
-  const { on = [], replicas = 0 } = definition ?? declared ?? {};
-  const labels = on.length + replicas > 0 ? inspector.members().map(({ id }) => placement.getLabels(id)) : [];
-  const unmatched = on.filter((selector) => !labels.some((one) => matchesSelectors([selector], one)));
+  const settings = definition ?? declared;
+  const { on = [], replicas = 0 } = settings ?? {};
+  const isPlaced = on.length > 0 || replicas > 0;
+  const members = isPlaced ? inspector.members() : [];
+  const memberLabels = members.map(({ id }) => placement.getLabels(id));
+  const countMatching = (selectors: readonly string[]): number =>
+    memberLabels.filter((labels) => matchesSelectors(selectors, labels)).length;
+  const unmatched = on.filter((selector) => countMatching([selector]) === 0);
   if (unmatched.length > 0) {
+    const where = definition ? `with \`bucket update ${uniqueName}\`` : 'in the config';
     yield {
       code: 'no-matching-peer',
       message: `no permanent peer matches ${unmatched.join(' or ')} of bucket '${uniqueName}'`,
-      hint: `start a peer with these labels, or correct the selectors ${definition ? `with \`bucket update ${uniqueName}\`` : 'in the config'}`,
+      hint: `start a peer with these labels, or correct the selectors ${where}`,
     };
   }
-  const matching = labels.filter((one) => matchesSelectors(on, one)).length;
+  const matching = countMatching(on);
   if (matching < replicas) {
     yield {
       code: 'too-few-peers',
@@ -34,12 +41,13 @@ export function* findPlacementWarnings(
       hint: `add peers, or run \`bucket update ${uniqueName} --replicas <count>\``,
     };
   }
+  const isIsolated = (storedName: BucketName, shard: number): boolean => {
+    if (!inspector.isCopyIsolated(storedName)) return false;
+    const holders = details.placement[shard]?.holders ?? [];
+    return holders.some(({ id, reachable }) => id !== peerId && reachable);
+  };
   // With discovery, a peer dials the other holders by itself.
-  const isIsolated = (shard: number): boolean =>
-    stored[shard] !== undefined &&
-    inspector.isCopyIsolated(stored[shard]) &&
-    details.placement[shard]?.holders.some(({ id, reachable }) => id !== peerId && reachable) === true;
-  if (!config.gossip.discovery && stored.some((_, shard) => isIsolated(shard))) {
+  if (!config.gossip.discovery && stored.some(isIsolated)) {
     yield {
       code: 'isolated',
       message: `${config.name} has no link to another holder of bucket '${uniqueName}'`,
@@ -63,7 +71,8 @@ function* findFormerHolderWarnings(
   uniqueName: string,
 ): Iterable<BucketWarning> {
   const former = placement.listFormerHolders(definition);
-  const waiting = former.flatMap(({ name, hasAccess }) => (hasAccess ? name : [])).sort();
+  const withAccess = former.filter(({ hasAccess }) => hasAccess);
+  const waiting = withAccess.map(({ name }) => name).sort();
   if (waiting.length > 0) {
     yield {
       code: 'former-holder',
@@ -71,15 +80,16 @@ function* findFormerHolderWarnings(
       hint: 'if this lasts, start these peers and link them to a holder, or evict them',
     };
   }
-  const [stranded, ...others] = former
-    .filter(({ hasAccess }) => !hasAccess)
-    .sort((a, b) => a.name.localeCompare(b.name, 'en'));
+  const withoutAccess = former.filter(({ hasAccess }) => !hasAccess);
+  withoutAccess.sort((a, b) => a.name.localeCompare(b.name, 'en'));
+  const [stranded] = withoutAccess;
   if (!stranded) return;
-  const [own = '<its label>'] = formatLabels(placement.getLabels(stranded.peer));
-  const selectors = [...definition.on, own].map((selector) => `--on ${selector}`).join(' ');
+  const names = withoutAccess.map(({ name }) => name).join(', ');
+  const [ownLabel = '<its label>'] = formatLabels(placement.getLabels(stranded.peer));
+  const selectors = [...definition.on, ownLabel].map((selector) => `--on ${selector}`).join(' ');
   yield {
     code: 'stranded-copy',
-    message: `${[stranded, ...others].map(({ name }) => name).join(', ')} may no longer hold bucket '${uniqueName}', and cannot hand over the writes in the remaining copy`,
+    message: `${names} may no longer hold bucket '${uniqueName}', and cannot hand over the writes in the remaining copy`,
     hint: `if ${stranded.name} may read the bucket, run \`bucket update ${uniqueName} ${selectors}\`, and remove the last selector once it serves. Otherwise evict it, which gives up those writes`,
   };
 }

@@ -15,6 +15,9 @@ import type { ReplyOf, ValueOf } from '../../contract/operations/operation-map.j
 
 /** The lower bound of each shard's share of a page's size limit. */
 const MIN_SHARD_PAGE_BYTES = 2 ** 14;
+/** Keys spread unevenly, so each shard supplies more rows than its share of a page: a factor and a constant. */
+const SHARD_ROWS_FACTOR = 1.25;
+const SPARE_SHARD_ROWS = 16;
 
 /** A key, or an object that has one. */
 type Keyed = string | { readonly key: string };
@@ -24,17 +27,20 @@ type ShardCall<R> = () => MaybePromise<R>;
 const getKey = (item: Keyed): string => (typeof item === 'string' ? item : item.key);
 
 /** Returns the stored name of the shard that holds a key. */
-export const pickShard = (stored: readonly BucketName[], key: string): BucketName =>
-  stored[stored.length === 1 ? 0 : findShard(key, stored.length)] as BucketName;
+export function pickShard(stored: readonly BucketName[], key: string): BucketName {
+  const shard = stored.length === 1 ? 0 : findShard(key, stored.length);
+  return stored[shard] as BucketName;
+}
 
 /** Lists the shards that can hold keys with a prefix. A complete hash tag in the prefix selects one shard. */
 export const pickShards = (stored: readonly BucketName[], prefix = ''): readonly BucketName[] =>
   findHashTag(prefix) === undefined ? stored : [pickShard(stored, prefix)];
 
 /** Validates the first argument, and returns its keys. */
-function parseKeys(operation: Operation, caller: Caller, given: unknown, options: Options): string[] {
-  const parsed = operation.args[0]?.parse(given, caller, options) as Keyed | Keyed[] | undefined;
-  return [parsed ?? []].flat().map(getKey);
+function parseKeys(operation: Operation, caller: Caller, argument: unknown, options: Options): string[] {
+  const parsed = operation.args[0]?.parse(argument, caller, options) as Keyed | Keyed[] | undefined;
+  if (parsed === undefined) return [];
+  return Array.isArray(parsed) ? parsed.map(getKey) : [getKey(parsed)];
 }
 
 /** The default route. It sends a call to the one shard of its keys. @throws `CROSS_SHARD` */
@@ -43,7 +49,8 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
   const { stored } = placement.resolve(name);
   const run = (bucket: BucketName) => caller.router.run(operation, caller, args, { ...options, bucket });
   const [subject] = args;
-  if (stored.length === 1 || typeof subject === 'string') return run(pickShard(stored, subject as string));
+  if (stored.length === 1) return run(stored[0] as BucketName);
+  if (typeof subject === 'string') return run(pickShard(stored, subject));
   if (operation.resource === 'range' || operation.resource === 'rangeContent') {
     return run(placement.resolveOne(name));
   }
@@ -67,98 +74,115 @@ export async function gather<R extends Reply>(
   options: Options,
   isRead: boolean,
   calls: readonly ShardCall<R>[],
-): Promise<[replies: R[], rest: Pick<Reply, 'session'>]> {
+): Promise<[replies: R[], sessionField: Pick<Reply, 'session'>]> {
   const started = calls.map(async (call) => call());
   const replies: R[] = [];
-  for (const [i, outcome] of (await Promise.allSettled(started)).entries()) {
+  const outcomes = await Promise.allSettled(started);
+  for (const [i, outcome] of outcomes.entries()) {
     if (outcome.status === 'fulfilled') {
       replies.push(outcome.value);
+      continue;
     }
     // The replies of many shards can congest a link together. Reads are then repeated one at a time.
-    else if (isRead && toRumeurError(outcome.reason).code === 'OVERLOADED') {
-      replies.push(await (calls[i] as ShardCall<R>)());
-    } else {
-      throw outcome.reason;
-    }
+    const mayRepeat = isRead && toRumeurError(outcome.reason).code === 'OVERLOADED';
+    if (!mayRepeat) throw outcome.reason;
+    const repeat = calls[i] as ShardCall<R>;
+    replies.push(await repeat());
   }
-  const tokens = replies.flatMap(({ session }) => session ?? []);
-  return [replies, caller.services.sessions.merge(caller, options, tokens)];
+  const { sessions } = caller.services;
+  const tokens = replies.map(({ session }) => session).filter((token) => token !== undefined);
+  return [replies, sessions.merge(caller, options, tokens)];
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
 export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, args, options, name) => {
-  const { stored } = caller.services.placement.resolve(name);
+  const { placement, sessions } = caller.services;
+  const { stored } = placement.resolve(name);
   if (stored.length === 1) return routeByKey(operation, caller, args, options, name);
   const keys = parseKeys(operation, caller, args[0], options);
   const groups = new Map<BucketName, string[]>();
-  for (const key of keys) getOrCreate(groups, pickShard(stored, key), () => []).push(key);
-  const calls = [...groups].map(
-    ([bucket, group]) =>
-      () =>
-        caller.router.run(operation, caller, [group], caller.services.sessions.narrow(options, bucket)),
-  );
-  return gather(caller, options, true, calls).then(([replies, rest]) => {
-    const rows = new Map(replies.flatMap(({ value }) => value).map((row) => [getKey(row), row]));
+  for (const key of keys) {
+    const shard = pickShard(stored, key);
+    getOrCreate(groups, shard, () => []).push(key);
+  }
+  const calls = [];
+  for (const [shard, shardKeys] of groups) {
+    calls.push(() => caller.router.run(operation, caller, [shardKeys], sessions.narrow(options, shard)));
+  }
+  const isRead = operation.access === 'read';
+  return gather(caller, options, isRead, calls).then(([replies, sessionField]) => {
+    const allRows = replies.flatMap(({ value }) => value);
+    const rows = new Map(allRows.map((row) => [getKey(row), row]));
     const value = keys.map((key) => rows.get(key) as ValueOf<'getMany'>[number]);
-    if (value.length > 1 && value.reduce((sum, row) => sum + measureValue(row), 0) > MAX_PAGE_BYTES) {
+    const bytes = value.reduce((sum, row) => sum + measureValue(row), 0);
+    if (value.length > 1 && bytes > MAX_PAGE_BYTES) {
       throw new RumeurError('BATCH_TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
         hint: 'read fewer keys in one call',
       });
     }
-    return { value, ...rest };
+    return { value, ...sessionField };
   });
 };
 
-/** Runs a call at each shard that its prefix selects, and combines the replies if there are several. */
+/** The caller and the options with which each shard runs its part of a call. */
+interface ShardShare {
+  readonly caller: Caller;
+  readonly options: Options;
+}
+
+/**
+ * Runs a call at each shard that its prefix selects, and combines the replies if there are several.
+ * @param divide divides the limits of the call among the shards
+ */
 function fanOut<R extends Reply>(
   [operation, caller, args, options, name]: Parameters<CallRouter<R>>,
   combine: (replies: R[]) => R,
-  narrow: (shards: number) => [Caller, Options] = () => [caller, options],
+  divide?: (shardCount: number) => ShardShare,
 ): MaybePromise<R> {
-  const shards = pickShards(caller.services.placement.resolve(name).stored, options.prefix);
+  const { placement, sessions } = caller.services;
+  const { stored } = placement.resolve(name);
+  const shards = pickShards(stored, options.prefix);
   if (shards.length === 1) {
     return caller.router.run(operation, caller, args, { ...options, bucket: shards[0] as BucketName });
   }
-  const [partCaller, partOptions] = narrow(shards.length);
-  const run = (bucket: BucketName) =>
-    caller.router.run(operation, partCaller, args, caller.services.sessions.narrow(partOptions, bucket));
-  return gather(
-    caller,
-    options,
-    operation.access === 'read',
-    shards.map((bucket) => () => run(bucket)),
-  ).then(([replies, rest]) => ({ ...combine(replies), ...rest }));
+  const share = divide ? divide(shards.length) : { caller, options };
+  const calls: ShardCall<R>[] = [];
+  for (const shard of shards) {
+    calls.push(() => caller.router.run(operation, share.caller, args, sessions.narrow(share.options, shard)));
+  }
+  const isRead = operation.access === 'read';
+  const gathered = gather(caller, options, isRead, calls);
+  return gathered.then(([replies, sessionField]) => ({ ...combine(replies), ...sessionField }));
 }
 
 /** Routes a bulk delete, whose reply is a count. */
 export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (...call) =>
-  fanOut(call, (replies) => ({
-    value: { count: replies.reduce((sum, { value }) => sum + value.count, 0) },
-  }));
+  fanOut(call, (replies) => {
+    const count = replies.reduce((sum, { value }) => sum + value.count, 0);
+    return { value: { count } };
+  });
 
-/** Routes a page of an ordered scan. Each shard supplies somewhat more than its share of the page. */
-export const routeScan = <Row extends Keyed>(
+/** Routes a page of an ordered scan. */
+export function routeScan<Row extends Keyed>(
   ...call: Parameters<CallRouter<Reply<Row[]>>>
-): MaybePromise<Reply<Row[]>> => {
+): MaybePromise<Reply<Row[]>> {
   const [, caller, , options] = call;
   const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
   const { maxPageBytes = MAX_PAGE_BYTES } = caller;
-  return fanOut(
-    call,
-    (pages) => mergePages(pages, limit, maxPageBytes, reverse),
-    (shards) => [
-      withPageBytes(caller, Math.max(MIN_SHARD_PAGE_BYTES, Math.ceil(maxPageBytes / shards))),
-      { ...options, limit: Math.min(limit, Math.ceil((1.25 * limit) / shards) + 16) },
-    ],
-  );
-};
+  const divide = (shardCount: number): ShardShare => {
+    const bytes = Math.max(MIN_SHARD_PAGE_BYTES, Math.ceil(maxPageBytes / shardCount));
+    const rows = Math.ceil((SHARD_ROWS_FACTOR * limit) / shardCount) + SPARE_SHARD_ROWS;
+    return { caller: withPageBytes(caller, bytes), options: { ...options, limit: Math.min(limit, rows) } };
+  };
+  return fanOut(call, (pages) => mergePages(pages, limit, maxPageBytes, reverse), divide);
+}
 
 /** Copies a caller. Spreading omits class methods, so this binds the one that a scan needs. */
-const withPageBytes = (caller: Caller, maxPageBytes: number): Caller => ({
-  ...caller,
-  maxPageBytes,
-  ...(caller.disconnectSignal && { disconnectSignal: caller.disconnectSignal.bind(caller) }),
-});
+function withPageBytes(caller: Caller, maxPageBytes: number): Caller {
+  const copy = { ...caller, maxPageBytes };
+  if (caller.disconnectSignal) copy.disconnectSignal = caller.disconnectSignal.bind(caller);
+  return copy;
+}
 
 /** The merged page ends where the first unfinished page ends, because that shard may have the next key. */
 export function mergePages<Row extends Keyed>(
@@ -168,16 +192,30 @@ export function mergePages<Row extends Keyed>(
   reverse: boolean,
 ): Reply<Row[]> {
   const compare = (a: string, b: string): number => (reverse ? compareUtf8(b, a) : compareUtf8(a, b));
-  const [end] = pages.flatMap(({ after }) => after ?? []).sort(compare);
+  const pageEnds = pages.map(({ after }) => after).filter((after) => after !== undefined);
+  const [end] = pageEnds.sort(compare);
   const rows = pages
     .flatMap(({ value }) => value)
     .filter((row) => end === undefined || compare(getKey(row), end) <= 0)
     .sort((a, b) => compare(getKey(a), getKey(b)));
+  const count = countFittingRows(rows, limit, maxBytes);
+  if (count < rows.length) {
+    const lastRow = rows[count - 1] as Row;
+    return { value: rows.slice(0, count), more: true, after: getKey(lastRow) };
+  }
+  if (end === undefined) return { value: rows };
+  return { value: rows, more: true, after: end };
+}
+
+function countFittingRows(rows: readonly Keyed[], limit: number, maxBytes: number): number {
+  const maxRows = Math.min(rows.length, limit);
   let bytes = 0;
-  const cut = rows.findIndex((row, i) => ((bytes += measureValue(row)) > maxBytes && i > 0) || i === limit);
-  const value = cut < 0 ? rows : rows.slice(0, cut);
-  const after = cut < 0 ? end : getKey(value[cut - 1] as Keyed);
-  return after === undefined ? { value } : { value, more: true, after };
+  for (let count = 0; count < maxRows; count++) {
+    bytes += measureValue(rows[count]);
+    // The first row always fits, so that the scan advances.
+    if (bytes > maxBytes && count > 0) return count;
+  }
+  return maxRows;
 }
 
 function measureValue(row: unknown): number {

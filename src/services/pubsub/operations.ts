@@ -20,8 +20,8 @@ const MESSAGE: Argument<string> = {
   name: 'message',
   description: 'any JSON, or bytes',
   example: { id: 42 },
-  parse: (given, context, options) => {
-    if (given !== undefined) return VALUE.parse(given, context, options);
+  parse: (message, context, options) => {
+    if (message !== undefined) return VALUE.parse(message, context, options);
     throw new RumeurError('VALUE_INVALID', 'the message must be JSON or bytes, got undefined');
   },
 };
@@ -57,9 +57,10 @@ export const PUBSUB_OPERATIONS: readonly Operation[] = [
       path: '/topics/{pattern}',
       items: 'messages',
     },
-    handler: (caller, [pattern], { raw = false }) => ({
-      value: { id: getSubscriptions(caller).subscribe(pattern, raw) },
-    }),
+    handler: (caller, [pattern], { raw = false }) => {
+      const id = getSubscriptions(caller).subscribe(pattern, raw);
+      return { value: { id } };
+    },
   }),
   defineStopOperation('unsubscribe', 'ends a subscription'),
 ];

@@ -53,7 +53,10 @@ interface Submitted {
   readonly written: Promise<unknown> | undefined;
 }
 
-interface Dependencies extends Pick<KvDependencies, 'engine' | 'reads' | 'ephemeral' | 'consensus'> {
+export interface RestoreDependencies extends Pick<
+  KvDependencies,
+  'engine' | 'reads' | 'ephemeral' | 'consensus'
+> {
   readonly kv: KvService;
   readonly config: Config;
 }
@@ -63,11 +66,11 @@ interface Dependencies extends Pick<KvDependencies, 'engine' | 'reads' | 'epheme
  * difference, so the peer keeps no state about a restore, and the caller can repeat any call.
  */
 export class RestoreService {
-  readonly #peer: Dependencies;
+  readonly #peer: RestoreDependencies;
   /** The last call of each bucket. It resolves when that call has submitted its writes. */
   readonly #lastCalls = new Map<string, Promise<unknown>>();
 
-  constructor(dependencies: Dependencies) {
+  constructor(dependencies: RestoreDependencies) {
     this.#peer = dependencies;
   }
 

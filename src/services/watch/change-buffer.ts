@@ -3,6 +3,7 @@ import type { Removal } from '../../model/removal.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { measureChange } from './row-change.js';
 import type { Watcher } from './watchers.js';
+import type { ReaderKind } from './cursor-codec.js';
 
 /** The maximum number of removals buffered per reader. The reader finds further ones by a scan. */
 const MAX_BUFFERED_REMOVALS = 20_000;
@@ -29,6 +30,8 @@ export interface BufferedChanges {
   readonly rows?: readonly RowChange[] | undefined;
 }
 
+const toStoreKey = (row: RowChange): string => (row.member ? memberKey(row.key, row.member.name) : row.key);
+
 /** Buffers changes between the reads of a change feed. The owner must close it. */
 export class ChangeBuffer {
   /** Set when the reader needs a newer cursor, even if none of its keys has changed. The feed resets it. */
@@ -46,10 +49,11 @@ export class ChangeBuffer {
 
   /**
    * Returns the changes since the previous call. The first call starts the watcher.
-   * @param keepsRows whether the next call should return `rows`
+   * @param readerKind for a `watch`, the next call also returns `rows`
    */
-  take(keepsRows = false): BufferedChanges {
-    const hasGap = !this.#stop || this.#removals.length === MAX_BUFFERED_REMOVALS;
+  take(readerKind: ReaderKind['kind'] = 'feed'): BufferedChanges {
+    const isStarting = this.#stop === undefined;
+    const hasGap = isStarting || this.#removals.length === MAX_BUFFERED_REMOVALS;
     this.#stop ??= this.#watch({
       listener: (row, removal) => this.#record(row, removal),
       onEnd: this.close,
@@ -59,15 +63,14 @@ export class ChangeBuffer {
     });
     const buffered = { removals: this.#removals.splice(0), hasGap, keys: this.#keys, rows: this.#rows };
     this.#keys = new Set();
-    this.#rows = keepsRows ? [] : undefined;
+    this.#rows = readerKind === 'watch' ? [] : undefined;
     this.#rowCharacters = 0;
     return buffered;
   }
 
   #record(row: RowChange, removal: Removal | undefined): void {
-    const { key, member } = row;
     if (this.#keys?.size === MAX_DIRTY_KEYS) this.#keys = undefined;
-    this.#keys?.add(member ? memberKey(key, member.name) : key);
+    this.#keys?.add(toStoreKey(row));
     if (removal && this.#removals.length < MAX_BUFFERED_REMOVALS) this.#removals.push(removal);
     if (!this.#rows) return;
     this.#rows.push(row);

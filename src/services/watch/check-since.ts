@@ -29,7 +29,8 @@ export function checkSince(
   const cursors = shards.length === 1 ? [since] : splitCursor(bucket, shards.length, since);
   const cursor = cursors[shards.indexOf(stored)];
   // A feed whose prefix selects another shard has delivered nothing from this one.
-  if (cursor === undefined || !watch.isBehind(stored, prefix, cursor)) return;
+  if (cursor === undefined) return;
+  if (!watch.isBehind(stored, prefix, cursor)) return;
   throw new RumeurError('CATCHING_UP', 'this peer lacks writes that the cursor in "since" covers', {
     hint: 'retry later, or at another peer',
   });

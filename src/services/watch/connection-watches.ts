@@ -6,6 +6,7 @@ import {
   type RowChange,
   type FeedBatch,
   toCursorField,
+  type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
@@ -68,7 +69,7 @@ export class ConnectionWatches {
     const id = this.#add((id) =>
       watch.start(
         (change) => this.#deliver(id, change, raw),
-        (error) => this.#end(id, this.#client.auth.redactError(error).toBody()),
+        (error) => this.#fail(id, error),
       ),
     );
     this.#cursorCaches.set(id, cursorCache);
@@ -82,8 +83,9 @@ export class ConnectionWatches {
     this.#listener.change({ id, cursor });
     const update = (): void => {
       const next = getCursor();
-      if (next === cursor || this.#listener.backlog > this.#client.limits.clientBufferBytes) return;
-      this.#listener.change({ id, cursor: (cursor = next) });
+      if (next === cursor || this.#isOverflowing()) return;
+      cursor = next;
+      this.#listener.change({ id, cursor });
     };
     this.#markerTimers.set(id, setInterval(update, MARKER_INTERVAL_MS).unref());
   }
@@ -98,24 +100,30 @@ export class ConnectionWatches {
       const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal);
       if (this.#client.isClusterClient) {
         const isCursor = since !== 'now' && since !== 'start';
-        const cursor = isCursor ? since : this.#client.services.watch.cursor(bucket, prefix, since);
+        const { watch } = this.#client.services;
+        const cursor = isCursor ? since : watch.cursor(bucket, prefix, since);
         this.#listener.change({ id, cursor });
       }
       this.#sendFeed(id, feed, raw).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         if (error.code === 'INTERNAL') this.#listener.internalError(error, 'watch', id);
-        else this.#end(id, this.#client.auth.redactError(error).toBody());
+        else this.#fail(id, error);
       });
       return () => controller.abort();
     }, since);
   }
 
   async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
+    const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     for await (const { rows, cursor, isUpToDate } of feed) {
-      rows.forEach((row, i) => this.#send(id, row, raw, i === rows.length - 1 ? toCursorField(cursor) : {}));
+      rows.forEach((row, i) => {
+        const isLastRow = i === rows.length - 1;
+        const cursorField = isLastRow ? toCursorField(cursor) : {};
+        this.#send(id, row, raw, cursorField);
+      });
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
-      while (this.#stops.has(id) && this.#listener.backlog > this.#client.limits.clientBufferBytes / 2) {
+      while (this.#stops.has(id) && this.#listener.backlog > maxBacklog) {
         await sleep(BACKLOG_POLL_MS);
       }
     }
@@ -123,18 +131,25 @@ export class ConnectionWatches {
 
   /** Subscribes to the topics that match a pattern. */
   subscribe(pattern: string, raw: boolean): string {
-    const id = this.#add((id) =>
-      this.#client.services.pubsub.subscribe(pattern, ({ topic, message, from }) => {
-        if (this.#listener.backlog > this.#client.limits.clientBufferBytes) return this.#overflow();
-        try {
-          this.#listener.message({ id, topic, message: this.#client.codec.decode(message, { raw }), from });
-        } catch (thrown) {
-          this.#listener.internalError(thrown, 'subscribe', id);
-        }
-      }),
-    );
+    const { pubsub } = this.#client.services;
+    const startSubscription = (id: string) =>
+      pubsub.subscribe(pattern, (event) => this.#deliverMessage(id, event, raw));
+    const id = this.#add(startSubscription);
     if (this.#client.isClusterClient) this.#listener.message({ id });
     return id;
+  }
+
+  #deliverMessage(id: string, { topic, message, from }: TopicMessage, raw: boolean): void {
+    if (this.#isOverflowing()) {
+      this.#overflow();
+      return;
+    }
+    try {
+      const decoded = this.#client.codec.decode(message, { raw });
+      this.#listener.message({ id, topic, message: decoded, from });
+    } catch (thrown) {
+      this.#listener.internalError(thrown, 'subscribe', id);
+    }
   }
 
   /**
@@ -154,11 +169,18 @@ export class ConnectionWatches {
     }
     // Ids are never reused, so a client that reconnects cannot confuse a new watch with an old one.
     const id = nanoid();
-    this.#stops.set(
-      id,
-      this.#client.auth.watch(() => startWatch(id), since),
-    );
+    const stop = this.#client.auth.watch(() => startWatch(id), since);
+    this.#stops.set(id, stop);
     return id;
+  }
+
+  #isOverflowing(): boolean {
+    return this.#listener.backlog > this.#client.limits.clientBufferBytes;
+  }
+
+  #fail(id: string, error: RumeurError): void {
+    const redacted = this.#client.auth.redactError(error);
+    this.#end(id, redacted.toBody());
   }
 
   #end(id: string, error: ErrorBody): void {
@@ -183,15 +205,18 @@ export class ConnectionWatches {
     // The callback of a stopped watch can still run, because the service may be iterating over an older list
     // of watchers.
     if (!this.#stops.has(id)) return;
-    if (this.#listener.backlog > this.#client.limits.clientBufferBytes) return this.#overflow();
+    if (this.#isOverflowing()) {
+      this.#overflow();
+      return;
+    }
     this.#send(id, change, raw, {});
     this.#cursorCaches.get(id)?.countDelivery();
   }
 
-  #send(id: string, change: RowChange, raw: boolean, more: object): void {
+  #send(id: string, change: RowChange, raw: boolean, extraFields: object): void {
     const format = (value: string): object => ({ value: this.#client.codec.decode(value, { raw }) });
     try {
-      this.#listener.change({ id, ...formatChange(change, format), ...more });
+      this.#listener.change({ id, ...formatChange(change, format), ...extraFields });
     } catch (thrown) {
       this.#listener.internalError(thrown, 'watch', id);
     }
@@ -200,7 +225,8 @@ export class ConnectionWatches {
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
     for (const id of [...this.#stops.keys()]) {
-      this.#end(id, createOverflowError(message, this.#cursorCaches.get(id)?.cursor).toBody());
+      const cursor = this.#cursorCaches.get(id)?.cursor;
+      this.#end(id, createOverflowError(message, cursor).toBody());
     }
   }
 }

@@ -23,9 +23,10 @@ export class CursorCache {
 
   /** Counts one delivered change. */
   countDelivery(): void {
+    this.#count++;
     // Build the cursor in a microtask. A cursor built right now would include the other changes of this
     // commit, which have not been delivered yet.
-    if (++this.#count % CHANGES_PER_CURSOR === 0) queueMicrotask(() => this.#update());
+    if (this.#count % CHANGES_PER_CURSOR === 0) queueMicrotask(() => this.#update());
   }
 
   #update(): void {

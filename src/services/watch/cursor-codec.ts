@@ -86,6 +86,11 @@ export interface FeedScope {
 
 /** The length limit for a cursor from a client. No valid cursor is this long. */
 const MAX_CURSOR_CHARACTERS = 2 ** 22;
+/** A cursor has three vectors, and then a vector, a timestamp and a dot for each scan. */
+const FIRST_SCAN_PART = 3;
+const PARTS_PER_SCAN = 3;
+/** No bucket name is longer. */
+const MAX_QUOTED_LENGTH = 64;
 
 /**
  * A compact cursor omits its GC watermark if the encoded watermark has more characters than this. Omitting
@@ -108,13 +113,13 @@ export function cursorToText(scope: FeedScope, cursor: FeedCursor, tables?: Tabl
   // The GC watermark is a set of versions. Encode only the versions that are in neither `covered` nor
   // `initial`. For an up-to-date reader, few such versions remain.
   const gcWatermark = encode(cursor.gcWatermark.minus(covered).minus(initial));
-  const parts = [
-    encode(covered),
-    tables && gcWatermark.length > MAX_WATERMARK_CHARACTERS ? '' : gcWatermark,
-    encode(tables?.has(initial) === true ? initial : initial.minus(covered)),
-    ...scans.flatMap(({ vector, last }) => [encode(vector), stampToText(last.stamp), dotToText(last)]),
-    formatLastPart(cursor),
-  ];
+  const omitsWatermark = tables !== undefined && gcWatermark.length > MAX_WATERMARK_CHARACTERS;
+  const watermarkPart = omitsWatermark ? '' : gcWatermark;
+  // A vector with a writer table is already short, and subtracting from it would lose that table.
+  const shortInitial = tables?.has(initial) ? initial : initial.minus(covered);
+  const parts = [encode(covered), watermarkPart, encode(shortInitial)];
+  for (const { vector, last } of scans) parts.push(encode(vector), stampToText(last.stamp), dotToText(last));
+  parts.push(formatLastPart(cursor));
   if (open) parts.push(stampToText(open.oldest), encodeVector(open.awaited), PARTIAL_MARK);
   const body = parts.join('~');
   return `${toCursorBucket(scope.bucket)}~${computeChecksum(scope, body)}~${body}`;
@@ -144,27 +149,31 @@ export function cursorFromText(
   const open = takeOpenBatches(parts);
   const lastPart = parseLastPart(parts.pop() ?? '');
   const decode = (i: number): VersionVector | undefined => {
-    const tableName = readTableName(parts[i] ?? '');
+    const part = parts[i] ?? '';
+    const tableName = readTableName(part);
     const table = tableName === undefined ? undefined : findTable?.(tableName);
     if (tableName !== undefined && !table) return undefined;
-    const vector = decodeVector(parts[i] ?? '', table);
+    const vector = decodeVector(part, table);
     if (!vector) throw createInvalidCursorError('it is malformed');
     if (table) tables?.set(vector, table);
     return vector;
   };
-  const [covered, gcWatermark, initial] = [0, 1, 2].map(decode);
+  const covered = decode(0);
+  const gcWatermark = decode(1);
+  const initial = decode(2);
   if (!covered || !gcWatermark || !initial) return undefined;
   const scans: ScanProgress[] = [];
-  for (let i = 3; i < parts.length; i += 3) {
-    const [stamp, dot = ''] = [stampFromText(parts[i + 1] ?? ''), parts[i + 2]];
-    if (stamp === undefined || !isDotText(dot) || scans.length === MAX_SCANS) {
-      throw createInvalidCursorError('it is malformed');
-    }
+  for (let i = FIRST_SCAN_PART; i < parts.length; i += PARTS_PER_SCAN) {
+    if (scans.length === MAX_SCANS) throw createInvalidCursorError('it is malformed');
+    const stamp = stampFromText(parts[i + 1] ?? '');
+    const dot = parts[i + 2] ?? '';
+    if (stamp === undefined || !isDotText(dot)) throw createInvalidCursorError('it is malformed');
     const vector = decode(i);
     if (!vector) return undefined;
     scans.push({ vector, last: { ...dotFromText(dot), stamp } });
   }
-  return { covered, gcWatermark, initial, scans, ...lastPart, ...(open && { open }) };
+  const cursor = { covered, gcWatermark, initial, scans, ...lastPart };
+  return open ? { ...cursor, open } : cursor;
 }
 
 /** Removes and decodes the parts that only a partial cursor has. */
@@ -177,7 +186,8 @@ function takeOpenBatches(parts: string[]): OpenBatchPosition | undefined {
   return { oldest, awaited };
 }
 
-function formatLastPart({ expiry: { upTo, scan }, reader }: FeedCursor): string {
+function formatLastPart({ expiry, reader }: FeedCursor): string {
+  const { upTo, scan } = expiry;
   let text = `e${upTo}`;
   if (reader.kind === 'watch') text += 'w';
   if (reader.kind === 'consumer') text += `c${reader.caughtUpAt}`;
@@ -185,6 +195,7 @@ function formatLastPart({ expiry: { upTo, scan }, reader }: FeedCursor): string 
   return text;
 }
 
+/** Matches the result of `formatLastPart`: `e<time>`, an optional `w` or `c<time>`, an optional `s<time>.<dot>`. */
 const LAST_PART =
   /^e(?<upTo>\d{1,15})(?:(?<watch>w)|c(?<caughtUpAt>\d{1,15}))?(?:s(?<scanUpTo>\d{1,15})\.(?<next>.+))?$/;
 
@@ -203,12 +214,13 @@ function parseLastPart(text: string): Pick<FeedCursor, 'expiry' | 'reader'> {
 export const toCursorBucket = (bucket: string): string => bucket.replace('@', '!');
 
 /** Checks the bucket that a cursor names. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
-export function checkCursorBucket(given: string, expected: string): void {
-  const name = toUserName(given.replace('!', '@'));
+export function checkCursorBucket(cursorBucket: string, expected: string): void {
+  const name = toUserName(cursorBucket.replace('!', '@'));
   if (name !== toUserName(expected)) {
-    throw createInvalidCursorError(`it belongs to the bucket ${JSON.stringify(name.slice(0, 64))}`);
+    const quoted = JSON.stringify(name.slice(0, MAX_QUOTED_LENGTH));
+    throw createInvalidCursorError(`it belongs to the bucket ${quoted}`);
   }
-  if (given !== toCursorBucket(expected)) {
+  if (cursorBucket !== toCursorBucket(expected)) {
     throw createCursorExpiredError('otherBucket', 'it belongs to another bucket with this name');
   }
 }

@@ -12,6 +12,7 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { ExpiryTimes } from '../kv/ttl-tracker.js';
 import type { ExpiryPosition } from './cursor-codec.js';
+import type { BufferedChanges } from './change-buffer.js';
 
 const MAX_SCANNED_PER_PAGE = 1000;
 /** While nothing expires, the time in a cursor advances in steps, so that an idle cursor rarely changes. */
@@ -47,9 +48,9 @@ export class ExpiryProgress {
 
   /**
    * Returns the next missed expiries. The caller must report them together with the buffered ones.
-   * @param hasGap whether the buffer may have missed expiries since the previous call
+   * With `hasGap`, the buffer may have missed expiries since the previous call.
    */
-  take(state: ExpiryState, hasGap: boolean): Removal[] {
+  take(state: ExpiryState, { hasGap }: Pick<BufferedChanges, 'hasGap'>): Removal[] {
     const { emittedUpTo, lastExpiredAt } = state.expiries;
     const now = Math.floor(state.now());
     // The cursor may come from a faster clock. This peer still delivers values that expire before its time.
@@ -58,7 +59,8 @@ export class ExpiryProgress {
     if (hasGap && hasExpiries) this.#isScanDue = true;
     if (this.hasMore) return this.#scan(state, upTo, now);
     const isOutdated = hasExpiries || emittedUpTo - upTo > 2 * IDLE_STEP_MS;
-    this.position = { upTo: isOutdated ? Math.max(upTo, emittedUpTo) : upTo };
+    const nextUpTo = isOutdated ? Math.max(upTo, emittedUpTo) : upTo;
+    this.position = { upTo: nextUpTo };
     return [];
   }
 
@@ -68,13 +70,15 @@ export class ExpiryProgress {
     if (!scan) this.#isScanDue = false;
     const upTo = Math.min(scan?.upTo ?? now, now);
     const expired: Removal[] = [];
-    let left = MAX_SCANNED_PER_PAGE;
-    for (const entry of scanTombstones(state, scan?.next ?? FIRST_DOT)) {
-      if (left-- === 0) {
+    const from = scan?.next ?? FIRST_DOT;
+    let scanned = 0;
+    for (const entry of scanTombstones(state, from)) {
+      if (scanned === MAX_SCANNED_PER_PAGE) {
         const next = { writerId: entry.writerId, seq: entry.seq };
         this.position = { upTo: after, scan: { upTo, next } };
         return expired;
       }
+      scanned++;
       const at = getExpiry(entry);
       if (at > after && at <= upTo) expired.push(toRemoval(entry, at));
     }
@@ -86,10 +90,10 @@ export class ExpiryProgress {
 /** Values with a TTL are stored as tombstones. The order is the same at every peer. */
 function* scanTombstones({ view, bucket }: ExpiryState, from: Dot): Iterable<Entry> {
   if (!bucket.policy.canExpire || bucket.tombstones === 0) return;
-  for (const writerId of Array.from(bucket.vector.entries(), ([id]) => id).sort()) {
+  const writerIds = Array.from(bucket.vector.entries(), ([id]) => id).sort();
+  for (const writerId of writerIds) {
+    if (writerId < from.writerId) continue;
     const first = writerId === from.writerId ? from.seq : 1;
-    if (writerId >= from.writerId) {
-      yield* view.tombstones(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
-    }
+    yield* view.tombstones(bucket.name, writerId, first, Number.MAX_SAFE_INTEGER);
   }
 }

@@ -79,11 +79,8 @@ export class FeedProgress {
     }
     const all = this.#snapshot(bucket);
     const gcWatermark = bucket.removals.forgotten.dots;
-    this.#begin(
-      since === 'now'
-        ? { covered: all, gcWatermark, initial: EMPTY_VECTOR }
-        : { covered: EMPTY_VECTOR, gcWatermark, initial: all },
-    );
+    if (since === 'now') this.#begin({ covered: all, gcWatermark, initial: EMPTY_VECTOR });
+    else this.#begin({ covered: EMPTY_VECTOR, gcWatermark, initial: all });
   }
 
   #begin(cursor: WritePosition): void {
@@ -110,7 +107,8 @@ export class FeedProgress {
 
   #snapshot({ name, vector }: BucketState): VersionVector {
     const copy = vector.clone();
-    const table = copy.size > MAX_LISTED_WRITERS ? this.#tables?.select(name, copy) : undefined;
+    if (copy.size <= MAX_LISTED_WRITERS) return copy;
+    const table = this.#tables?.select(name, copy);
     if (table) this.#tablesByVector.set(copy, table);
     return copy;
   }
@@ -139,7 +137,8 @@ export class FeedProgress {
     }
     const further = scans.filter((scan) => isFurther(bucket, scan.last, last)).slice(0, MAX_SCANS - 1);
     const { writerId, seq, stamp } = last;
-    this.#compact = { ...this.#compact, scans: [...further, { vector, last: { writerId, seq, stamp } }] };
+    const currentScan = { vector, last: { writerId, seq, stamp } };
+    this.#compact = { ...this.#compact, scans: [...further, currentScan] };
   }
 
   /** The batches that make the cursor partial. A watch does not keep batches together. */
@@ -152,9 +151,9 @@ export class FeedProgress {
     const { covered, initial, gcWatermark, scans = [] } = this.position;
     const writers = Math.max(covered.size, initial.size, gcWatermark.size);
     const rest = { expiry: this.expiry.position, reader: this.reader, open: this.open };
-    return writers <= MAX_LISTED_WRITERS && scans.length === 0
-      ? cursorToText(this.#scope, { ...this.position, ...rest })
-      : cursorToText(this.#scope, { ...this.#compact, ...rest }, this.#tablesByVector);
+    const isExact = writers <= MAX_LISTED_WRITERS && scans.length === 0;
+    if (isExact) return cursorToText(this.#scope, { ...this.position, ...rest });
+    return cursorToText(this.#scope, { ...this.#compact, ...rest }, this.#tablesByVector);
   }
 }
 
@@ -176,27 +175,31 @@ function addDelivered(
 ): void {
   const isNewestFirst = bucket.policy.superseder === 'newer';
   for (const [writerId, set] of scan.vector.minus(covered).entries()) {
-    const lo = set[0] as number;
-    const hi = highest(set);
+    const firstSeq = set[0] as number;
+    const lastSeq = highest(set);
     const findEntry = (skipped: number): Entry | undefined => {
       const [entry] = isNewestFirst
-        ? view.dots(bucket.name, writerId, lo + skipped, hi, 'rising')
-        : view.dots(bucket.name, writerId, lo, hi - skipped, 'falling');
+        ? view.dots(bucket.name, writerId, firstSeq + skipped, lastSeq, 'rising')
+        : view.dots(bucket.name, writerId, firstSeq, lastSeq - skipped, 'falling');
       return entry;
     };
-    let edge: Entry | undefined;
+    let lastDelivered: Entry | undefined;
     // The `lowerBound` helper cannot be used here, because it is limited to 32 bits and sequence numbers can
     // be larger.
-    for (let [low, high] = [0, hi - lo + 1]; low < high;) {
+    let low = 0;
+    let high = lastSeq - firstSeq + 1;
+    while (low < high) {
       const middle = low + Math.floor((high - low) / 2);
       const entry = findEntry(middle);
       if (entry && isFurther(bucket, entry, scan.last)) {
         low = middle + 1;
       } else {
         high = middle;
-        edge = entry ?? edge;
+        lastDelivered = entry ?? lastDelivered;
       }
     }
-    if (edge) covered.addAll(writerId, isNewestFirst ? atLeast(set, edge.seq) : atMost(set, edge.seq));
+    if (!lastDelivered) continue;
+    const delivered = isNewestFirst ? atLeast(set, lastDelivered.seq) : atMost(set, lastDelivered.seq);
+    covered.addAll(writerId, delivered);
   }
 }

@@ -118,7 +118,8 @@ export class FeedReader {
   isAheadOf({ vector }: BucketState): boolean {
     if (!this.#progress.resolve()) return true;
     const { covered, initial, scans = [] } = this.#position;
-    return [covered, initial, ...scans.map((scan) => scan.vector)].some((known) => !known.within(vector));
+    const seenVectors = [covered, initial, ...scans.map((scan) => scan.vector)];
+    return seenVectors.some((seen) => !seen.within(vector));
   }
 
   /** @throws `CURSOR_EXPIRED` */
@@ -130,8 +131,9 @@ export class FeedReader {
     if (vectorRollbacks !== this.#vectorRollbacks) {
       throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
     }
-    const page =
-      buffered.rows && !this.#hasMore ? this.#passOn(state, buffered.rows) : this.#readStore(state, buffered);
+    // The buffered rows follow the reader's position only if the last read has left nothing.
+    const nextRows = this.#hasMore ? undefined : buffered.rows;
+    const page = nextRows ? this.#passOn(state, nextRows) : this.#readStore(state, buffered);
     this.#hasMore = !page.isLast;
     this.#lastRead = { bucket, count: bucket.removals.count };
     if (page.isLast && this.kind === 'consumer') {
@@ -145,7 +147,7 @@ export class FeedReader {
     const { covered } = this.#position;
     covered.merge(state.bucket.vector.minus(covered));
     this.#progress.advance(state.bucket, undefined);
-    this.#progress.expiry.take(state, false);
+    this.#progress.expiry.take(state, NO_GAP);
     this.#visibility?.skip();
     return { rows, isLast: true };
   }
@@ -156,23 +158,25 @@ export class FeedReader {
     const { expiry } = this.#progress;
     const collected = this.#readHistory(bucket, buffered.hasGap);
     const collectedExpiries = collected.filter(({ expiredAt }) => expiredAt > expiry.position.upTo);
-    const storedExpiries = expiry.take(state, buffered.hasGap);
+    const storedExpiries = expiry.take(state, buffered);
     const removed = this.#toRemovalRows(state, [
       ...buffered.removals,
       ...collectedExpiries,
       ...storedExpiries,
     ]);
     const hiddenOrShown = this.#takeVisibilityChanges(state);
-    const deletes = [...this.#deferredDeletes, ...collected].filter(
-      (removal) =>
-        !covered.covers(removal) &&
-        !initial.covers(removal) &&
-        !removed.has(removal.key) &&
-        !this.#findNewestUnreported(state.view.get(bucket.name, removal.key)),
-    );
+    const deletes = [...this.#deferredDeletes, ...collected].filter((removal) => {
+      // The reader has received the delete, or has never seen the value.
+      if (covered.covers(removal) || initial.covers(removal)) return false;
+      if (removed.has(removal.key)) return false;
+      // The scan reports a key that has a new write.
+      const cell = state.view.get(bucket.name, removal.key);
+      return !this.#findNewestUnreported(cell);
+    });
     const { rows, end } = this.#scanWrites(state, buffered.keys);
     const deleted = this.#toRemovalRows(state, this.#takeDueDeletes(deletes, end));
-    const isLast = end === undefined && !this.#visibility?.hasMore && !expiry.hasMore;
+    const hasOtherChanges = expiry.hasMore || this.#visibility?.hasMore;
+    const isLast = end === undefined && !hasOtherChanges;
     return { rows: [...removed.values(), ...deleted.values(), ...hiddenOrShown, ...rows], isLast };
   }
 
@@ -185,7 +189,8 @@ export class FeedReader {
     const { covered } = this.#position;
     // If the reader has a key prefix, look up only the changed keys with that prefix when possible. This
     // avoids scanning the writes to all other keys.
-    const useDirtyKeys = keys && this.#scope.prefix !== '' && !this.#hasMore;
+    const hasPrefix = this.#scope.prefix !== '';
+    const useDirtyKeys = keys !== undefined && hasPrefix && !this.#hasMore;
     const writes = useDirtyKeys
       ? listNewWrites(state, keys, covered)
       : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
@@ -222,8 +227,10 @@ export class FeedReader {
   #takeVisibilityChanges({ view, bucket, now }: FeedState): RowChange[] {
     const toRow = (key: string): RowChange | undefined => {
       const row = readRowChange(view, bucket, key, now);
+      if (!row?.value) return row;
       // The normal scan reports a visible value that the reader has not received yet.
-      return row?.value && !this.#position.covered.covers(dotFromText(row.version)) ? undefined : row;
+      const isReceived = this.#position.covered.covers(dotFromText(row.version));
+      return isReceived ? row : undefined;
     };
     return this.#visibility?.take(bucket.name, this.#scope.prefix, toRow) ?? [];
   }
@@ -236,21 +243,28 @@ export class FeedReader {
     const { removals } = bucket;
     const { covered, gcWatermark, initial } = this.#position;
     const lastCount = this.#lastRead?.bucket === bucket ? this.#lastRead.count : undefined;
-    if (hasGap) this.#hasSeenRepairs = covered.size === 0 || (!this.#isResumed && !this.#lastRead);
+    if (hasGap) {
+      // A gap hides no repair from a reader that has received no value yet.
+      const isNewReader = !this.#isResumed && !this.#lastRead;
+      this.#hasSeenRepairs = isNewReader || covered.size === 0;
+    }
     const added = removals.after(lastCount ?? 0);
+    const isHistoryComplete = lastCount !== undefined && removals.remembersAfter(lastCount);
     // This reader has followed every removal from this copy. It needs none from other copies.
-    if (this.#hasSeenRepairs && lastCount !== undefined && removals.remembersAfter(lastCount)) {
+    if (this.#hasSeenRepairs && isHistoryComplete) {
       return added.filter((removal) => !removals.isAdopted(removal));
     }
     const { dots, expiredUpTo } = removals.forgotten;
-    if (!dots.minus(covered).minus(initial).within(gcWatermark)) {
+    const missedDeletes = dots.minus(covered).minus(initial);
+    if (!missedDeletes.within(gcWatermark)) {
       throw createCursorExpiredError(
         'collected',
         'deletions made after the cursor have been garbage-collected',
       );
     }
     const { expiry } = this.#progress;
-    if ((hasGap || expiry.hasMore) && expiredUpTo > expiry.position.upTo) {
+    const mayLackExpiries = hasGap || expiry.hasMore;
+    if (mayLackExpiries && expiredUpTo > expiry.position.upTo) {
       throw createCursorExpiredError('collected', 'values that expired after it have been garbage-collected');
     }
     return added;
@@ -264,10 +278,13 @@ export class FeedReader {
       const row = toRemovalRow(bucket, removal, cell, now, this.#scope.prefix);
       if (!row) continue;
       const unreported = this.#findNewestUnreported(cell);
+      if (!unreported) {
+        rows.set(removal.key, row);
+        continue;
+      }
       // The scan skips the deletes in `initial`, but a compact cursor can omit a value that was received.
-      const isSkipped =
-        unreported && this.#isResumed && isDelete(row) && this.#position.initial.covers(unreported);
-      if (!unreported || isSkipped) rows.set(removal.key, row);
+      const isSkipped = isDelete(row) && this.#position.initial.covers(unreported);
+      if (isSkipped && this.#isResumed) rows.set(removal.key, row);
     }
     return rows;
   }
@@ -278,8 +295,11 @@ export class FeedReader {
    * @param end the last write of the page in scan order, or `undefined` if this is the last page
    */
   #takeDueDeletes(deletes: readonly Removal[], end: Entry | undefined): Removal[] {
-    const isDue = (removal: Removal): boolean =>
-      end === undefined || this.#position.covered.covers(removal) || compareWrites(removal, end) > 0;
+    const isDue = (removal: Removal): boolean => {
+      if (end === undefined) return true;
+      if (this.#position.covered.covers(removal)) return true;
+      return compareWrites(removal, end) > 0;
+    };
     this.#deferredDeletes = deletes.filter((removal) => !isDue(removal));
     return deletes.filter(isDue);
   }
@@ -294,7 +314,8 @@ export class FeedReader {
     const cell = stored.length === 1 ? [entry] : stored;
     const row = toRowChange(bucket.policy, { bucket: bucket.name, entry, cell }, now, this.#scope.prefix);
     if (!row) return undefined;
-    return isDelete(row) && this.#position.initial.covers(entry) ? undefined : row;
+    const deletesUnseenValue = isDelete(row) && this.#position.initial.covers(entry);
+    return deletesUnseenValue ? undefined : row;
   }
 
   /** If a key has several new writes, only the newest one produces a change. */
@@ -310,5 +331,6 @@ function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, cove
   return bucket.policy.superseder === 'newer' ? rising.reverse() : rising;
 }
 
+const NO_GAP = { hasGap: false };
 const UNKNOWN_CHANGES: BufferedChanges = { removals: [], hasGap: true };
 const NO_SCAN_PROGRESS: ReadonlyMap<WriterId, number> = new Map();

@@ -43,16 +43,17 @@ export class OpenBatches {
 
   /** Whether writes of an open batch may follow `last` in the scan. They all have one timestamp. */
   mayFollow(last: Entry | undefined): boolean {
-    return last !== undefined && this.#oldest !== undefined && last.stamp >= this.#oldest;
+    if (last === undefined || this.#oldest === undefined) return false;
+    return last.stamp >= this.#oldest;
   }
 
   /** Opens the other batches whose values appear in the change for `entry`. */
   recordChange(entry: Entry, stored: Cell, covered: VersionVector, local: VersionVector): void {
     if (entry.meta?.renewsBatch) this.#open(getVersion(entry), covered, local);
     if (stored.length === 1) return;
-    for (const other of stored) {
-      if (other.meta?.renewsBatch) this.#open(getVersion(other), covered, local);
-      if (other.batch && !isSameDot(other, entry)) this.#open(other, covered, local);
+    for (const sibling of stored) {
+      if (sibling.meta?.renewsBatch) this.#open(getVersion(sibling), covered, local);
+      if (sibling.batch && !isSameDot(sibling, entry)) this.#open(sibling, covered, local);
     }
   }
 
@@ -63,7 +64,9 @@ export class OpenBatches {
     if (local.covers(write) || this.#awaited.covers(write)) return;
     // One interval for each writer keeps the cursor short.
     const seqs = this.#awaited.get(writerId);
-    this.#awaited.add(writerId, Math.min(seq, seqs[0] ?? seq), Math.max(seq, highest(seqs)));
+    const firstSeq = Math.min(seq, seqs[0] ?? seq);
+    const lastSeq = Math.max(seq, highest(seqs));
+    this.#awaited.add(writerId, firstSeq, lastSeq);
     this.#awaitedSince = undefined;
   }
 
@@ -77,7 +80,8 @@ export class OpenBatches {
       this.#oldest = STAMP_ZERO;
       return;
     }
-    if (this.#oldest === undefined || this.#mayArrive(arrivals) || this.mayFollow(end)) return;
+    if (this.#oldest === undefined) return;
+    if (this.#mayArrive(arrivals) || this.mayFollow(end)) return;
     this.#oldest = undefined;
     this.#awaited = new VersionVector();
   }
@@ -87,6 +91,8 @@ export class OpenBatches {
     const missing = this.#awaited.minus(bucket.vector);
     if (missing.size === 0) return false;
     this.#awaitedSince ??= now();
-    return now() - this.#awaitedSince < REPORT_DELAY_MS || canFetchAny?.(missing) === true;
+    // The other peers may not have reported the batch yet.
+    if (now() - this.#awaitedSince < REPORT_DELAY_MS) return true;
+    return canFetchAny?.(missing) ?? false;
   }
 }

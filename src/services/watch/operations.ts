@@ -17,11 +17,13 @@ const WATCH_ID = defineArgument({
   schema: () => z.string(),
 });
 
+const MAX_CONSUMER_LENGTH = 128;
+
 const CONSUMER = defineArgument({
   name: 'consumer',
   description: 'the name of a durable consumer of the change feed',
   example: 'search-index',
-  schema: () => boundedString(128),
+  schema: () => boundedString(MAX_CONSUMER_LENGTH),
 });
 
 const DEFAULT_HOLD_MS = 86_400_000;
@@ -50,9 +52,8 @@ export const defineStopOperation = (name: 'unwatch' | 'unsubscribe', summary: st
 
 /** Nothing would stop a stream that starts after its connection has closed. */
 function checkConnected(caller: Caller): void {
-  if (caller.disconnectSignal?.().aborted === true) {
-    throw new RumeurError('CLOSED', 'the client has disconnected');
-  }
+  const disconnected = caller.disconnectSignal?.();
+  if (disconnected?.aborted) throw new RumeurError('CLOSED', 'the client has disconnected');
 }
 
 /** Asks a holder where the stream starts. The holder first waits for the writes of the session. */
@@ -100,13 +101,14 @@ export const WATCH_OPERATIONS: readonly Operation[] = [
       checkKeyPart(prefix, 'the prefix');
       const watches = getSubscriptions(caller);
       const bucket = getBucket(options);
+      const { watch } = caller.services;
       if (since !== undefined) {
-        return caller.services.watch.whenStartable(bucket, since, () => {
+        return watch.whenStartable(bucket, since, () => {
           checkConnected(caller);
           return { value: { id: watches.follow(bucket, prefix, since, raw) } };
         });
       }
-      const cursor = caller.services.watch.cursor(bucket, prefix, 'now', 'watch');
+      const cursor = watch.cursor(bucket, prefix, 'now', 'watch');
       return { value: { id: watches.start(bucket, prefix, raw), cursor } };
     },
     route: (operation, caller, args, options, name) => {

@@ -67,28 +67,27 @@ export const PULL_FEED = definePeerOperation({
   handler: async (caller, _args, options): Promise<Reply<FeedBatch>> => {
     const { prefix = '', since = 'now' } = options;
     const bucket = getBucket(options);
+    const { engine, watch } = caller.services;
     const connection = caller.disconnectSignal?.() ?? AbortSignal.abort();
+    const position = [bucket, prefix, since].join();
     let feed = openFeeds.get(connection);
-    if (feed?.position !== [bucket, prefix, since].join()) {
+    if (feed?.position !== position) {
       feed?.close();
       const ending = new AbortController();
-      const batches = caller.services.watch.changes(bucket, prefix, since, ending.signal);
+      const batches = watch.changes(bucket, prefix, since, ending.signal);
       const cancel = whenAborted(connection, () => ending.abort());
-      feed = {
-        batches: batches[Symbol.asyncIterator](),
-        close: () => {
-          cancel();
-          ending.abort();
-        },
-        position: '',
+      const close = (): void => {
+        cancel();
+        ending.abort();
       };
+      feed = { batches: batches[Symbol.asyncIterator](), close, position };
       openFeeds.set(connection, feed);
     }
     feed.position = undefined;
     const next = await feed.batches.next();
     if (next.done === true) throw new RumeurError('CLOSED', 'the feed has ended');
     // The reader outlives a crash of this peer, and its cursor would expire if it covered a lost write.
-    await caller.services.engine.whenWritten();
+    await engine.whenWritten();
     feed.position = [bucket, prefix, next.value.cursor].join();
     return { value: next.value };
   },
@@ -102,24 +101,21 @@ const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code =
  * Converts a user's bucket name for `StreamScope`. A prefix with a hash tag selects one shard.
  * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
  */
-export function resolveStreamBucket(
-  { services: { placement } }: Caller<'placement'>,
-  name: string,
-  prefix = '',
-): string {
+export function resolveStreamBucket(caller: Caller<'placement'>, name: string, prefix = ''): string {
+  const { placement } = caller.services;
   if (placement.isPlain(name)) placement.checkPlainAccess(name, 'read');
   const bucket = placement.resolve(name);
-  const [first, second] = pickShards(bucket.stored, prefix);
-  return first !== undefined && second === undefined ? first : toQualifiedName(bucket);
+  const shards = pickShards(bucket.stored, prefix);
+  return shards.length === 1 ? (shards[0] as BucketName) : toQualifiedName(bucket);
 }
 
 /** Returns the stored names of the shards, or `undefined` if `bucket` is itself a stored name. */
 function listShards(caller: Caller<'engine'>, bucket: string): readonly string[] | undefined {
   const { engine } = caller.services;
   const definition = engine.placement.catalog.findOwner(bucket as BucketName);
-  return definition?.shards !== undefined && bucket === toQualifiedName(definition)
-    ? listStoredNames(definition)
-    : undefined;
+  if (definition?.shards === undefined) return undefined;
+  if (bucket !== toQualifiedName(definition)) return undefined;
+  return listStoredNames(definition);
 }
 
 /**
@@ -133,18 +129,19 @@ export async function findStart(
   since: string | undefined,
   session?: string,
 ): Promise<string> {
+  const { sessions } = caller.services;
+  const sessionOption = session === undefined ? {} : { session };
   const find = async (bucket: string, position = since): Promise<string> => {
-    const reply = await callHolder(FIND_CURSOR, caller, [], {
-      ...scope,
-      ...caller.services.sessions.narrow(session === undefined ? {} : { session }, bucket),
-      ...(position !== undefined && { since: position }),
-    });
+    const options = { ...scope, ...sessions.narrow(sessionOption, bucket) };
+    if (position !== undefined) options.since = position;
+    const reply = await callHolder(FIND_CURSOR, caller, [], options);
     return reply.value;
   };
   const shards = listShards(caller, scope.bucket);
   if (!shards) return find(scope.bucket);
   const positions = since === undefined ? [] : splitCursor(scope.bucket, shards.length, since);
-  return joinCursors(scope.bucket, await Promise.all(shards.map((stored, i) => find(stored, positions[i]))));
+  const cursors = await Promise.all(shards.map((stored, i) => find(stored, positions[i])));
+  return joinCursors(scope.bucket, cursors);
 }
 
 /** Routes `retainChanges` to a holder of each shard, and joins their cursors. */
@@ -162,7 +159,8 @@ export const routeRetain: CallRouter<ReplyOf<'retainChanges'>> = async (
   const results = await Promise.all(
     shards.map(async (stored, i) => {
       const part = { ...options, bucket: stored, since: positions[i] as string };
-      return (await callHolder(operation, caller, args, part)).value;
+      const reply = await callHolder(operation, caller, args, part);
+      return reply.value;
     }),
   );
   const cursors = results.map(({ cursor }) => cursor);
@@ -183,7 +181,8 @@ export function openFeed(
   const { watch } = caller.services;
   try {
     const local = watch.changes(scope.bucket, scope.prefix, since, signal);
-    return continueAtHolders(local, since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since);
+    const startCursor = since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since;
+    return continueAtHolders(local, startCursor);
   } catch (thrown) {
     if (!isUnavailable(thrown)) throw thrown;
     return pullFeed(caller, scope, since, signal, { hasStarted: false });
@@ -195,7 +194,7 @@ export function openFeed(
   ): AsyncIterable<FeedBatch> {
     try {
       for await (const batch of local) {
-        ({ cursor } = batch);
+        cursor = batch.cursor;
         yield batch;
       }
     } catch (thrown) {
@@ -214,7 +213,9 @@ async function* pullFeed(
   { hasStarted } = { hasStarted: true },
 ): AsyncGenerator<FeedBatch> {
   const shards = listShards(caller, bucket);
-  const release = caller.services.watch.reservePulls(caller.auth.callerId, shards?.length ?? 1);
+  const { watch } = caller.services;
+  const feedCount = shards?.length ?? 1;
+  const release = watch.reservePulls(caller.auth.callerId, feedCount);
   const ending = new AbortController();
   // The reader may never resume the generator after an abort, and then `finally` would not run.
   ending.signal.addEventListener('abort', release);
@@ -227,14 +228,12 @@ async function* pullFeed(
     if (signal.aborted) return;
     const pull = (stored: string, cursor = since): AsyncGenerator<FeedBatch> =>
       pullBatches(caller, { bucket: stored, prefix }, cursor, ending.signal, hasStarted);
-    const cursors = shards ? splitCursor(bucket, shards.length, since) : [];
-    const feed = shards
-      ? mergeFeeds(
-          bucket,
-          cursors,
-          shards.map((stored, i) => pull(stored, cursors[i])),
-        )
-      : pull(bucket);
+    const pullShards = (names: readonly string[]): AsyncGenerator<FeedBatch> => {
+      const cursors = splitCursor(bucket, names.length, since);
+      const feeds = names.map((stored, i) => pull(stored, cursors[i]));
+      return mergeFeeds(bucket, cursors, feeds);
+    };
+    const feed = shards ? pullShards(shards) : pull(bucket);
     for await (const batch of feed) {
       since = batch.cursor;
       if (batch.rows.length > 0 || batch.isUpToDate) yield batch;
@@ -265,7 +264,7 @@ async function* pullBatches(
   let failingSince: number | undefined;
   while (!signal.aborted) {
     try {
-      const batch = (await callHolder(PULL_FEED, puller, [], { ...scope, since })).value;
+      const { value: batch } = await callHolder(PULL_FEED, puller, [], { ...scope, since });
       since = batch.cursor;
       hasStarted = true;
       failingSince = undefined;
@@ -299,9 +298,11 @@ export class RoutedWatch {
   }
 
   /** Returns a cursor that follows every change that the listener has received. */
-  readonly getCursor = (): string =>
-    this.#cursor ??
-    this.#caller.services.watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
+  readonly getCursor = (): string => {
+    if (this.#cursor !== undefined) return this.#cursor;
+    const { watch } = this.#caller.services;
+    return watch.cursor(this.#scope.bucket, this.#scope.prefix, 'now', 'watch');
+  };
 
   /** Returns a function that stops the watch. */
   start(onChange: (change: RowChange) => void, onEnd: (error: RumeurError) => void): () => void {

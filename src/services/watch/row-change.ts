@@ -47,13 +47,16 @@ export function toRowChange(
     };
   }
   const { key } = entry;
-  if (!key.startsWith(prefix) || key < policy.firstKey) return undefined;
+  if (!key.startsWith(prefix)) return undefined;
+  // Lower keys are reserved for the policy's own records.
+  if (key < policy.firstKey) return undefined;
   // In a bucket that supports TTL renewals and invalidations, the key's first stored entry may take
   // precedence over this write. In that case, the change event carries the version of that entry.
-  //
+  const firstEntry = cell[0] ?? entry;
+  const versionSource = policy.hasAmendments ? firstEntry : entry;
   // The objects below list their fields explicitly, because an object spread would take longer than the rest
   // of this function.
-  const { version, timestamp } = formatWriteId(policy.hasAmendments ? (cell[0] ?? entry) : entry);
+  const { version, timestamp } = formatWriteId(versionSource);
   const visible = readVisibleValue(policy, cell, now);
   if (!visible && getOwner(cell[0])) return { bucket, key, value: null, version, timestamp, ephemeral: true };
   if (!visible) return { bucket, key, value: null, version, timestamp };
@@ -74,10 +77,13 @@ export function toRemovalRow(
   prefix = '',
 ): RowChange | undefined {
   const entry = cell.at(-1) ?? sealEntry({ ...removal, value: null });
+  const isExpiry = removal.expiredAt > 0;
+  const isOnlyEntry = cell.length === 1 && isSameDot(entry, removal);
   // Do not test the expired write again, because that would decode the TTLs of its whole frame.
-  const hasExpired = removal.expiredAt > 0 && cell.length === 1 && isSameDot(entry, removal);
-  const row = toRowChange(policy, { bucket, entry, cell: hasExpired ? [] : cell }, now, prefix);
-  return row?.value === null && removal.expiredAt > 0 ? { ...row, expiresAt: removal.expiredAt } : row;
+  const remaining = isExpiry && isOnlyEntry ? [] : cell;
+  const row = toRowChange(policy, { bucket, entry, cell: remaining }, now, prefix);
+  if (isExpiry && row?.value === null) return { ...row, expiresAt: removal.expiredAt };
+  return row;
 }
 
 /** Returns the current state of a key as a change, or `undefined` if the store has no entry for the key. */
@@ -88,5 +94,7 @@ export function readRowChange(
   now: ReadClock,
 ): RowChange | undefined {
   const cell = view.get(bucket, key);
-  return cell[0] && toRowChange(policy, { bucket, entry: cell[0], cell }, now);
+  const entry = cell[0];
+  if (!entry) return undefined;
+  return toRowChange(policy, { bucket, entry, cell }, now);
 }

@@ -23,7 +23,8 @@ const MAX_EXPANSION = 32;
 
 /** @param bucket the qualified name */
 export function joinCursors(bucket: string, cursors: readonly string[]): string {
-  const joined = `${toCursorBucket(bucket)}~${deflateRawSync(cursors.join('\n')).toString('base64url')}`;
+  const compressed = deflateRawSync(cursors.join('\n'));
+  const joined = `${toCursorBucket(bucket)}~${compressed.toString('base64url')}`;
   return cursors.some(isPartialCursor) ? `${joined}~${PARTIAL_MARK}` : joined;
 }
 
@@ -47,6 +48,42 @@ function inflate(data: string): string | undefined {
   }
 }
 
+type ShardFeed = AsyncIterator<FeedBatch, unknown>;
+
+/** Collects the batches of all shards in the order of their arrival, until one feed ends or fails. */
+class ShardReader {
+  readonly ready: { readonly shard: number; readonly batch: FeedBatch }[] = [];
+  hasEnded = false;
+  error: Error | undefined;
+  readonly #feeds: readonly ShardFeed[];
+  #onPulled: (() => void) | undefined;
+
+  constructor(feeds: readonly ShardFeed[]) {
+    this.#feeds = feeds;
+  }
+
+  /** Adds the next batch of a shard to `ready`. It never rejects. */
+  async pull(shard: number): Promise<void> {
+    const feed = this.#feeds[shard] as ShardFeed;
+    try {
+      const next = await feed.next();
+      if (next.done) this.hasEnded = true;
+      else this.ready.push({ shard, batch: next.value });
+    } catch (thrown) {
+      if (!this.hasEnded) this.error = toRumeurError(thrown);
+      this.hasEnded = true;
+    }
+    this.#onPulled?.();
+  }
+
+  /** Resolves when the next pull has finished. */
+  whenPulled(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onPulled = resolve;
+    });
+  }
+}
+
 /**
  * Reads at most one batch ahead in each shard. The first error of any shard ends the feed.
  * @param cursors the position in each shard. The feed updates this array.
@@ -56,31 +93,17 @@ function inflate(data: string): string | undefined {
 export async function* mergeFeeds(
   bucket: string,
   cursors: string[],
-  feeds: readonly AsyncIterator<FeedBatch, unknown>[],
+  feeds: readonly ShardFeed[],
 ): AsyncGenerator<FeedBatch> {
-  const ready: { readonly shard: number; readonly batch: FeedBatch }[] = [];
+  const reader = new ShardReader(feeds);
   const behind = new Set(feeds.keys());
-  const state: { ending?: { error?: Error }; wake?: () => void } = {};
-  const pull = (shard: number): void =>
-    void feeds[shard]
-      ?.next()
-      .then(
-        (next) => {
-          if (next.done === true) state.ending ??= {};
-          else ready.push({ shard, batch: next.value });
-        },
-        (thrown: unknown) => {
-          state.ending ??= { error: toRumeurError(thrown) };
-        },
-      )
-      .finally(() => state.wake?.());
-  behind.forEach(pull);
+  for (const shard of feeds.keys()) void reader.pull(shard);
   let heartbeatAt = 0;
   for (;;) {
-    while (ready.length === 0 && !state.ending) await new Promise<void>((resolve) => (state.wake = resolve));
-    if (state.ending?.error) throw state.ending.error;
-    if (state.ending) return;
-    const taken = ready.splice(0, MAX_MERGED_BATCHES);
+    while (reader.ready.length === 0 && !reader.hasEnded) await reader.whenPulled();
+    if (reader.error) throw reader.error;
+    if (reader.hasEnded) return;
+    const taken = reader.ready.splice(0, MAX_MERGED_BATCHES);
     for (const { shard, batch } of taken) {
       cursors[shard] = batch.cursor;
       if (batch.isUpToDate) behind.delete(shard);
@@ -90,11 +113,11 @@ export async function* mergeFeeds(
         // The reader needs a cursor as soon as the shard has completed its atomic batch.
         heartbeatAt = 0;
       }
-      pull(shard);
+      void reader.pull(shard);
     }
     const rows = taken.flatMap(({ batch }) => batch.rows);
-    const isUpToDate =
-      behind.size === 0 && performance.now() >= heartbeatAt && taken.some(({ batch }) => batch.isUpToDate);
+    const isHeartbeatDue = behind.size === 0 && performance.now() >= heartbeatAt;
+    const isUpToDate = isHeartbeatDue && taken.some(({ batch }) => batch.isUpToDate);
     if (isUpToDate) heartbeatAt = performance.now() + HEARTBEAT_MS;
     if (isUpToDate || rows.length > 0) yield { rows, cursor: joinCursors(bucket, cursors), isUpToDate };
   }

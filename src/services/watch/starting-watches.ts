@@ -28,9 +28,10 @@ export class StartingWatches {
   add(cursor: string, prefix: string, watch: StartWatch): void {
     if (this.#count === MAX_STARTING_WATCHES) return;
     const buffer = new ChangeBuffer(watch);
-    buffer.take(true);
+    buffer.take('watch');
     const timer = setTimeout(() => this.take(cursor, prefix)?.close(), MAX_WAIT_MS).unref();
-    getOrCreate(this.#byPosition, toPosition(cursor, prefix), () => []).push({ buffer, timer });
+    const watches = getOrCreate(this.#byPosition, toPosition(cursor, prefix), () => []);
+    watches.push({ buffer, timer });
     this.#count++;
   }
 

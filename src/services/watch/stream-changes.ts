@@ -72,9 +72,9 @@ async function* streamPages(
   let sentAt = performance.now();
   let aheadSince: number | undefined;
   while (!signal.aborted) {
-    const read = tryReadPage(source, reader, buffer);
+    const page = tryReadPage(source, reader, buffer);
     const now = performance.now();
-    if (read === 'ahead') {
+    if (page === 'ahead') {
       aheadSince ??= now;
       if (now - aheadSince > catchUpTimeoutMs) throw createPeerBehindError();
       await waitForChange(source, POLL_MS, signal);
@@ -85,28 +85,38 @@ async function* streamPages(
     const { isPartial } = reader;
     // The page that completes a batch may have no change to carry its cursor, so `upToDate` must follow.
     if (isPartial) isBehind = true;
-    const isDone = read?.isLast === true && read.rows.length === 0;
+    const isLastPage = page?.isLast ?? false;
+    const hasRows = page !== undefined && page.rows.length > 0;
+    const isIdle = isLastPage && !hasRows;
     // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
-    const hasCaughtUp = isBehind && (isDurable ? read?.isLast === true : isDone);
-    const isHeartbeat = isDone && (buffer.isCursorStale || now - sentAt >= HEARTBEAT_MS);
+    const isAtEnd = isDurable ? isLastPage : isIdle;
+    const hasCaughtUp = isBehind && isAtEnd;
+    const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
+    const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
+    const isHeartbeat = isIdle && needsCursor;
     const isUpToDate = !isPartial && (hasCaughtUp || isHeartbeat);
-    if (read && (isUpToDate || isHeartbeat || read.rows.length > 0)) {
+    if (!page) {
+      await waitForChange(source, POLL_MS, signal);
+    } else if (hasRows || isUpToDate || isHeartbeat) {
       buffer.isCursorStale = false;
       // A crash must not undo a write that a durable consumer has received.
       if (isDurable) await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
-      yield { rows: read.rows, cursor: reader.cursor, isUpToDate };
+      yield { rows: page.rows, cursor: reader.cursor, isUpToDate };
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
-    } else if (!read || isDone) {
+    } else if (isIdle) {
+      const waitMs = isPartial ? POLL_MS : untilHeartbeatMs;
       // No change can be missed, because there is no `await` between the read and the start of this wait.
-      await waitForChange(source, read && !isPartial ? HEARTBEAT_MS - (now - sentAt) : POLL_MS, signal);
+      await waitForChange(source, waitMs, signal);
     }
-    const windowMs = BATCH_WINDOW_MS[reader.kind];
-    const rest = read?.isLast === false ? 0 : windowMs - (performance.now() - now);
-    await (rest > 0 ? sleep(rest) : nextTurn());
+    const hasMorePages = page !== undefined && !page.isLast;
+    const windowMs = hasMorePages ? 0 : BATCH_WINDOW_MS[reader.kind];
+    const remainingMs = windowMs - (performance.now() - now);
+    if (remainingMs > 0) await sleep(remainingMs);
+    else await nextTurn();
   }
 }
 
@@ -121,9 +131,8 @@ function tryReadPage(
 ): FeedPage | 'ahead' | undefined {
   try {
     const state = source.readState();
-    return reader.isAheadOf(state.bucket)
-      ? 'ahead'
-      : reader.read(state, buffer.take(reader.kind === 'watch'));
+    if (reader.isAheadOf(state.bucket)) return 'ahead';
+    return reader.read(state, buffer.take(reader.kind));
   } catch (thrown) {
     const error = toRumeurError(thrown);
     // The caller continues at another holder.

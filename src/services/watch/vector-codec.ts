@@ -12,6 +12,11 @@ import { isId, type WriterId } from '../../model/base/ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 
+/** The largest base that `toString` supports. */
+export const RADIX = 36;
+/** Matches the leading `*name!`. The name of a table has 30 characters. */
+const TABLE_REFERENCE = /^\*([\w-]{30})!/;
+
 /** An immutable version vector that cursors refer to by its hash. See `writer-tables.ts`. */
 export class WriterTable {
   readonly name: string;
@@ -33,27 +38,42 @@ export class WriterTable {
 
   /** The writers of the table, sorted. */
   get writers(): readonly WriterId[] {
-    return (this.#writers ??= Array.from(this.vector.entries(), ([writerId]) => writerId).sort());
+    this.#writers ??= Array.from(this.vector.entries(), ([writerId]) => writerId).sort();
+    return this.#writers;
   }
 }
 
-const encodeRow = (writer: string, set: Intervals): string =>
-  `${writer}${set.map((bound) => `.${bound.toString(36)}`).join('')}!`;
+function encodeRow(writer: string, set: Intervals): string {
+  let row = writer;
+  for (const bound of set) row += `.${bound.toString(RADIX)}`;
+  return `${row}!`;
+}
 
 export function encodeVector(vector: VersionVector, table?: WriterTable): string {
-  if (!table || table.isLost) return Array.from(vector.entries(), (row) => encodeRow(...row)).join('');
+  if (table && !table.isLost) return encodeDiff(vector, table);
+  let text = '';
+  for (const [writerId, set] of vector.entries()) text += encodeRow(writerId, set);
+  return text;
+}
+
+function encodeDiff(vector: VersionVector, table: WriterTable): string {
   const { rows, removed } = vector.diff(table.vector);
-  const changes = [...rows.entries(), ...removed.map((writerId) => [writerId, NO_INTERVALS] as const)];
-  const shorten = (writerId: WriterId): string => {
-    if (table.vector.get(writerId).length === 0) return writerId;
-    const { writers } = table;
-    return lowerBound(writers.length, (i) => (writers[i] as WriterId) >= writerId).toString(36);
-  };
-  return `*${table.name}!${changes.map(([writerId, set]) => encodeRow(shorten(writerId), set)).join('')}`;
+  let text = `*${table.name}!`;
+  for (const [writerId, set] of rows.entries()) text += encodeRow(shortenWriter(writerId, table), set);
+  for (const writerId of removed) text += encodeRow(shortenWriter(writerId, table), NO_INTERVALS);
+  return text;
+}
+
+function shortenWriter(writerId: WriterId, table: WriterTable): string {
+  const isInTable = table.vector.get(writerId).length > 0;
+  if (!isInTable) return writerId;
+  const { writers } = table;
+  const index = lowerBound(writers.length, (i) => (writers[i] as WriterId) >= writerId);
+  return index.toString(RADIX);
 }
 
 /** Returns the name of the writer table that an encoded version vector refers to, if any. */
-export const readTableName = (text: string): string | undefined => /^\*([\w-]{30})!/.exec(text)?.[1];
+export const readTableName = (text: string): string | undefined => TABLE_REFERENCE.exec(text)?.[1];
 
 /**
  * @param table the writer table that the text refers to. `readTableName` returns its name.
@@ -61,10 +81,13 @@ export const readTableName = (text: string): string | undefined => /^\*([\w-]{30
  */
 export function decodeVector(text: string, table?: WriterTable): VersionVector | undefined {
   const vector = table?.vector.clone() ?? new VersionVector();
-  for (const row of text.split('!').slice(table ? 1 : 0, -1)) {
+  // Each row ends with `!`, and so does the name of the table.
+  const rows = text.split('!').slice(0, -1);
+  if (table) rows.shift();
+  for (const row of rows) {
     const [writer = '', ...bounds] = row.split('.');
-    const writerId = isId(writer) ? (writer as WriterId) : table?.writers[parseInt(writer, 36)];
-    const set = bounds.map((bound) => parseInt(bound, 36));
+    const writerId = isId(writer) ? (writer as WriterId) : table?.writers[parseInt(writer, RADIX)];
+    const set = bounds.map((bound) => parseInt(bound, RADIX));
     if (writerId === undefined || !isIntervals(set)) return undefined;
     vector.removeAll(writerId, vector.get(writerId));
     vector.addAll(writerId, set);

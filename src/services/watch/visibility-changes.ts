@@ -3,7 +3,9 @@ import type { BucketName } from '../../model/base/ids.js';
 
 /** The maximum size of the rows returned at once, in characters. */
 const MAX_CHARACTERS = 2 ** 16;
+/** The approximate size of a row without its key and value. */
 const ROW_CHARACTERS = 100;
+const BEFORE_FIRST_EPOCH = -1;
 
 /** The part of `EphemeralService` that a feed needs. */
 export interface VisibilitySource {
@@ -23,7 +25,7 @@ export class VisibilityChanges {
 
   constructor(source: VisibilitySource, isResuming: boolean) {
     this.#source = source;
-    this.#epoch = isResuming ? -1 : source.epoch;
+    this.#epoch = isResuming ? BEFORE_FIRST_EPOCH : source.epoch;
   }
 
   get hasMore(): boolean {
@@ -50,7 +52,8 @@ export class VisibilityChanges {
       const row = toRow(key);
       this.#pending.delete(key);
       if (row) rows.push(row);
-      left -= ROW_CHARACTERS + key.length + (row?.value?.length ?? 0);
+      const value = row?.value ?? '';
+      left -= ROW_CHARACTERS + key.length + value.length;
     }
     return rows;
   }

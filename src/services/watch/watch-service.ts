@@ -76,14 +76,17 @@ export class WatchService implements EngineListener {
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
       write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
-      hasHolderWithoutTables: (bucket) =>
-        [{ peer: engine.peerId }, ...engine.placement.listCopies(bucket as BucketName)].some(
-          ({ peer }) => engine.placement.getRole(peer) === 'member',
-        ),
+      hasHolderWithoutTables: (bucket) => this.#hasHolderWithMemberRole(bucket as BucketName),
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
+  }
+
+  #hasHolderWithMemberRole(bucket: BucketName): boolean {
+    const { placement, peerId } = this.#engine;
+    if (placement.getRole(peerId) === 'member') return true;
+    return placement.listCopies(bucket).some(({ peer }) => placement.getRole(peer) === 'member');
   }
 
   #emitExpiry(bucket: BucketName, entry: Entry, expiresAt: number, cell: Cell): void {
@@ -119,7 +122,8 @@ export class WatchService implements EngineListener {
     listener: (change: RowChange) => void,
     onEnd: (error: RumeurError) => void,
   ): () => void {
-    return this.#prepareWatch(bucket, prefix)({ listener, onEnd });
+    const startWatch = this.#prepareWatch(bucket, prefix);
+    return startWatch({ listener, onEnd });
   }
 
   #prepareWatch(bucket: string, prefix: string): StartWatch {
@@ -171,7 +175,9 @@ export class WatchService implements EngineListener {
    */
   whenStartable<T>(bucket: string, since: string, start: () => T): MaybePromise<T> {
     const group = this.#consensus.buckets.get(bucket);
-    return since === 'now' && group?.readError?.code === 'CATCHING_UP' ? group.whenReadable(start) : start();
+    if (!group || since !== 'now') return start();
+    const isCatchingUp = group.readError?.code === 'CATCHING_UP';
+    return isCatchingUp ? group.whenReadable(start) : start();
   }
 
   /**
@@ -206,7 +212,8 @@ export class WatchService implements EngineListener {
     progress.reader = { kind: 'consumer', caughtUpAt };
     const expiresAt = Math.min(now, caughtUpAt) + ttlMs;
     const key = toHoldKey(bucket.name, consumer);
-    const holds = parseHolds(view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket.name) }), now);
+    const holdCells = view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket.name) });
+    const holds = parseHolds(holdCells, now);
     const others = holds.filter((hold) => hold.key !== key);
     if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET) {
       throw new RumeurError('OVERLOADED', `the bucket already has ${others.length} durable consumers`, {
@@ -272,6 +279,7 @@ export class WatchService implements EngineListener {
     const bucket = this.#engine.bucket(list.bucket);
     // A delete can replace an expired value before the timer has reported the expiry.
     const reportedAt = (): number => this.#ttl.readTimes(bucket.name).emittedUpTo;
+    // A `ReadClock` also names the hosts whose ephemeral keys are visible.
     reportedAt.liveHosts = this.#now.liveHosts;
     for (const change of list.changes) {
       this.#watchers.emitChange(bucket.policy, change, this.#now, reportedAt);
@@ -305,7 +313,9 @@ export class WatchService implements EngineListener {
     const error = findCopyError(this.#engine, bucket);
     if (error) this.#watchers.end(bucket, error);
     if (after === undefined) {
-      this.#writerTables.forget(bucket, this.#engine.placement.catalog.isDeleted(parseStoredName(bucket)));
+      const { catalog } = this.#engine.placement;
+      const isDeleted = catalog.isDeleted(parseStoredName(bucket));
+      this.#writerTables.forget(bucket, isDeleted);
     }
   }
 

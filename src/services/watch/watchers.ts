@@ -67,8 +67,9 @@ export class Watchers {
     watchers.add(watcher);
     this.#count++;
     return () => {
+      const wasPresent = watchers.delete(watcher);
       // If `end` ran in the meantime, it has already reduced the count, so do not decrement it again.
-      if (watchers.delete(watcher) && this.#byBucket.get(bucket) === watchers) this.#count--;
+      if (wasPresent && this.#byBucket.get(bucket) === watchers) this.#count--;
     };
   }
 
@@ -85,7 +86,8 @@ export class Watchers {
   }
 
   isWatched(bucket: BucketName): boolean {
-    return this.#byBucket.get(bucket)?.isEmpty === false;
+    const watchers = this.#byBucket.get(bucket);
+    return watchers !== undefined && !watchers.isEmpty;
   }
 
   /** @param reportedAt returns the time up to which the watchers have been notified of all expiries */
@@ -93,20 +95,27 @@ export class Watchers {
     const { bucket, entry, before } = change;
     const row = toRowChange(policy, change, now);
     if (!row) return;
+    // An entry that was already stored is not a new write: the change removes it.
     const isRemoved = findByDot(before, entry) !== undefined;
-    const staysAbsent = row.value === null && !row.member && !readVisibleValue(policy, before, reportedAt);
+    const isKeyAbsent = row.value === null && !row.member;
+    const staysAbsent = isKeyAbsent && !readVisibleValue(policy, before, reportedAt);
     if (staysAbsent) {
       if (!isRemoved) this.emitRow(bucket, { ...row, wasAbsent: true });
       return;
     }
-    this.emitRow(bucket, row, isRemoved ? toRemoval(entry, Infinity) : undefined);
+    const removal = isRemoved ? toRemoval(entry, Infinity) : undefined;
+    this.emitRow(bucket, row, removal);
   }
 
   emitRow(bucket: BucketName, row: RowChange, removal?: Removal): void {
-    for (const { listener } of this.#byBucket.get(bucket)?.match(row.key) ?? []) listener(row, removal);
+    const watchers = this.#byBucket.get(bucket);
+    if (!watchers) return;
+    for (const { listener } of watchers.match(row.key)) listener(row, removal);
   }
 
   emitStaleCursor(bucket: BucketName): void {
-    for (const { onStaleCursor } of this.#byBucket.get(bucket)?.all() ?? []) onStaleCursor?.();
+    const watchers = this.#byBucket.get(bucket);
+    if (!watchers) return;
+    for (const { onStaleCursor } of watchers.all()) onStaleCursor?.();
   }
 }

@@ -14,12 +14,12 @@ import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { isId, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
-import { hasLive, getCellKey } from '../../model/cell.js';
+import { type Cell, hasLive, getCellKey } from '../../model/cell.js';
 import { type Intervals, isIntervals } from '../../model/base/intervals.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type VectorPatch, VersionVector } from '../../model/vector/version-vector.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
-import { encodeVector, WriterTable } from './vector-codec.js';
+import { encodeVector, RADIX, WriterTable } from './vector-codec.js';
 import type { IndexRange } from '../../model/key-range.js';
 
 /** The maximum length of one encoded vector in a cursor. A cursor holds at most three vectors. */
@@ -44,6 +44,10 @@ const MAX_GENERATION_ROWS = 2 ** 16;
 const RETRY_MS = 10_000;
 /** The minimum number of decoded tables that the cache keeps. */
 const CACHED_TABLES = 8;
+/** How many of the newest stored tables a peer tries to decode. */
+const MAX_TRIED_TABLES = 4;
+/** The generation and the depth each take this many digits of a table's name. */
+const NAME_DIGITS = 4;
 
 /** The storage and clock that `WriterTables` uses. */
 export interface TableStore {
@@ -95,14 +99,14 @@ export class WriterTables {
    * @returns `undefined` if there is no table. The cursor then lists all rows of the vector.
    */
   select(bucket: string, vector: VersionVector): WriterTable | undefined {
-    if (this.#store.hasHolderWithoutTables?.(bucket) === true) return undefined;
+    if (this.#store.hasHolderWithoutTables?.(bucket)) return undefined;
     const current = this.#current.get(bucket);
     if (fits(vector, current)) return current;
     // A suitable table may already be stored. Another peer may have created it, or this peer may have done so
     // before a restart.
     const newest = this.#findNewest(bucket);
-    const base = newest && (!current || newest.name > current.name) ? newest : current;
-    const table = fits(vector, base) ? base : (this.#create(bucket, vector, base) ?? base);
+    let table = pickNewer(current, newest);
+    if (!fits(vector, table)) table = this.#create(bucket, vector, table) ?? table;
     if (table) this.#current.set(bucket, table);
     return table;
   }
@@ -114,13 +118,18 @@ export class WriterTables {
   resolve(bucket: string, name: string): WriterTable | undefined {
     const chain: StoredTable[] = [];
     let ancestor: WriterTable | undefined;
-    for (let next: string | undefined = name; next !== undefined; next = chain.at(-1)?.parent) {
-      if ((ancestor = this.#cache.get(`${bucket}/${next}`))) break;
-      const stored = parseTable(this.#store.view()?.get(WRITERS_BUCKET, `${bucket}/${next}`)[0]?.value);
+    let next: string | undefined = name;
+    while (next !== undefined) {
+      const key = `${bucket}/${next}`;
+      ancestor = this.#cache.get(key);
+      if (ancestor) break;
+      const stored = this.#read(key);
+      if (!stored) return undefined;
       // A parent's name must sort before its child's name. This check prevents forged tables from forming a
       // cycle.
-      if (!stored || (stored.parent !== undefined && stored.parent >= next)) return undefined;
+      if (stored.parent !== undefined && stored.parent >= next) return undefined;
       chain.push(stored);
+      next = stored.parent;
     }
     if (chain.length === 0) return ancestor;
     const vector = ancestor?.vector.clone() ?? new VersionVector();
@@ -134,6 +143,18 @@ export class WriterTables {
     const table = new WriterTable(name, vector, patchRows);
     this.#cache.set(`${bucket}/${name}`, table);
     return table;
+  }
+
+  #read(key: string): StoredTable | undefined {
+    const view = this.#store.view();
+    if (!view) return undefined;
+    const [entry] = view.get(WRITERS_BUCKET, key);
+    return parseTable(entry?.value);
+  }
+
+  #scan(range: IndexRange): Iterable<Cell> {
+    const view = this.#store.view();
+    return view ? view.cells(WRITERS_BUCKET, range) : [];
   }
 
   /** Forgets a dropped copy. Other holders use the stored tables until the bucket is deleted. */
@@ -153,9 +174,12 @@ export class WriterTables {
   #findNewest(bucket: string): WriterTable | undefined {
     let tries = 0;
     const range = { prefix: `${bucket}/`, reverse: true };
-    for (const cell of this.#store.view()?.cells(WRITERS_BUCKET, range) ?? []) {
-      const table = this.resolve(bucket, getCellKey(cell).slice(bucket.length + 1));
-      if (table || ++tries === 4) return table;
+    for (const cell of this.#scan(range)) {
+      const name = getCellKey(cell).slice(range.prefix.length);
+      const table = this.resolve(bucket, name);
+      if (table) return table;
+      tries++;
+      if (tries === MAX_TRIED_TABLES) break;
     }
     return undefined;
   }
@@ -164,7 +188,8 @@ export class WriterTables {
     const now = this.#store.now();
     if (now < this.#retryAt) return undefined;
     const patch = vector.diff(base?.vector ?? new VersionVector());
-    if (base && vector.size - base.vector.size < MIN_NEW_WRITERS) {
+    const isRateLimited = base !== undefined && vector.size - base.vector.size < MIN_NEW_WRITERS;
+    if (isRateLimited) {
       const updates = getOrCreate(this.#updates, bucket, () => new TokenBucket(now, UPDATE_RATE));
       if (updates.readyAt(now) > now) return undefined;
       updates.spend(now, 1);
@@ -172,11 +197,8 @@ export class WriterTables {
     const patchRows = (base?.patchRows ?? 0) + patch.rows.size + patch.removed.length;
     if (base && patchRows <= MAX_GENERATION_ROWS) {
       const name = buildName(readGeneration(base.name), readDepth(base.name) + 1, vector);
-      return this.#save(
-        bucket,
-        new WriterTable(name, vector.clone(), patchRows),
-        formatTable(patch, base.name),
-      );
+      const table = new WriterTable(name, vector.clone(), patchRows);
+      return this.#save(bucket, table, formatTable(patch, base.name));
     }
     const generation = base ? readGeneration(base.name) + 1 : 0;
     const root = new WriterTable(buildName(generation, 0, vector), vector.clone(), 0);
@@ -198,7 +220,7 @@ export class WriterTables {
   }
 
   #listDeletes(range: IndexRange): PutOp[] {
-    const cells = [...(this.#store.view()?.cells(WRITERS_BUCKET, range) ?? [])];
+    const cells = [...this.#scan(range)];
     return cells.filter(hasLive).map((cell) => ({ key: getCellKey(cell), value: null }));
   }
 
@@ -225,10 +247,19 @@ export class WriterTables {
   }
 }
 
+/** The names of tables sort by generation and depth. */
+function pickNewer(a: WriterTable | undefined, b: WriterTable | undefined): WriterTable | undefined {
+  if (!a) return b;
+  if (!b) return a;
+  return b.name > a.name ? b : a;
+}
+
 function fits(vector: VersionVector, table: WriterTable | undefined): boolean {
   // Check the sizes first, to avoid encoding a vector that cannot fit. Each row that differs from the writer
   // table needs at least two characters.
-  if (Math.abs(vector.size - (table?.vector.size ?? 0)) > MAX_VECTOR_CHARACTERS / 2) return false;
+  const tableSize = table?.vector.size ?? 0;
+  const minDifferentRows = Math.abs(vector.size - tableSize);
+  if (minDifferentRows > MAX_VECTOR_CHARACTERS / 2) return false;
   return encodeVector(vector, table).length <= MAX_VECTOR_CHARACTERS;
 }
 
@@ -238,9 +269,9 @@ function fits(vector: VersionVector, table: WriterTable | undefined): boolean {
  */
 const buildName = (generation: number, depth: number, vector: VersionVector): string =>
   toDigits(generation) + toDigits(depth) + Buffer.from(vector.hash()).toString('base64url');
-const toDigits = (number: number): string => number.toString(36).padStart(4, '0');
-const readGeneration = (name: string): number => parseInt(name.slice(0, 4), 36);
-const readDepth = (name: string): number => parseInt(name.slice(4, 8), 36);
+const toDigits = (number: number): string => number.toString(RADIX).padStart(NAME_DIGITS, '0');
+const readGeneration = (name: string): number => parseInt(name.slice(0, NAME_DIGITS), RADIX);
+const readDepth = (name: string): number => parseInt(name.slice(NAME_DIGITS, 2 * NAME_DIGITS), RADIX);
 
 const formatTable = ({ rows, removed }: VectorPatch, parent?: string): string =>
   JSON.stringify({ parent, rows: [...rows.entries()], removed });
@@ -250,11 +281,13 @@ const formatTable = ({ rows, removed }: VectorPatch, parent?: string): string =>
  * have written the value.
  */
 function parseTable(json: string | null | undefined): StoredTable | undefined {
-  const { parent, rows, removed } = (JSON.parse(json ?? 'null') ?? {}) as Record<string, unknown>;
+  if (typeof json !== 'string') return undefined;
+  const parsed = JSON.parse(json) as Record<string, unknown> | null;
+  if (parsed === null) return undefined;
+  const { parent, rows, removed } = parsed;
   const isRow = (row: unknown): boolean => Array.isArray(row) && isId(row[0]) && isIntervals(row[1]);
-  if (!Array.isArray(rows) || !rows.every(isRow) || !Array.isArray(removed) || !removed.every(isId)) {
-    return undefined;
-  }
+  if (!Array.isArray(rows) || !rows.every(isRow)) return undefined;
+  if (!Array.isArray(removed) || !removed.every(isId)) return undefined;
   if (parent !== undefined && typeof parent !== 'string') return undefined;
   return { parent, rows: rows as StoredTable['rows'], removed: removed as WriterId[] };
 }

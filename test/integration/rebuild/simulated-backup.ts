@@ -1,7 +1,7 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BackupBucket } from '../../../src/backup/format/header.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { buildEntryBatch, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.js';
+import { consumeChunk, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.js';
 
 /** Copies the data of a peer. The result replaces the disk of any peer with that data, and restarts it. */
 export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer: SimPeer) => void {
@@ -21,7 +21,7 @@ export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer:
   return (peer) => {
     peer.wipe();
     peer.start();
-    for (const chunk of chunks) peer.store.commit(buildEntryBatch(chunk));
+    for (const chunk of chunks) peer.store.commit(consumeChunk(chunk));
     peer.store.commit(buildFinalBatch(header, letter));
     peer.leave();
     peer.start();

@@ -61,8 +61,12 @@ export class CallQueue {
     const calls = this.#waiting.sort((a, b) => a.order - b.order);
     this.#waiting = [];
     try {
-      const target = (this.#target = this.#inFlight > 0 ? this.#target : this.#source.find());
-      if (target === undefined) return this.#retryLater(calls);
+      if (this.#inFlight === 0) this.#target = this.#source.find();
+      const target = this.#target;
+      if (target === undefined) {
+        this.#retryLater(calls);
+        return;
+      }
       this.#inFlight += calls.length;
       for (const queued of calls) void this.#run(queued, target);
     } catch (thrown) {
@@ -72,22 +76,28 @@ export class CallQueue {
   }
 
   async #run(queued: QueuedCall, target: ForwardTarget): Promise<void> {
-    const { call } = queued;
     try {
-      queued.resolve(await (async () => (target === 'local' ? call.runLocal() : call.runRemote(target)))());
+      queued.resolve(await runAt(target, queued.call));
     } catch (thrown) {
-      const error = toRumeurError(thrown);
-      const isLost = target !== 'local' && target.isClosed && error.code === 'PEER_UNREACHABLE';
-      if (isLost || error.code === 'BUCKET_UNAVAILABLE') {
-        this.#isBlocked = true;
-        this.#source.onRefusal();
-        if (isLost && call.isWrite) queued.reject(createUnknownOutcomeError(error));
-        else this.#waiting.push(queued);
-      } else {
-        queued.reject(error);
-      }
+      this.#handleError(queued, target, toRumeurError(thrown));
     }
-    if (--this.#inFlight === 0) this.#retryLater(this.#waiting);
+    this.#inFlight--;
+    if (this.#inFlight === 0) this.#retryLater(this.#waiting);
+  }
+
+  #handleError(queued: QueuedCall, target: ForwardTarget, error: RumeurError): void {
+    const isChannelClosed = target !== 'local' && target.isClosed;
+    const isReplyLost = isChannelClosed && error.code === 'PEER_UNREACHABLE';
+    const isRefused = error.code === 'BUCKET_UNAVAILABLE';
+    if (!isReplyLost && !isRefused) {
+      queued.reject(error);
+      return;
+    }
+    this.#isBlocked = true;
+    this.#source.onRefusal();
+    // The holder may have applied the write, so it must not run again.
+    if (isReplyLost && queued.call.isWrite) queued.reject(createUnknownOutcomeError(error));
+    else this.#waiting.push(queued);
   }
 
   /** Rejects the calls that have waited for too long, and schedules another attempt for the others. */
@@ -96,14 +106,25 @@ export class CallQueue {
     let error: RumeurError | undefined;
     this.#waiting = [];
     for (const queued of calls) {
-      queued.deadline ??= now + Math.min(queued.call.timeoutMs ?? Infinity, MAX_HOLDER_WAIT_MS);
-      if (++queued.attempts < MIN_ATTEMPTS || now < queued.deadline) this.#waiting.push(queued);
-      else queued.reject((error ??= this.#source.createUnavailableError()));
+      const { timeoutMs = Infinity } = queued.call;
+      queued.deadline ??= now + Math.min(timeoutMs, MAX_HOLDER_WAIT_MS);
+      queued.attempts++;
+      if (queued.attempts < MIN_ATTEMPTS || now < queued.deadline) {
+        this.#waiting.push(queued);
+      } else {
+        error ??= this.#source.createUnavailableError();
+        queued.reject(error);
+      }
     }
     this.#isBlocked = true;
     if (this.#waiting.length === 0) this.#source.onIdle();
     else setTimeout(() => this.#resume(), RETRY_MS);
   }
+}
+
+/** It turns an exception into a rejection, so that the queue starts all calls before it handles an error. */
+async function runAt(target: ForwardTarget, call: RoutedCall): Promise<Reply> {
+  return target === 'local' ? call.runLocal() : call.runRemote(target);
 }
 
 const createUnknownOutcomeError = (cause: RumeurError): RumeurError =>

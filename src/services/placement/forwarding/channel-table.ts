@@ -16,6 +16,7 @@ const MAX_PENDING_CALLS = 16_384;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
 const SUSPECT_CHECK_MS = 250;
+const MAX_REASON_LENGTH = 100;
 
 /** The channels of one link, in both directions. */
 interface LinkChannels {
@@ -51,7 +52,7 @@ export class ChannelTable {
     return getOrCreate(opened, id, () => {
       const channel = new OriginChannel(id, stream, () => {
         cancel();
-        return opened.delete(id);
+        opened.delete(id);
       });
       const cancel = whenAborted(connection, () => channel.close(createDisconnectedError()));
       return channel;
@@ -73,10 +74,12 @@ export class ChannelTable {
    * holder enforces the timeouts itself, but the link of a frozen one stays open for much longer.
    */
   #closeOverdue(link: LinkId): void {
-    const overdue = [...this.#getLink(link).opened.values()].filter(({ isOverdue }) => isOverdue);
+    const { opened } = this.#getLink(link);
+    const overdue = [...opened.values()].filter(({ isOverdue }) => isOverdue);
     if (overdue.length === 0) return;
     if (this.#engine.inspector.relayLinks.isResponsive(link)) {
-      return this.#engine.enqueue({ kind: 'checkLink', link });
+      this.#engine.enqueue({ kind: 'checkLink', link });
+      return;
     }
     for (const channel of overdue) {
       channel.close(new RumeurError('PEER_UNREACHABLE', 'the holder does not respond'));
@@ -84,7 +87,10 @@ export class ChannelTable {
   }
 
   receive({ link, payload }: RelayedBytes): void {
-    if (payload === null) return this.#closeLink(link);
+    if (payload === null) {
+      this.#closeLink(link);
+      return;
+    }
     const channels = this.#getLink(link);
     try {
       for (const packet of channels.stream.receive(payload)) this.#dispatch(channels, packet);
@@ -93,7 +99,7 @@ export class ChannelTable {
       this.#engine.enqueue({
         kind: 'relayFailed',
         link,
-        reason: toRumeurError(thrown).message.slice(0, 100),
+        reason: toRumeurError(thrown).message.slice(0, MAX_REASON_LENGTH),
       });
     }
   }
@@ -114,26 +120,29 @@ export class ChannelTable {
     const succeed = (reply: Reply): void => stream.send({ type: 'reply', channel, id, reply });
     const fail = (thrown: unknown): void => {
       const { code, message, hint, details } = this.#toForwardedError(thrown).toBody();
-      stream.send({
-        type: 'error',
-        channel,
-        id,
-        error: { code, message, ...(hint && { hint }), ...(details && { details }) },
-      });
+      const error: PacketOf<'error'>['error'] = { code, message };
+      if (hint) error.hint = hint;
+      if (details) error.details = details;
+      stream.send({ type: 'error', channel, id, error });
     };
     try {
       if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
-      if (pending.size >= MAX_PENDING_CALLS || (accepted.size >= MAX_CHANNELS && !accepted.has(channel))) {
+      const exceedsChannels = !accepted.has(channel) && accepted.size >= MAX_CHANNELS;
+      if (exceedsChannels || pending.size >= MAX_PENDING_CALLS) {
         throw new RumeurError('OVERLOADED', 'the holder has too many forwarded calls from this peer', {
           hint: 'retry, or send the call to a holder',
         });
       }
-      const reply = getOrCreate(
+      const holderChannel = getOrCreate(
         accepted,
         channel,
         () => new HolderChannel(this.#engine, this.#base, stream),
-      ).execute(call);
-      if (!(reply instanceof Promise)) return succeed(reply);
+      );
+      const reply = holderChannel.execute(call);
+      if (!(reply instanceof Promise)) {
+        succeed(reply);
+        return;
+      }
       const done: Promise<void> = reply
         .then(succeed)
         .catch(fail)
@@ -170,10 +179,8 @@ export class ChannelTable {
   /** Refuses further calls, so that their peers use another holder, and waits for the pending ones. */
   drain(): Promise<void> {
     this.#isStopping = true;
-    return waitAtMost(
-      Promise.all([...this.#links.values()].flatMap(({ pending }) => [...pending])),
-      MAX_DRAIN_MS,
-    );
+    const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending]);
+    return waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }
 }
 

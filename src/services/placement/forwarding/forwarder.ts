@@ -5,7 +5,7 @@ import type { Reply } from '../../../contract/operation.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
-import type { BucketName, LinkId } from '../../../model/base/ids.js';
+import type { BucketName, LinkId, PeerId } from '../../../model/base/ids.js';
 import { createNotServingError } from '../../../model/placement/not-serving-error.js';
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
@@ -13,7 +13,7 @@ import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
 import { findCopyError } from '../../kv/reads/serving-copy.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
-import { CallQueue, type ForwardTarget } from './call-queue.js';
+import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
 import { createNotPlacedError } from './holder-channel.js';
 
@@ -51,7 +51,8 @@ export class Forwarder {
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>, order: number): Promise<R>;
   async submit(caller: Caller, stored: BucketName, call: RoutedCall, order: number): Promise<Reply> {
     const { callerId } = caller.auth;
-    const bytes = CALL_OVERHEAD_BYTES + (call.measure?.() ?? 0);
+    const payloadBytes = call.measure?.() ?? 0;
+    const bytes = CALL_OVERHEAD_BYTES + payloadBytes;
     if (!this.#share.hasRoom(callerId, bytes)) {
       throw new RumeurError('OVERLOADED', 'this peer has too many calls that wait for a holder', {
         hint: 'wait for some replies before sending more, or send the calls to a holder',
@@ -100,23 +101,28 @@ export class Forwarder {
     const { name, shard = null } = parseStoredName(stored);
     // A copy that has just stopped serving may still refuse earlier calls. They must enter the queue first.
     const isLeaving = engine.placement.getCopyState(stored) === 'leaving';
-    return new CallQueue(
-      {
-        find: () => this.#findTarget(stored, connection),
-        onRefusal: () => {
-          const route = this.#routes.get(stored);
-          if (route) route.isRefused = true;
-        },
-        createUnavailableError: () => createUnavailableError(name, shard, listHolders(engine, stored)),
-        onIdle,
+    const ready = isLeaving ? this.#waitForEarlierCalls() : undefined;
+    const source: TargetSource = {
+      find: () => this.#findTarget(stored, connection),
+      onRefusal: () => {
+        const route = this.#routes.get(stored);
+        if (route) route.isRefused = true;
       },
-      isLeaving ? Promise.allSettled([engine.whenApplied()]).then(() => nextTurn()) : undefined,
-    );
+      createUnavailableError: () => createUnavailableError(name, shard, listHolders(engine, stored)),
+      onIdle,
+    };
+    return new CallQueue(source, ready);
+  }
+
+  async #waitForEarlierCalls(): Promise<void> {
+    await Promise.allSettled([this.#engine.whenApplied()]);
+    await nextTurn();
   }
 
   #findTarget(stored: BucketName, connection: AbortSignal): ForwardTarget | undefined {
     const { placement, inspector, closedError } = this.#engine;
-    if (closedError ?? connection.aborted) throw closedError ?? createDisconnectedError();
+    if (closedError) throw closedError;
+    if (connection.aborted) throw createDisconnectedError();
     if (placement.getCopyState(stored) === 'serving') return 'local';
     if (placement.catalog.isDeleted(parseStoredName(stored))) {
       throw createNotServingError(placement.catalog, stored);
@@ -127,13 +133,16 @@ export class Forwarder {
     }
     if (this.#engine.failure) return undefined;
     const route = this.#routes.get(stored);
-    if (route && !route.isRefused && inspector.relayLinks.isServing(route.link, stored)) {
+    const isRouteOpen = route !== undefined && !route.isRefused;
+    if (isRouteOpen && inspector.relayLinks.isServing(route.link, stored)) {
       return this.channels.open(connection, route.link);
     }
     // After a refusal, the holders take turns.
     const links = inspector.relayLinks.listServing(stored);
-    const link = links[((route ? links.indexOf(route.link) : -1) + 1) % links.length];
-    if (link === undefined || link === route?.link) this.#dialHolders(stored);
+    const nextIndex = route ? links.indexOf(route.link) + 1 : 0;
+    const link = links[nextIndex % links.length];
+    const hasAlternative = link !== undefined && link !== route?.link;
+    if (!hasAlternative) this.#dialHolders(stored);
     if (link === undefined) return undefined;
     this.#routes.set(stored, { link, isRefused: false });
     return this.channels.open(connection, link);
@@ -141,13 +150,14 @@ export class Forwarder {
 
   #dialHolders(stored: BucketName): void {
     const { placement, inspector } = this.#engine;
-    const peers = placement
-      .listCopies(stored)
-      .filter(({ state }) => state === 'serving')
-      .map(({ peer, isDown }) => ({ peer, rank: Number(isDown || inspector.isSuspected(peer)) }))
-      .sort((a, b) => a.rank - b.rank)
-      .slice(0, MAX_DIALLED_HOLDERS)
-      .map(({ peer }) => peer);
+    const serving = placement.listCopies(stored).filter(({ state }) => state === 'serving');
+    const responsive: PeerId[] = [];
+    const suspected: PeerId[] = [];
+    for (const { peer, isDown } of serving) {
+      if (isDown || inspector.isSuspected(peer)) suspected.push(peer);
+      else responsive.push(peer);
+    }
+    const peers = [...responsive, ...suspected].slice(0, MAX_DIALLED_HOLDERS);
     if (peers.length > 0) this.#engine.enqueue({ kind: 'reach', peers });
   }
 }

@@ -35,12 +35,19 @@ const PEER_OPERATIONS: readonly Operation[] = [
 ];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
-const isBackupCall = (name: string, options: object): boolean =>
-  name === 'readBackup' || (name === 'startBackup' && Object.keys(options).join() === 'buckets');
+function isBackupCall(name: string, options: object): boolean {
+  if (name === 'readBackup') return true;
+  if (name !== 'startBackup') return false;
+  const optionNames = Object.keys(options);
+  return optionNames.length === 1 && optionNames[0] === 'buckets';
+}
 
 function needsAdmin(operation: Operation, [argument]: readonly unknown[]): boolean {
   // A seal is the first step of deleting a bucket.
-  if (operation === TRANSACTION_STEP) return (argument as { do?: unknown } | null | undefined)?.do === 'seal';
+  if (operation === TRANSACTION_STEP) {
+    const command = argument as { do?: unknown } | null | undefined;
+    return command?.do === 'seal';
+  }
   // A `member` may release locks by force, because it can write the same bucket.
   return operation.access === 'admin' && operation.resource !== 'lock';
 }
@@ -66,14 +73,15 @@ export class HolderChannel {
     const isAdmin = this.#links.isAdmin(link);
     // A `member` could otherwise use another token's share of this peer, or claim to have no limits.
     const callerId = isAdmin ? call.callerId : `link-${link}`;
-    const operation = PEER_OPERATIONS.find((one) => one.name === name) ?? findOperation(name);
+    const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
     if (!isAdmin && needsAdmin(operation, call.args)) {
       throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
         hint: 'run the command at a peer with the role "admin"',
       });
     }
-    if (operation !== RELAYED_STEP && !isBackupCall(name, options)) this.#admit(operation, options.bucket);
+    const needsCopy = operation !== RELAYED_STEP && !isBackupCall(name, options);
+    if (needsCopy) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
       auth: {
@@ -100,7 +108,8 @@ export class HolderChannel {
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
-    if (!isRouted || !isStoredName(bucket) || isSystemBucket(bucket)) {
+    const isUserBucket = isStoredName(bucket) && !isSystemBucket(bucket);
+    if (!isRouted || !isUserBucket) {
       throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
     }
     if (this.#engine.placement.getCopyState(bucket) !== 'serving') {

@@ -17,9 +17,15 @@ export function decodeMarked(marked: unknown, codec: ValueCodec, options: RawOpt
   if (Array.isArray(marked)) return marked.map(decode);
   const decoded: Record<string, unknown> = {};
   for (const [name, field] of Object.entries(marked)) {
+    // Assigning this property would let the holder replace the prototype.
+    if (name === '__proto__') continue;
     if (name === '$value') return codec.decode(String(field), options);
-    if (name === '$listed') Object.assign(decoded, codec.decodeListed(String(field), options));
-    else if (name !== '__proto__') decoded[name] = decode(field);
+    if (name === '$listed') {
+      const valueFields = codec.decodeListed(String(field), options);
+      Object.assign(decoded, valueFields);
+    } else {
+      decoded[name] = decode(field);
+    }
   }
   return decoded;
 }

@@ -52,6 +52,7 @@ export class OriginChannel implements Channel {
   ): Promise<R> {
     if (this.#closedError) throw this.#closedError;
     const id = nextCall++;
+    const owner = 'ephemeral' in options ? caller.getOwner?.() : undefined;
     this.#stream.send({
       type: 'call',
       channel: this.id,
@@ -61,7 +62,7 @@ export class OriginChannel implements Channel {
       args: args.filter((argument) => argument !== undefined),
       options: { ...options, signal: undefined },
       callerId: caller.auth.callerId,
-      owner: 'ephemeral' in options ? caller.getOwner?.().id : undefined,
+      owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,
     });
     const deadline = performance.now() + Math.min(options.timeoutMs ?? Infinity, OVERDUE_MS);

@@ -13,6 +13,10 @@ import { ownerSchema } from '../../ephemeral/operations.js';
 /** Enough for the largest batch or page, even if every character of its values needs an escape. */
 const MAX_PACKET_BYTES = 24 * 2 ** 20;
 const MAX_PAYLOAD_BYTES = 2 ** 18;
+/** A sender splits a packet only into full payloads, apart from the first and the last part. */
+const MAX_PACKET_PARTS = MAX_PACKET_BYTES / MAX_PAYLOAD_BYTES + 2;
+/** One UTF-16 code unit takes at most this many bytes in UTF-8. */
+const MAX_BYTES_PER_CODE_UNIT = 3;
 const NEWLINE = 0x0a;
 
 const id = z.int().nonnegative();
@@ -79,13 +83,15 @@ export class RelayStream {
   /** @throws `BATCH_TOO_LARGE` */
   send(sent: Packet): void {
     const line = `${JSON.stringify(sent)}\n`;
-    if (3 * line.length > MAX_PACKET_BYTES && Buffer.byteLength(line) > MAX_PACKET_BYTES) {
+    const mayBeTooLarge = MAX_BYTES_PER_CODE_UNIT * line.length > MAX_PACKET_BYTES;
+    if (mayBeTooLarge && Buffer.byteLength(line) > MAX_PACKET_BYTES) {
       throw new RumeurError('BATCH_TOO_LARGE', 'the call or its reply is too large to be forwarded', {
         hint: 'split the call, or send it to a holder of the bucket',
       });
     }
     this.#outgoingLength += line.length;
-    if (this.#outgoing.push(line) === 1) process.nextTick(() => this.#flush());
+    this.#outgoing.push(line);
+    if (this.#outgoing.length === 1) process.nextTick(() => this.#flush());
   }
 
   #flush(): void {
@@ -104,19 +110,18 @@ export class RelayStream {
 
   /** Yields the packets that a payload completes. @throws if a packet is malformed or too large */
   *receive(payload: Uint8Array): Generator<Packet> {
-    for (let from = 0; from < payload.length;) {
-      const end = payload.indexOf(NEWLINE, from);
-      const part = payload.subarray(from, end < 0 ? undefined : end);
+    let from = 0;
+    while (from < payload.length) {
+      const newlineAt = payload.indexOf(NEWLINE, from);
+      const isComplete = newlineAt >= 0;
+      const end = isComplete ? newlineAt : payload.length;
+      const part = payload.subarray(from, end);
       this.#partial.push(part);
       this.#partialBytes += part.length;
-      // A sender splits a packet only into full payloads, apart from the first and the last part.
-      if (
-        this.#partialBytes > MAX_PACKET_BYTES ||
-        this.#partial.length > MAX_PACKET_BYTES / MAX_PAYLOAD_BYTES + 2
-      ) {
+      if (this.#partialBytes > MAX_PACKET_BYTES || this.#partial.length > MAX_PACKET_PARTS) {
         throw new Error('the packet is too large');
       }
-      if (end < 0) return;
+      if (!isComplete) return;
       const line = Buffer.concat(this.#partial);
       this.#partial = [];
       this.#partialBytes = 0;
@@ -124,7 +129,8 @@ export class RelayStream {
       if (line.length > MAX_ELEMENTS && countStructuralBytes(line) > MAX_ELEMENTS) {
         throw new Error('the packet has too many elements');
       }
-      yield packet.parse(JSON.parse(line.toString()));
+      const json: unknown = JSON.parse(line.toString());
+      yield packet.parse(json);
     }
   }
 
@@ -140,9 +146,14 @@ function countStructuralBytes(json: Uint8Array): number {
   let count = 0;
   let isInString = false;
   for (let i = 0; i < json.length; i++) {
-    if (json[i] === quote) isInString = !isInString;
-    else if (!isInString) count++;
-    else if (json[i] === backslash) i++;
+    if (json[i] === quote) {
+      isInString = !isInString;
+    } else if (!isInString) {
+      count++;
+    } else if (json[i] === backslash) {
+      // Skip the escaped character, which may be a quote.
+      i++;
+    }
   }
   return count;
 }
