@@ -56,7 +56,8 @@ export class BackupDownloads {
       disconnected?.removeEventListener('abort', end);
       void bytes.return();
     };
-    const idleTimer = setTimeout(end, isPart && disconnected ? MAX_PART_IDLE_MS : MAX_IDLE_MS).unref();
+    const maxIdleMs = isPart && disconnected ? MAX_PART_IDLE_MS : MAX_IDLE_MS;
+    const idleTimer = setTimeout(end, maxIdleMs).unref();
     disconnected?.addEventListener('abort', end);
     this.#open.set(id, { bytes, idleTimer, end });
     if (disconnected?.aborted) end();
@@ -72,13 +73,9 @@ export class BackupDownloads {
       });
     }
     download.idleTimer.refresh();
-    const next = (download.next ??= readPage(download.bytes));
-    const outcomes: PromiseSettledResult<BackupPage>[] = [];
-    await waitAtMost(
-      Promise.allSettled([next]).then(([outcome]) => outcomes.push(outcome)),
-      MAX_READ_MS,
-    );
-    const [outcome] = outcomes;
+    download.next ??= readPage(download.bytes);
+    const { next } = download;
+    const outcome = await settleWithin(next, MAX_READ_MS);
     if (!outcome) return { data: '', done: false };
     download.next = undefined;
     if (outcome.status === 'rejected' || outcome.value.done) download.end();
@@ -86,14 +83,28 @@ export class BackupDownloads {
   }
 }
 
+/** Returns `undefined` if `work` is still pending after `ms` milliseconds. */
+async function settleWithin<T>(work: Promise<T>, ms: number): Promise<PromiseSettledResult<T> | undefined> {
+  let outcome: PromiseSettledResult<T> | undefined;
+  const settled = Promise.allSettled([work]).then(([result]) => {
+    outcome = result;
+  });
+  await waitAtMost(settled, ms);
+  return outcome;
+}
+
 async function readPage(bytes: Download['bytes']): Promise<BackupPage> {
   const parts: Uint8Array[] = [];
   let done = false;
-  for (let size = 0; size < PAGE_BYTES && !done;) {
-    const { value } = await bytes.next();
-    if (value) parts.push(value);
-    size += value?.length ?? 0;
-    done = value === undefined;
+  let size = 0;
+  while (size < PAGE_BYTES) {
+    const next = await bytes.next();
+    if (next.done) {
+      done = true;
+      break;
+    }
+    parts.push(next.value);
+    size += next.value.length;
   }
   return { data: Buffer.concat(parts).toString('base64'), done };
 }

@@ -17,7 +17,8 @@ export class BackupStreams {
 
   async loadDownloads(): Promise<BackupDownloads> {
     const { BackupDownloads } = await import('./on-demand.js');
-    return (this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS));
+    this.#downloads ??= new BackupDownloads(MAX_DOWNLOADS);
+    return this.#downloads;
   }
 
   /** Starts a backup that a remote caller reads page by page. @throws RumeurError `OVERLOADED` */
@@ -25,11 +26,9 @@ export class BackupStreams {
     options: CreateOptions,
     disconnected: AbortSignal | undefined,
   ): Promise<{ id: string; cluster: string; startedAt: number }> {
-    const id = (await this.loadDownloads()).start(
-      this.create(options),
-      disconnected,
-      options.buckets !== undefined,
-    );
+    const downloads = await this.loadDownloads();
+    const isPart = options.buckets !== undefined;
+    const id = downloads.start(this.create(options), disconnected, isPart);
     const { config, engine } = this.#dependencies;
     return { id, cluster: config.cluster.name, startedAt: Math.floor(engine.now()) };
   }

@@ -48,7 +48,9 @@ export async function catchUp(
   const { engine, status, consensus } = dependencies;
   await status.whenReady(MAX_STALL_MS).catch((error: unknown) => {
     const { store, sync } = status.health();
-    throw engine.state.error ?? createCatchingUpError(store ?? sync ?? String(error));
+    if (engine.state.error) throw engine.state.error;
+    const reason = store ?? sync ?? String(error);
+    throw createCatchingUpError(reason);
   });
   const isSelected: BucketFilter = (name) => selected?.includes(name) ?? true;
   const barriers = takeBarriers(dependencies, isSelected);
@@ -97,30 +99,26 @@ async function fetchWrites(
   }
   // A peer with a failed store still answers status queries, but sends no writes.
   const failed = round.responses.filter(({ status }) => status.failure);
-  const ahead = await waitForWrites(
-    engine,
-    round.responses.filter((peer) => !failed.includes(peer)),
-    isSelected,
-  );
+  const healthy = round.responses.filter(({ status }) => !status.failure);
+  const ahead = await waitForWrites(engine, healthy, isSelected);
   // A `member` must not be able to prevent backups by announcing writes that it never sends.
   const stalled = ahead.find((peer) => isConnected(peer) && !hasMemberRole(engine, peer.id));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
   // Only a bucket with a definition can be fetched from its holders.
-  const unconfirmed = round.responses.flatMap((peer) =>
-    listBuckets(engine, peer, isSelected).filter(
-      (name) => isPlain(engine, name) && !isReplicated(engine, peer, name),
-    ),
-  );
-  // A write can race with the join that makes this peer a `member`. Report it, because the backup omits it.
+  const unconfirmed = round.responses.flatMap((peer) => {
+    const plainNames = listBuckets(engine, peer, isSelected).filter((name) => isPlain(engine, name));
+    return plainNames.filter((name) => !isReplicated(engine, peer, name));
+  });
+  const served = new Set<BucketName>();
   for (const { name, vector } of engine.buckets()) {
-    if (isSelected(name) && isPrivate(engine, name) && vector.size > 0) unconfirmed.push(name);
+    if (!isSelected(name)) continue;
+    if (isServed(engine, name)) served.add(name);
+    // A write can race with the join that makes this peer a `member`. Report it, because the backup omits it.
+    if (isPrivate(engine, name) && vector.size > 0) unconfirmed.push(name);
   }
-  const served = engine
-    .buckets()
-    .flatMap(({ name }) => (isSelected(name) && isServed(engine, name) ? name : []));
   const unreachable = others.map(({ name, url, id }) => name ?? url ?? id).sort();
-  return { unreachable, unconfirmed, served: new Set(served) };
+  return { unreachable, unconfirmed, served };
 }
 
 const hasMemberRole = ({ placement }: Engine, peer: string): boolean =>
@@ -135,14 +133,15 @@ function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: 
     .filter((name) => !isSystemBucket(name) && isSelected(name));
   if (!hasMemberRole(engine, id) && !hasMemberRole(engine, engine.peerId)) return names;
   const { placement } = engine;
-  return names.filter(
-    (name) => placement.catalog.findOwner(name) && placement.listCopies(name).some(({ peer }) => peer === id),
-  );
+  const defined = names.filter((name) => placement.catalog.findOwner(name));
+  return defined.filter((name) => placement.listCopies(name).some(({ peer }) => peer === id));
 }
 
 /** Whether the catalog has neither a definition nor a delete of a stored bucket. */
-const isUnknownToCatalog = ({ placement: { catalog } }: Engine, name: BucketName): boolean =>
-  !catalog.findOwner(name) && !catalog.isDeleted(parseStoredName(name));
+function isUnknownToCatalog({ placement }: Engine, name: BucketName): boolean {
+  const { catalog } = placement;
+  return !catalog.findOwner(name) && !catalog.isDeleted(parseStoredName(name));
+}
 
 /** Whether only config files declare a stored bucket. */
 export const isPlain = (engine: Engine, name: BucketName): boolean =>
@@ -150,7 +149,8 @@ export const isPlain = (engine: Engine, name: BucketName): boolean =>
 
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
 function isServed(engine: Engine, name: BucketName): boolean {
-  if (engine.placement.getCopyState(name) !== 'serving' || isPrivate(engine, name)) return false;
+  if (engine.placement.getCopyState(name) !== 'serving') return false;
+  if (isPrivate(engine, name)) return false;
   return isPlain(engine, name) || !isUnknownToCatalog(engine, name);
 }
 
@@ -159,10 +159,26 @@ const isPrivate = (engine: Engine, name: BucketName): boolean =>
   isPlain(engine, name) && hasMemberRole(engine, engine.peerId);
 
 /** Whether this peer serves a bucket, and receives its writes from `peer`. */
-function isReplicated(engine: Engine, { status: { buckets } }: PeerResponse, name: BucketName): boolean {
+function isReplicated(engine: Engine, { status }: PeerResponse, name: BucketName): boolean {
   if (!isServed(engine, name)) return false;
-  const remote = buckets[toQualifiedName(parseStoredName(name))] ?? buckets[name];
-  return !isPlain(engine, name) || engine.bucket(name).policy.name === remote?.policy;
+  if (!isPlain(engine, name)) return true;
+  // Two configs may give one name different policies. Such copies do not replicate.
+  const qualifiedName = toQualifiedName(parseStoredName(name));
+  const remote = status.buckets[qualifiedName] ?? status.buckets[name];
+  return engine.bucket(name).policy.name === remote?.policy;
+}
+
+/** Counts the writes of another peer that this peer lacks in one bucket. A missing definition counts as one. */
+function countMissingWrites(engine: Engine, peer: PeerResponse, name: BucketName): number {
+  if (!isReplicated(engine, peer, name)) {
+    const lacksDefinition = isUnknownToCatalog(engine, name) && !isPlain(engine, name);
+    return lacksDefinition ? 1 : 0;
+  }
+  const { policy, vector } = engine.bucket(name);
+  // A read barrier brings a leader bucket up to date.
+  if (policy.usesConsensus) return 0;
+  const remoteVector = peer.vectors.get(name);
+  return remoteVector ? remoteVector.minus(vector).count() : 0;
 }
 
 /** Waits as long as missing writes and definitions arrive. Returns the peers that still have more of them. */
@@ -171,23 +187,22 @@ async function waitForWrites(
   peers: readonly PeerResponse[],
   isSelected: BucketFilter,
 ): Promise<PeerResponse[]> {
-  const countMissing = (peer: PeerResponse): number =>
-    listBuckets(engine, peer, isSelected).reduce((sum, name) => {
-      if (!isReplicated(engine, peer, name)) {
-        return sum + Number(isUnknownToCatalog(engine, name) && !isPlain(engine, name));
-      }
-      const { policy, vector } = engine.bucket(name);
-      return sum + (policy.usesConsensus ? 0 : (peer.vectors.get(name)?.minus(vector).count() ?? 0));
-    }, 0);
-  // Count polls, not elapsed time, so that a pause of this process does not end the wait.
-  for (let least = Infinity, stalledMs = 0; ; stalledMs += POLL_MS) {
+  const countMissing = (peer: PeerResponse): number => {
+    const names = listBuckets(engine, peer, isSelected);
+    return names.reduce((sum, name) => sum + countMissingWrites(engine, peer, name), 0);
+  };
+  let fewestMissing = Infinity;
+  let stalledMs = 0;
+  for (;;) {
     if (engine.state.error) throw engine.state.error;
     const missing = peers.reduce((sum, peer) => sum + countMissing(peer), 0);
-    if (missing < least) {
-      least = missing;
+    if (missing < fewestMissing) {
+      fewestMissing = missing;
       stalledMs = 0;
     }
     if (missing === 0 || stalledMs >= MAX_STALL_MS) return peers.filter((peer) => countMissing(peer) > 0);
     await sleep(POLL_MS);
+    // Count polls, not elapsed time, so that a pause of this process does not end the wait.
+    stalledMs += POLL_MS;
   }
 }

@@ -27,21 +27,21 @@ export async function takeConsistentCut(
 ): Promise<BackupSnapshots> {
   const exists = (name: BucketName): boolean => existsInScope(dependencies, scope, name);
   const cut = new Set<BucketName>();
-  for (let failures = 0; ;) {
+  let failures = 0;
+  for (;;) {
     try {
-      const snapshots = await takeSnapshots(
-        dependencies,
-        scope,
-        [...cut].filter(exists),
-        PAUSES_MS[failures],
-      );
+      const paused = [...cut].filter(exists);
+      const snapshots = await takeSnapshots(dependencies, scope, paused, PAUSES_MS[failures]);
       const unpaused = listPartnered(snapshots, exists).filter((name) => !cut.has(name));
       if (unpaused.length === 0) return snapshots;
       snapshots.close();
       for (const name of unpaused) cut.add(name);
     } catch (error) {
       if (toRumeurError(error).code !== 'BUCKET_UNAVAILABLE') throw error;
-      if (allowInconsistent) return { ...(await takeSnapshots(dependencies, scope, [])), inconsistent: true };
+      if (allowInconsistent) {
+        const snapshots = await takeSnapshots(dependencies, scope, []);
+        return { ...snapshots, inconsistent: true };
+      }
       failures++;
       if (failures === PAUSES_MS.length) throw error;
       await sleep(RETRY_MS);
@@ -51,11 +51,13 @@ export async function takeConsistentCut(
 
 /** Lists each bucket of the snapshots that has partners, and those partners. */
 function listPartnered({ sources }: BackupSnapshots, exists: (name: BucketName) => boolean): BucketName[] {
-  return sources
-    .flatMap(({ buckets }) => buckets)
-    .map(({ name, partners = [] }) => [name, ...partners].filter(exists))
-    .filter((group) => group.length > 1)
-    .flat();
+  const buckets = sources.flatMap((source) => source.buckets);
+  const partnered: BucketName[] = [];
+  for (const { name, partners = [] } of buckets) {
+    const group = [name, ...partners].filter(exists);
+    if (group.length > 1) partnered.push(...group);
+  }
+  return partnered;
 }
 
 function existsInScope(

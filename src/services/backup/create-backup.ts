@@ -49,9 +49,12 @@ export async function* createBackup(
   const { local, parts, sources, inconsistent } = snapshots;
   try {
     const found = buildHeader(dependencies, sources, trustStore);
-    const unconfirmed = [...new Set([...found.unconfirmed, ...(selected ? [] : listMissing(found))])];
+    // A part lacks the other buckets on purpose.
+    const missing = selected ? [] : listMissing(found);
+    const unconfirmed = [...new Set([...found.unconfirmed, ...missing])];
     const header = { ...found, unconfirmed, ...(inconsistent && { inconsistent }) };
-    yield* writeBackup(header, appendParts(readGroups(local, header), header, parts));
+    const localGroups = readGroups(local, header);
+    yield* writeBackup(header, appendParts(localGroups, header, parts));
   } catch (error) {
     throw local.state.error ?? error;
   } finally {
@@ -78,18 +81,18 @@ function buildHeader(
     unconfirmed: sources.flatMap((source) => source.unconfirmed).map(toUserName),
     catalog: listStatements(dependencies),
     buckets,
-    sections: trustStore
-      ? {
-          [TRUST_SECTION]: JSON.stringify({
-            self: trustStore.self,
-            records: trustStore.records.map(({ json }) => json),
-          }),
-        }
-      : {},
+    sections: buildSections(trustStore),
   };
 }
 
-function listStatements({ engine: { placement }, config }: BackupDependencies): CatalogStatement[] {
+function buildSections(trustStore: TrustStore | undefined): BackupHeader['sections'] {
+  if (!trustStore) return {};
+  const records = trustStore.records.map(({ json }) => json);
+  return { [TRUST_SECTION]: JSON.stringify({ self: trustStore.self, records }) };
+}
+
+function listStatements({ engine, config }: BackupDependencies): CatalogStatement[] {
+  const { placement } = engine;
   const { catalog } = placement;
   const definitions = catalog.list().map((current) => {
     // The higher revision replaces the signed definition, which a backup with keys contains too. No former
@@ -102,12 +105,14 @@ function listStatements({ engine: { placement }, config }: BackupDependencies): 
   });
   // Without its delete, a bucket of the config would exist again after a rebuild. A sharded bucket has its
   // own id, and the configs of other peers may still declare the name without shards.
-  const deletes = Object.entries(config.buckets).flatMap(([name, bucket]) =>
-    [...new Set([CONFIG_ID, toConfigRef(name, bucket).id])].map(
-      (id) => ({ kind: 'delete', name, id }) as const,
-    ),
-  );
-  return [...definitions, ...deletes.filter((one) => catalog.isDeleted(one))];
+  const deletes: CatalogStatement[] = [];
+  for (const [name, bucket] of Object.entries(config.buckets)) {
+    const ids = new Set([CONFIG_ID, toConfigRef(name, bucket).id]);
+    for (const id of ids) {
+      if (catalog.isDeleted({ name, id })) deletes.push({ kind: 'delete', name, id });
+    }
+  }
+  return [...definitions, ...deletes];
 }
 
 async function* appendParts(
@@ -127,29 +132,31 @@ async function* readGroups(
   { buckets, snapshot, state }: LocalSnapshot,
   header: BackupHeader,
 ): AsyncIterable<EntryGroup> {
-  let until = 0;
+  let sliceEndsAt = 0;
   const pause = async (): Promise<void> => {
     await nextTurn();
-    until = performance.now() + SLICE_MS;
+    sliceEndsAt = performance.now() + SLICE_MS;
   };
-  for (const { name: bucket } of buckets.filter((one) => header.buckets.includes(one))) {
+  const included = buckets.filter((bucket) => header.buckets.includes(bucket));
+  for (const { name: bucket } of included) {
     let entries: Entry[] = [];
-    let bytes: number = 0;
+    let bytes = 0;
     for (const cells of snapshot.read(bucket)) {
       if (state.error) throw state.error;
       for (const cell of cells) {
         // The entries of one key are in different frames on disk. Read each of them only once, by copying it.
-        for (const entry of cell.length === 1 ? cell : cell.map(sealEntry)) {
+        const cellEntries = cell.length === 1 ? cell : cell.map(sealEntry);
+        for (const entry of cellEntries) {
           entries.push(entry);
           bytes += estimateSize(entry);
         }
-        if (cell.length > 1 && performance.now() > until) await pause();
+        if (cell.length > 1 && performance.now() > sliceEndsAt) await pause();
         if (bytes <= 2 * TARGET_FRAME_BYTES) continue;
         yield { bucket, entries };
         entries = [];
         bytes = 0;
       }
-      if (performance.now() > until) await pause();
+      if (performance.now() > sliceEndsAt) await pause();
       // Prefer to end a group with a stored frame, because the writer can then reuse that frame's bytes.
       if (bytes < TARGET_FRAME_BYTES / 2) continue;
       yield { bucket, entries };

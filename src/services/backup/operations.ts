@@ -40,8 +40,11 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     uses: ['backupStreams'],
     handler: async (caller, _args, options) => {
       // An HTTP caller has no lasting connection, so only the idle timeout ends its backup.
-      const disconnected = (caller.watches ?? options.buckets) && caller.disconnectSignal?.();
-      return { value: await caller.services.backupStreams.startDownload(options, disconnected) };
+      const isPeerRequest = options.buckets !== undefined;
+      const hasConnection = caller.watches !== undefined || isPeerRequest;
+      const disconnected = hasConnection ? caller.disconnectSignal?.() : undefined;
+      const { backupStreams } = caller.services;
+      return { value: await backupStreams.startDownload(options, disconnected) };
     },
   }),
   defineOperation({
@@ -54,8 +57,9 @@ export const BACKUP_OPERATIONS: readonly Operation[] = [
     resource: 'everything',
     http: { method: 'POST', path: '/backups/{id}/read' },
     uses: ['backupStreams'],
-    handler: async ({ services }, [id]) => ({
-      value: await (await services.backupStreams.loadDownloads()).read(id),
-    }),
+    handler: async ({ services }, [id]) => {
+      const downloads = await services.backupStreams.loadDownloads();
+      return { value: await downloads.read(id) };
+    },
   }),
 ];

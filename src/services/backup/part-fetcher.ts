@@ -60,7 +60,9 @@ export class PartFetcher implements BackupParts {
       part: this.#openPart(holder).catch(() => undefined),
     }));
     buckets.push(name);
-    if ((await part)?.header.buckets.some((bucket) => bucket.name === name) === true) return { value: null };
+    const opened = await part;
+    const supplied = opened?.header.buckets ?? [];
+    if (supplied.some((bucket) => bucket.name === name)) return { value: null };
     // This error makes the router try another holder.
     throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder has not supplied the bucket');
   }
@@ -91,12 +93,15 @@ export class PartFetcher implements BackupParts {
 
   async *#download(channel: Channel, buckets: readonly BucketName[]): AsyncIterable<Uint8Array> {
     const options: object = { buckets };
-    const { id } = (await channel.call<ReplyOf<'startBackup'>>(this.#caller, 'startBackup', [], options))
-      .value;
-    for (let done = false, silenceMs = 0; !done;) {
+    const started = await channel.call<ReplyOf<'startBackup'>>(this.#caller, 'startBackup', [], options);
+    const { id } = started.value;
+    let done = false;
+    let silenceMs = 0;
+    while (!done) {
       const askedAt = performance.now();
-      const page = (await channel.call<ReplyOf<'readBackup'>>(this.#caller, 'readBackup', [id], {})).value;
-      silenceMs = page.data === '' ? silenceMs + performance.now() - askedAt : 0;
+      const { value: page } = await channel.call<ReplyOf<'readBackup'>>(this.#caller, 'readBackup', [id], {});
+      if (page.data === '') silenceMs += performance.now() - askedAt;
+      else silenceMs = 0;
       if (silenceMs > MAX_SILENCE_MS) {
         throw new RumeurError('TIMEOUT', 'a holder has stopped sending its buckets');
       }

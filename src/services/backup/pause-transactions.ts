@@ -27,12 +27,13 @@ export async function whilePaused<T>(
   const id = nanoid();
   const pauseFor = (durationMs: number): Promise<number[]> =>
     Promise.all(buckets.map((bucket) => sendPause(dependencies, bucket, id, durationMs)));
+  const resume = (): Promise<number[]> => pauseFor(0);
   // Find all leaders first, so that no bucket stays paused while another one holds an election.
-  await pauseFor(0);
+  await resume();
   try {
     const before = await pauseFor(pauseMs);
     const result = await work();
-    const after = await pauseFor(0);
+    const after = await resume();
     const changed = buckets.find((_, i) => before[i] !== after[i]);
     if (changed !== undefined) {
       throw createCutError(changed, `its leader changed, or the snapshots took more than ${pauseMs} ms`);
@@ -40,7 +41,7 @@ export async function whilePaused<T>(
     return result;
   } catch (error) {
     // If this fails too, the pauses expire.
-    await Promise.allSettled([pauseFor(0)]);
+    await Promise.allSettled([resume()]);
     throw error;
   }
 }

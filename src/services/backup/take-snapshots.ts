@@ -62,8 +62,9 @@ export async function takeSnapshots(
     return await whilePaused(dependencies, cut, pauseMs, async () => {
       const barriers = await takeBarriers(dependencies, (name) => cutNames.has(name));
       await parts.open(defined.filter((name) => cutNames.has(name) && !barriers.served.has(name)));
-      const served = [...caughtUp.served].filter(isOutsideCut).concat(...barriers.served);
-      local = await openLocalSnapshot(dependencies, new Set(served));
+      const servedOutsideCut = [...caughtUp.served].filter(isOutsideCut);
+      const served = new Set([...servedOutsideCut, ...barriers.served]);
+      local = await openLocalSnapshot(dependencies, served);
       const unconfirmed = caughtUp.unconfirmed.filter(isOutsideCut).concat(barriers.unconfirmed);
       const sources = [
         { unreachable: caughtUp.unreachable, unconfirmed, buckets: local.buckets },
@@ -110,12 +111,15 @@ async function openLocalSnapshot(
 }
 
 function findReadError(
-  { engine: { state }, consensus }: BackupDependencies,
+  { engine, consensus }: BackupDependencies,
   served: ReadonlySet<string>,
 ): RumeurError | undefined {
+  const { state } = engine;
   if (!state.isComplete) return createRecoveringError();
+  if (state.error) return state.error;
   const leaderBuckets = [...consensus.buckets.values()].filter(({ name }) => served.has(name));
-  return state.error ?? leaderBuckets.find(({ readError }) => readError)?.readError;
+  const unreadable = leaderBuckets.find(({ readError }) => readError);
+  return unreadable?.readError;
 }
 
 function describeBucket(

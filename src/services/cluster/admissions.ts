@@ -27,7 +27,7 @@ export class Admissions {
 
   invite({
     ttlMs = DEFAULT_INVITATION_TTL_MS,
-    url: given,
+    url: requestedUrl,
     role = 'admin',
     labels = {},
   }: InviteOptions): InviteResult {
@@ -37,11 +37,17 @@ export class Admissions {
         hint: 'to let peers join unattended at any time, use cluster.secretFile',
       });
     }
-    const url = parsePeerUrl(
-      given ?? this.#ownAddress.advertisedUrl ?? this.#ownAddress.buildUrl(listOwnAddresses()[0]),
-    );
+    const url = parsePeerUrl(requestedUrl ?? this.#getDefaultUrl());
     const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, { role, labels });
-    return { invitation: formatInvitation({ url, key: this.#keyring.trustStore.self, secret }), expiresAt };
+    const invitation = formatInvitation({ url, key: this.#keyring.trustStore.self, secret });
+    return { invitation, expiresAt };
+  }
+
+  #getDefaultUrl(): string {
+    const { advertisedUrl } = this.#ownAddress;
+    if (advertisedUrl !== null) return advertisedUrl;
+    const [host] = listOwnAddresses();
+    return this.#ownAddress.buildUrl(host);
   }
 
   join(invitation: string, hasWrites: boolean): Promise<JoinResult> {
@@ -57,20 +63,27 @@ export class Admissions {
     linkFingerprints: ReadonlyMap<PeerId | undefined, string | undefined>,
   ): PeerInfo[] {
     const { state } = this.#keyring.trustStore;
-    const known = rows.flatMap((row): PeerInfo[] => {
-      const fingerprint =
-        row.id && (linkFingerprints.has(row.id) ? linkFingerprints.get(row.id) : state.findKey(row.id));
-      if (!fingerprint) return [row];
-      // An evicted peer no longer trusts the members that it admitted, but must show why they refuse it.
-      const isListed =
-        state.isMember(fingerprint) ||
-        row.temporary === true ||
-        state.isEvicted(this.#keyring.trustStore.self);
-      return isListed ? [{ ...row, fingerprint }] : [];
-    });
-    const listed = new Set(known.map(({ fingerprint }) => fingerprint));
-    const unlisted = [...state.members].filter(([fingerprint]) => !listed.has(fingerprint));
-    return [...known, ...unlisted.map(([fingerprint, name]) => ({ ...UNSEEN_MEMBER, name, fingerprint }))];
+    const findFingerprint = (id: PeerId | null): string | undefined => {
+      if (id === null) return undefined;
+      return linkFingerprints.has(id) ? linkFingerprints.get(id) : state.findKey(id);
+    };
+    // An evicted peer no longer trusts the members that it admitted, but must show why they refuse it.
+    const listsAll = state.isEvicted(this.ownKey);
+    const result: PeerInfo[] = [];
+    for (const row of rows) {
+      const fingerprint = findFingerprint(row.id);
+      if (!fingerprint) {
+        result.push(row);
+        continue;
+      }
+      const isTrusted = state.isMember(fingerprint) || row.temporary;
+      if (listsAll || isTrusted) result.push({ ...row, fingerprint });
+    }
+    const listed = new Set(result.map(({ fingerprint }) => fingerprint));
+    for (const [fingerprint, name] of state.members) {
+      if (!listed.has(fingerprint)) result.push({ ...UNSEEN_MEMBER, name, fingerprint });
+    }
+    return result;
   }
 
   /** The fingerprint of the local key. */

@@ -17,18 +17,21 @@ export function toBucketComparison(
 ): BucketComparison {
   const { peer, bucket, outcome, report } = compared;
   const result = classifyResult(outcome, report);
+  const row = peers.find(({ id }) => id === peer);
+  const lag = report?.lag;
+  const examples = report?.examples ?? [];
   return {
     peer,
     name,
-    url: peers.find(({ id }) => id === peer)?.url ?? null,
+    url: row?.url ?? null,
     bucket,
     result,
     reason: explainOutcome(compared),
-    behind: report?.lag?.behind ?? null,
-    ahead: report?.lag?.ahead ?? null,
+    behind: lag?.behind ?? null,
+    ahead: lag?.ahead ?? null,
     blocks: report?.blocks ?? 0,
     differences: report?.differences ?? 0,
-    examples: (report?.examples ?? []).map((difference) => toDifferentWrite(policy, difference)),
+    examples: examples.map((difference) => toDifferentWrite(policy, difference)),
     inconclusive: report?.inconclusive ?? 0,
     roundTrips: report?.roundTrips ?? 0,
     bytes: report?.bytes ?? 0,
@@ -44,13 +47,13 @@ function classifyResult(
   if (outcome !== 'done' || !report?.lag) return 'failed';
   if (report.differences > 0) return 'different';
   const { behind, ahead } = report.lag;
-  return behind + ahead + report.inconclusive > 0 ? 'lagging' : 'equal';
+  const isLagging = behind > 0 || ahead > 0 || report.inconclusive > 0;
+  return isLagging ? 'lagging' : 'equal';
 }
 
 function explainOutcome({ outcome, report }: VerifyResult): string | null {
-  return outcome === 'cancelled'
-    ? `the other peer cancelled the comparison: ${report?.reason ?? ''}`
-    : REASONS[outcome];
+  if (outcome !== 'cancelled') return REASONS[outcome];
+  return `the other peer cancelled the comparison: ${report?.reason ?? ''}`;
 }
 
 const REASONS: Readonly<Record<Exclude<VerifyResult['outcome'], 'cancelled'>, string | null>> = {

@@ -21,6 +21,8 @@ import { pollUntil } from '../../contract/poll-until.js';
 import { compareWithNeighbours } from './compare-with-neighbours.js';
 
 const LINK_CHECK_INTERVAL_MS = 20;
+/** A `verify` request without a bucket compares all of them. */
+const ALL_BUCKETS = {};
 
 /** The dependencies of `ClusterService`. */
 export interface ClusterDependencies {
@@ -66,7 +68,9 @@ export class ClusterService {
   getPeers(): PeerInfo[] {
     const { inspector } = this.#engine;
     const rows = inspector.peers();
-    return this.#dependencies.admissions?.addFingerprints(rows, inspector.linkFingerprints()) ?? rows;
+    const { admissions } = this.#dependencies;
+    if (!admissions) return rows;
+    return admissions.addFingerprints(rows, inspector.linkFingerprints());
   }
 
   /** @throws `ARGUMENT_INVALID` for an invalid url, or the url of this peer */
@@ -137,20 +141,26 @@ export class ClusterService {
   async verify(peer: string | undefined, stored?: readonly BucketName[]): Promise<BucketComparison[]> {
     const engine = this.#engine;
     const target = peer === undefined ? {} : { target: this.#resolveOther(peer) };
-    const held = stored?.filter((name) => engine.placement.getCopyState(name));
-    // Without any local copy, `engine.bucket` throws an error that names the bucket.
-    const selectors = (held?.length === 0 ? stored : held)?.map((name) => ({
-      bucket: engine.bucket(name).name,
-    }));
+    const selectors = stored ? this.#selectCopies(stored) : [ALL_BUCKETS];
     const comparisons: VerifyResult[] = [];
-    for (const selector of selectors ?? [{}]) {
-      comparisons.push(...(await engine.request({ kind: 'verify', ...target, ...selector })).comparisons);
+    for (const selector of selectors) {
+      const reply = await engine.request({ kind: 'verify', ...target, ...selector });
+      comparisons.push(...reply.comparisons);
     }
     const peers = this.getPeers();
-    return comparisons.map((one) => {
-      const policy = engine.buckets().find((known) => known.name === one.bucket)?.policy;
-      return toBucketComparison(one, policy, engine.inspector.identifyPeer(one.peer), peers);
+    return comparisons.map((comparison) => {
+      const bucket = engine.buckets().find(({ name }) => name === comparison.bucket);
+      const remote = engine.inspector.identifyPeer(comparison.peer);
+      return toBucketComparison(comparison, bucket?.policy, remote, peers);
     });
+  }
+
+  #selectCopies(stored: readonly BucketName[]): { bucket: BucketName }[] {
+    const engine = this.#engine;
+    const held = stored.filter((name) => engine.placement.getCopyState(name));
+    // Without any local copy, `engine.bucket` throws an error that names the bucket.
+    const names = held.length > 0 ? held : stored;
+    return names.map((name) => ({ bucket: engine.bucket(name).name }));
   }
 
   /**
@@ -159,13 +169,14 @@ export class ClusterService {
    * @throws `NOT_FOUND`, `ARGUMENT_INVALID`
    */
   resolvePeer(peer: string): string {
-    // In a secure cluster, the key of a replaced peer is still listed under the name of its successor.
     const rows = this.getPeers();
-    const names = new Set([this.#dependencies.name, ...rows.map(({ id, name }) => id && name)]);
-    return this.#resolveAmong(
-      rows.filter(({ id, name }) => id !== null || name !== peer || !names.has(name)),
-      peer,
-    );
+    const hasIdentifiedRow = rows.some(({ id, name }) => id !== null && name === peer);
+    const isNameInUse = hasIdentifiedRow || peer === this.name;
+    if (!isNameInUse) return this.#resolveAmong(rows, peer);
+    // In a secure cluster, the key of a replaced peer is still listed under the name of its successor.
+    const isReplacedKey = ({ id, name }: PeerInfo): boolean => id === null && name === peer;
+    const currentRows = rows.filter((row) => !isReplacedKey(row));
+    return this.#resolveAmong(currentRows, peer);
   }
 
   #resolveAmong(rows: readonly PeerInfo[], peer: string): string {

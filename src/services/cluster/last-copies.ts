@@ -27,13 +27,15 @@ export function findLastCopies(placement: PlacementView, peer: string, name: str
     const holders = listCompleteHolders(placement, stored);
     return holders.length === 1 && holders[0] === peer;
   };
-  const found = placement.catalog.list().flatMap((definition) => {
-    const { length } = listStoredNames(definition).filter(isLastCopy);
+  const found: { label: string; text: string }[] = [];
+  for (const definition of placement.catalog.list()) {
+    const count = listStoredNames(definition).filter(isLastCopy).length;
+    if (count === 0) continue;
     const hasConflict = placement.findBuckets(definition.name).length > 1;
     const label = hasConflict ? toQualifiedName(definition) : definition.name;
-    const shards = definition.shards === undefined ? '' : ` (${length} of ${definition.shards} shards)`;
-    return length === 0 ? [] : { label, text: `'${label}'${shards}` };
-  });
+    const shards = definition.shards === undefined ? '' : ` (${count} of ${definition.shards} shards)`;
+    found.push({ label, text: `'${label}'${shards}` });
+  }
   if (found.length === 0) return null;
   const texts = found.map(({ text }) => text).sort();
   return {

@@ -6,6 +6,8 @@ import { defineOperation, type Operation } from '../define-operation.js';
 import { PEER_ROLES } from '../../model/security/role.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
+import type { BucketComparison } from '../../contract/schemas/status.js';
+import type { ResolvedBucket } from '../placement/bucket-names.js';
 
 const ADDRESS = defineArgument({
   name: 'url',
@@ -22,6 +24,18 @@ const INVITATION = defineArgument({
   schema: () => z.string(),
   secret: true,
 });
+
+/** Replaces the stored name in each comparison with the user's name of the bucket, and adds the shard. */
+function toUserNames(comparisons: BucketComparison[], buckets: ResolvedBucket[]): BucketComparison[] {
+  const names = new Map<string, Partial<BucketComparison>>();
+  for (const { uniqueName, stored } of buckets) {
+    for (const [shard, name] of stored.entries()) {
+      const shardFields = stored.length > 1 ? { shard, shards: stored.length } : {};
+      names.set(name, { bucket: uniqueName, ...shardFields });
+    }
+  }
+  return comparisons.map((comparison) => ({ ...comparison, ...names.get(comparison.bucket) }));
+}
 
 export const CLUSTER_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -43,7 +57,8 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
     uses: ['cluster'],
     handler: async ({ services }, [url], { wait = false }) => {
       await services.cluster.addPeer(String(url));
-      return { value: wait ? await services.cluster.waitForLink(String(url)) : null };
+      if (!wait) return { value: null };
+      return { value: await services.cluster.waitForLink(String(url)) };
     },
   }),
   defineOperation({
@@ -119,13 +134,7 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       if (peer !== undefined) comparisons = await cluster.verify(peer, shards);
       else if (shards) comparisons = await verifyBucket(caller, shards);
       else comparisons = await verifyAllBuckets(caller);
-      const names = new Map<string, object>();
-      for (const { uniqueName, stored } of placement.list()) {
-        for (const [shard, name] of stored.entries()) {
-          names.set(name, { bucket: uniqueName, ...(stored.length > 1 && { shard, shards: stored.length }) });
-        }
-      }
-      return { value: comparisons.map((one) => ({ ...one, ...names.get(one.bucket) })) };
+      return { value: toUserNames(comparisons, placement.list()) };
     },
   }),
   defineOperation({

@@ -56,11 +56,16 @@ export class PeerRemoval {
     const { inspector } = this.#engine;
     const { admissions } = this.#dependencies;
     admissions?.checkAdmin();
-    const row = this.#dependencies.getPeers().find((one) => getPeerTarget(one) === resolved);
+    const row = this.#dependencies.getPeers().find((peer) => getPeerTarget(peer) === resolved);
     const id = isId(resolved) ? (resolved as PeerId) : this.#findMember(resolved);
-    const key = row?.fingerprint ?? (id && admissions?.findKey(id));
-    const name = row?.name ?? (id && inspector.identifyPeer(id).name);
-    if (!name || (id ?? key) === undefined) {
+    let key = row?.fingerprint;
+    let name = row?.name;
+    if (id !== undefined) {
+      key ??= admissions?.findKey(id);
+      name ??= inspector.identifyPeer(id).name;
+    }
+    const hasIdentity = id !== undefined || key !== undefined;
+    if (!name || !hasIdentity) {
       throw new RumeurError('NOT_FOUND', `no peer has ever connected as '${resolved}'`, {
         hint: 'getPeers lists the known peers. To forget an address, remove it without evicting',
       });
@@ -71,24 +76,29 @@ export class PeerRemoval {
       if (!replacedMembers.some((member) => member.id === id)) admissions?.checkKeyIsOptional(name);
       return { id, name, key, row };
     }
-    return { id, name, key: this.isKeyShared(key, id) ? undefined : key, row };
+    // A key that another peer uses must stay valid.
+    if (this.isKeyShared(key, id)) return { id, name, key: undefined, row };
+    return { id, name, key, row };
   }
 
   /** The peer list has no id for a member that only dialled in, and is now disconnected. */
   #findMember(keyOrUrl: string): PeerId | undefined {
     const { admissions } = this.#dependencies;
-    return this.#engine.inspector
-      .listMemberRecords()
-      .findLast(({ id, url }) => url === keyOrUrl || admissions?.findKey(id) === keyOrUrl)?.id;
+    const records = this.#engine.inspector.listMemberRecords();
+    const record = records.findLast(
+      ({ id, url }) => url === keyOrUrl || admissions?.findKey(id) === keyOrUrl,
+    );
+    return record?.id;
   }
 
   /** Whether a peer other than `owner` uses a key, as its successor or a copy of its data directory does. */
   isKeyShared(key: string, owner: PeerId | undefined): boolean {
     const { admissions } = this.#dependencies;
     if (key === admissions?.ownKey && owner !== this.#engine.peerId) return true;
-    const rows = this.#dependencies.getPeers();
-    if (rows.some(({ id, fingerprint }) => fingerprint === key && id !== null && id !== owner)) return true;
-    return this.#engine.inspector.members().some(({ id }) => id !== owner && admissions?.findKey(id) === key);
+    const otherPeers = this.#dependencies.getPeers().filter(({ id }) => id !== null && id !== owner);
+    if (otherPeers.some(({ fingerprint }) => fingerprint === key)) return true;
+    const otherMembers = this.#engine.inspector.members().filter(({ id }) => id !== owner);
+    return otherMembers.some(({ id }) => admissions?.findKey(id) === key);
   }
 
   /**
@@ -96,12 +106,13 @@ export class PeerRemoval {
    * the records that its signer has.
    */
   listUnsynced({ id, key }: RemovalTarget, { silent, diverging }: Survey): NamedPeer[] {
-    if (key === undefined || !this.#dependencies.admissions?.isAdmin(key)) return [];
+    if (key === undefined) return [];
+    if (!this.#dependencies.admissions?.isAdmin(key)) return [];
     return [...silent, ...diverging].filter((member) => member.id !== id);
   }
 
   isRemoved({ id, key }: RemovalTarget): boolean {
-    if (key !== undefined) return this.#dependencies.admissions?.isEvicted(key) === true;
+    if (key !== undefined) return this.#dependencies.admissions?.isEvicted(key) ?? false;
     return id !== undefined && this.#engine.inspector.isBanned(id);
   }
 
@@ -116,27 +127,28 @@ export class PeerRemoval {
 
   /**
    * Removes a peer whatever is lost with it, and returns a warning about that.
-   * @param given what the caller has called the peer
+   * @param reference what the caller has called the peer
    * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for a running voter
    */
-  async evict(resolved: string, given: string): Promise<LastCopyWarning | null> {
+  async evict(resolved: string, reference: string): Promise<LastCopyWarning | null> {
     const found = this.identify(resolved);
     // The key of a listed peer may be stolen, so it is evicted even if other peers use it.
     const target = { ...found, key: found.row?.fingerprint ?? found.key };
     if (target.key !== undefined && target.key === this.#dependencies.admissions?.ownKey) {
-      throw new RumeurError('ARGUMENT_INVALID', `${quote(given)} has the same public key as this peer`, {
+      throw new RumeurError('ARGUMENT_INVALID', `${quote(reference)} has the same public key as this peer`, {
         hint: 'run the eviction on another peer',
       });
     }
     const survey = await this.#dependencies.survey();
     // A fingerprint cannot select the wrong peer, and a thief must not block the eviction by staying a voter.
-    if (given !== target.key) checkNoRunningVoter(target, survey);
-    const lastCopies = target.id && findLastCopies(this.#engine.placement, target.id, target.name);
+    if (reference !== target.key) checkNoRunningVoter(target, survey);
+    const lastCopies = target.id ? findLastCopies(this.#engine.placement, target.id, target.name) : null;
     const warnings = [lastCopies?.warning, this.#describeVoidRecords(target, survey)];
     await this.remove(target);
     warnings.push(await this.#replaceVoter(target, survey));
     const warning = warnings.filter((text) => text !== undefined).join('. Also, ');
-    return warning === '' ? null : { buckets: lastCopies?.buckets ?? [], warning };
+    if (warning === '') return null;
+    return { buckets: lastCopies?.buckets ?? [], warning };
   }
 
   #describeVoidRecords(target: RemovalTarget, survey: Survey): string | undefined {

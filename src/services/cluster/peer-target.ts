@@ -20,28 +20,29 @@ interface MemberName {
  *   name
  */
 export function resolvePeerTarget(
-  given: string,
+  reference: string,
   self: { readonly id: PeerId; readonly name: string; readonly url: string },
   peers: readonly PeerInfo[],
   members: readonly MemberName[] = [],
 ): string {
-  if (isId(given)) return given;
-  const holder = peers.find(({ fingerprint }) => fingerprint === given);
+  if (isId(reference)) return reference;
+  const holder = peers.find(({ fingerprint }) => fingerprint === reference);
   if (holder) return getPeerTarget(holder);
-  const sameName = peers.filter(({ name }) => name === given);
-  checkUnique(given, sameName.map(getPeerTarget));
+  const sameName = peers.filter(({ name }) => name === reference);
+  checkUnique(reference, sameName.map(getPeerTarget));
   if (sameName[0]) return getPeerTarget(sameName[0]);
-  if (given === self.name) return self.id;
-  const member = findMember(given, members);
+  if (reference === self.name) return self.id;
+  const member = findMember(reference, members);
   if (member) return member;
-  if (PEER_NAME.test(given)) {
+  if (PEER_NAME.test(reference)) {
     const hint = 'getPeers lists the known peers';
-    throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(given)}`, { hint });
+    throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(reference)}`, { hint });
   }
-  const url = parsePeerUrl(given);
+  const url = parsePeerUrl(reference);
   const exactMatch = peers.find((peer) => peer.url === url);
-  if (!exactMatch && isSameAddress(url, self.url)) return self.id;
-  const match = exactMatch ?? peers.find((peer) => peer.url !== null && isSameAddress(url, peer.url));
+  if (exactMatch) return getPeerTarget(exactMatch);
+  if (isSameAddress(url, self.url)) return self.id;
+  const match = peers.find((peer) => peer.url !== null && isSameAddress(url, peer.url));
   return match ? getPeerTarget(match) : url;
 }
 
@@ -50,7 +51,8 @@ function findMember(name: string, members: readonly MemberName[]): PeerId | unde
   const named = members.filter((member) => member.name === name);
   const current = named.filter(({ isEvicted }) => !isEvicted).map(({ id }) => id);
   checkUnique(name, current);
-  return current[0] ?? named.at(-1)?.id;
+  if (current.length > 0) return current[0];
+  return named.at(-1)?.id;
 }
 
 function checkUnique(name: string, targets: readonly string[]): void {

@@ -57,11 +57,14 @@ export function checkInMemoryVotersAreGone(
   survey: Survey,
   { name, initialHolder, initialVoters }: BucketDefinition,
 ): void {
-  const known = inspector.peers().flatMap(({ id, temporary }) => (id === null || temporary ? [] : id));
+  const candidates = new Set<PeerId>();
+  for (const { id, temporary } of inspector.peers()) {
+    if (id !== null && !temporary) candidates.add(id);
+  }
   // The initial holder of a rebuilt bucket belongs to the lost cluster.
   const isRebuilt = initialVoters !== undefined;
-  if (!isRebuilt) known.push(initialHolder);
-  const silent = [...new Set(known)]
+  if (!isRebuilt) candidates.add(initialHolder);
+  const silent = [...candidates]
     .filter((id) => !survey.hasResponded(id) && !inspector.hasMemberRecord(id))
     .map((id) => ({ id, name: inspector.identifyPeer(id).name ?? id }));
   if (silent.length === 0) return;
@@ -82,7 +85,8 @@ export function checkQuorumIsLost(survey: Survey, self: PeerId, stored: BucketNa
   for (const { id, name } of survey.running) {
     const report = survey.getLeadership(id, stored);
     if (!report || survey.isLinked(self, id)) continue;
-    if (report.role === 'leader' && report.failureTolerance >= 0) {
+    const hasQuorum = report.failureTolerance >= 0;
+    if (report.role === 'leader' && hasQuorum) {
       throw new RumeurError('INVALID_STATE', `${name} leads bucket '${bucket}', so no recovery is needed`, {
         hint: `this peer has no link to ${name}; add one with addPeer`,
       });

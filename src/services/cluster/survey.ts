@@ -64,7 +64,9 @@ export class Survey {
   /** Whether two ids name the same peer, or the first peer reports a working link to the second. */
   isLinked(from: PeerId, to: PeerId): boolean {
     if (from === to) return true;
-    return this.#responses.get(from)?.status.links.some(({ peer }) => peer === to) === true;
+    const response = this.#responses.get(from);
+    if (!response) return false;
+    return response.status.links.some(({ peer }) => peer === to);
   }
 
   /** Returns `undefined` if the peer is silent, has no copy, or may not replicate its copy. */
@@ -83,7 +85,8 @@ export class Survey {
   /** Returns what one holder reports about a leader bucket. */
   getLeadership(peer: PeerId, stored: BucketName): Leadership | undefined {
     if (!this.getCopyState(peer, stored)) return undefined;
-    return this.#responses.get(peer)?.status.buckets[stored]?.leadership;
+    const bucket = this.#responses.get(peer)?.status.buckets[stored];
+    return bucket?.leadership;
   }
 
   /** Returns the most recent report about each leader bucket that a responding peer holds, by stored name. */
@@ -93,8 +96,8 @@ export class Survey {
       for (const stored of Object.keys(status.buckets) as BucketName[]) {
         const leadership = this.getLeadership(id as PeerId, stored);
         if (!leadership) continue;
-        const known = latest.get(stored);
-        if (!known || isMoreRecent(leadership, known)) latest.set(stored, leadership);
+        const previous = latest.get(stored);
+        if (!previous || isMoreRecent(leadership, previous)) latest.set(stored, leadership);
       }
     }
     return latest;
@@ -112,8 +115,8 @@ export class Survey {
   }
 }
 
-function isMoreRecent(report: Leadership, other: Leadership): boolean {
-  if (report.commitIndex !== other.commitIndex) return report.commitIndex > other.commitIndex;
+function isMoreRecent(report: Leadership, previous: Leadership): boolean {
+  if (report.commitIndex !== previous.commitIndex) return report.commitIndex > previous.commitIndex;
   return report.role === 'leader';
 }
 

@@ -13,9 +13,10 @@ export const VERIFY_COPY = definePeerOperation({
   options: pickOptions('bucket'),
   access: 'read',
   uses: ['cluster'],
-  handler: async ({ services: { cluster } }, _args, options) => {
+  handler: async ({ services }, _args, options) => {
+    const { cluster } = services;
     const comparisons = await cluster.verify(undefined, [getBucket(options) as BucketName]);
-    return { value: comparisons.map((one) => ({ ...one, comparedAt: cluster.name })) };
+    return { value: comparisons.map((comparison) => ({ ...comparison, comparedAt: cluster.name })) };
   },
 });
 
@@ -37,13 +38,20 @@ export async function verifyBucket(
   const errors = await Promise.all(
     shards.map(async (stored) => (isLocal(stored) ? undefined : probeHolder(caller, stored))),
   );
-  if (errors[0] && !errors.includes(undefined)) throw errors[0];
+  const [firstError] = errors;
+  const isAnyReachable = errors.includes(undefined);
+  if (firstError && !isAnyReachable) throw firstError;
   const comparisons: BucketComparison[] = [];
   for (const [index, stored] of shards.entries()) {
     const error = errors[index];
-    if (error) comparisons.push(describeFailure(caller, stored, error));
-    else if (isLocal(stored)) comparisons.push(...(await cluster.verify(undefined, [stored])));
-    else comparisons.push(...(await verifyAtHolder(caller, stored)));
+    if (error) {
+      comparisons.push(describeFailure(caller, stored, error));
+      continue;
+    }
+    const compared = isLocal(stored)
+      ? await cluster.verify(undefined, [stored])
+      : await verifyAtHolder(caller, stored);
+    comparisons.push(...compared);
   }
   return comparisons;
 }
@@ -64,8 +72,8 @@ export async function verifyAllBuckets(
     const errors = await Promise.all(remote.map((name) => probeHolder(caller, name)));
     for (const [index, name] of remote.entries()) {
       const error = errors[index];
-      if (error) comparisons.push(describeFailure(caller, name, error));
-      else comparisons.push(...(await verifyAtHolder(caller, name)));
+      const compared = error ? [describeFailure(caller, name, error)] : await verifyAtHolder(caller, name);
+      comparisons.push(...compared);
     }
   }
   return comparisons;

@@ -14,7 +14,9 @@ export const isShard = (stored: BucketName): boolean => parseStoredName(stored).
 /** In a minority, this peer cannot distinguish a dead peer from one that runs behind a partition. */
 export function checkMajority({ responsive, silent }: Survey, target: NamedPeer): void {
   const absent = silent.filter(({ id }) => id !== target.id);
-  if (absent.length === 0 || leavesMajority(responsive.length + absent.length, absent.length)) return;
+  if (absent.length === 0) return;
+  const remaining = responsive.length + absent.length;
+  if (leavesMajority(remaining, absent.length)) return;
   throw new RumeurError(
     'INVALID_STATE',
     `a majority of the remaining members must confirm that ${target.name} is down, but this peer cannot reach ${formatPeerNames(absent)}`,
@@ -26,8 +28,9 @@ export function checkMajority({ responsive, silent }: Survey, target: NamedPeer)
 export function checkRecordsKnown(survey: Survey, target: NamedPeer, unsynced: readonly NamedPeer[]): void {
   if (unsynced.length === 0) return;
   const isInTransit = unsynced.every(({ id }) => survey.hasResponded(id));
+  const code = isInTransit ? 'CATCHING_UP' : 'INVALID_STATE';
   throw new RumeurError(
-    isInTransit ? 'CATCHING_UP' : 'INVALID_STATE',
+    code,
     `${target.name} may have signed tokens, admissions or bucket changes that reached only ${formatPeerNames(unsynced)}`,
     { hint: SILENT_HINT },
   );
@@ -104,7 +107,9 @@ export function checkOtherAdmin(
   { responsive, silent }: Survey,
   self: NamedPeer,
 ): void {
-  if (![...responsive, ...silent].some(({ id }) => placement.getRole(id) === 'member')) return;
+  const members = [...responsive, ...silent];
+  const hasMemberRole = members.some(({ id }) => placement.getRole(id) === 'member');
+  if (!hasMemberRole) return;
   if (placement.getRole(self.id) !== 'admin') return;
   if (responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'admin')) return;
   throw new RumeurError('INVALID_STATE', `${self.name} is the last running admin of the cluster`, {

@@ -11,8 +11,11 @@ const getPath = ({ dataDir }: Config): string => join(dataDir, 'decommissioned')
 
 /** Returns the stage that the data directory has reached, or `undefined` for a peer in service. */
 export async function readDecommissionStage(config: Config): Promise<DecommissionStage | undefined> {
-  const text = config.storage === 'memory' ? undefined : await readIfExists(getPath(config));
-  return text === undefined ? undefined : (STAGES.find((stage) => stage === text.trim()) ?? 'draining');
+  if (config.storage === 'memory') return undefined;
+  const text = await readIfExists(getPath(config));
+  if (text === undefined) return undefined;
+  // Even a damaged file shows that the decommission has started.
+  return STAGES.find((stage) => stage === text.trim()) ?? 'draining';
 }
 
 /**
@@ -39,15 +42,19 @@ export class DecommissionState {
 
   #apply(stage: DecommissionStage): void {
     this.stage = stage;
-    this.#engine.writeRefusal =
-      stage === 'done'
-        ? new RumeurError('READ_ONLY', 'this peer was decommissioned', {
-            hint: 'use another peer. To join the cluster as a new peer, start with an empty data directory',
-          })
-        : new RumeurError('READ_ONLY', 'this peer is being decommissioned', {
-            hint: 'use another peer. If the decommission was interrupted, run `rumeur <config> decommission` again',
-          });
+    this.#engine.writeRefusal = createWriteRefusal(stage);
     this.#engine.enqueue({ kind: 'retire' });
     if (stage === 'done') this.#engine.enqueue({ kind: 'leave' });
   }
+}
+
+function createWriteRefusal(stage: DecommissionStage): RumeurError {
+  if (stage === 'done') {
+    return new RumeurError('READ_ONLY', 'this peer was decommissioned', {
+      hint: 'use another peer. To join the cluster as a new peer, start with an empty data directory',
+    });
+  }
+  return new RumeurError('READ_ONLY', 'this peer is being decommissioned', {
+    hint: 'use another peer. If the decommission was interrupted, run `rumeur <config> decommission` again',
+  });
 }

@@ -62,9 +62,8 @@ export async function decommission(
 ): Promise<DecommissionProgress> {
   const resolved = dependencies.cluster.resolvePeer(peer);
   const isSelf = resolved === dependencies.engine.peerId;
-  const { steps, ...progress } = await (isSelf
-    ? planRetirement(dependencies)
-    : planRemoval(dependencies, resolved));
+  const planning = isSelf ? planRetirement(dependencies) : planRemoval(dependencies, resolved);
+  const { steps, ...progress } = await planning;
   const remaining = steps.map(({ description }) => description);
   const [next] = steps;
   if (isDryRun || !next) return { ...progress, remaining };
@@ -102,11 +101,14 @@ function planShardMoves(engine: Engine, survey: Survey, self: NamedPeer): Decomm
   return [{ description: 'move its shards to other peers', run: () => moveShards(engine, self) }];
 }
 
-const listOwnShards = ({ placement }: Engine): BucketName[] =>
-  placement.catalog
-    .list()
-    .flatMap(listStoredNames)
-    .filter((stored) => isShard(stored) && (placement.getCopyState(stored) ?? placement.wantsCopy(stored)));
+/** Lists the shards that this peer holds, or is about to fetch. */
+function listOwnShards({ placement }: Engine): BucketName[] {
+  const storedNames = placement.catalog.list().flatMap(listStoredNames);
+  const shards = storedNames.filter(isShard);
+  return shards.filter(
+    (stored) => placement.getCopyState(stored) !== undefined || placement.wantsCopy(stored),
+  );
+}
 
 async function moveShards(engine: Engine, { name }: NamedPeer): Promise<void> {
   engine.enqueue({ kind: 'vacate' });
@@ -114,9 +116,10 @@ async function moveShards(engine: Engine, { name }: NamedPeer): Promise<void> {
     intervalMs: POLL_MS,
     timeoutMs: MAX_STEP_WAIT_MS,
   });
-  const { length } = listOwnShards(engine);
-  if (length === 0) return;
-  throw new RumeurError('CATCHING_UP', `${name} still holds ${length} ${length === 1 ? 'shard' : 'shards'}`, {
+  const count = listOwnShards(engine).length;
+  if (count === 0) return;
+  const noun = count === 1 ? 'shard' : 'shards';
+  throw new RumeurError('CATCHING_UP', `${name} still holds ${count} ${noun}`, {
     hint: 'repeat the command. A shard moves only while all its new holders run; `bucket show` lists them. To cancel, restart this peer',
   });
 }
@@ -145,7 +148,9 @@ async function planRemoval(
   if (removal.isRemoved(found)) {
     return { ...target, steps: await planVoterChanges({ caller, survey, target }) };
   }
-  if (survey.hasResponded(id) || row?.direction || row?.state === 'alive') {
+  const isLinked = Boolean(row?.direction);
+  const isRunning = survey.hasResponded(id) || isLinked || row?.state === 'alive';
+  if (isRunning) {
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
       hint: `run \`rumeur <config> decommission\` with the config of ${name}`,
       details: { url: row?.url ?? null },
@@ -167,13 +172,24 @@ async function handOverAll({ engine, state }: DecommissionDependencies): Promise
   await state.enter('handed-over');
 }
 
-async function evictSelf({ engine, cluster, state, admissions }: DecommissionDependencies): Promise<void> {
+/** Bans the id of this peer, and evicts its key unless another peer uses that key. */
+async function announceEviction({
+  engine,
+  cluster,
+  state,
+  admissions,
+}: DecommissionDependencies): Promise<void> {
   const evictsKey =
     admissions !== undefined && !cluster.removal.isKeyShared(admissions.ownKey, engine.peerId);
-  state.eviction ??= Promise.all([
-    engine.request({ kind: 'evictSelf', evictsKey }),
-    evictsKey && admissions.evict(admissions.ownKey),
-  ]).then(() => state.enter('done'));
+  const evictions: Promise<unknown>[] = [engine.request({ kind: 'evictSelf', evictsKey })];
+  if (evictsKey) evictions.push(admissions.evict(admissions.ownKey));
+  await Promise.all(evictions);
+  await state.enter('done');
+}
+
+async function evictSelf(dependencies: DecommissionDependencies): Promise<void> {
+  const { state } = dependencies;
+  state.eviction ??= announceEviction(dependencies);
   await waitAtMost(state.eviction, MAX_STEP_WAIT_MS).catch((error: unknown) => {
     state.eviction = undefined;
     throw error;
@@ -186,7 +202,9 @@ async function evictSelf({ engine, cluster, state, admissions }: DecommissionDep
 }
 
 function describeLoss(engine: Engine, { id, name }: NamedPeer): string {
-  const { behind = 0, asOf } = engine.inspector.replication().peers.find((peer) => peer.id === id) ?? {};
+  const { peers } = engine.inspector.replication();
+  const lag = peers.find((peer) => peer.id === id);
+  const { behind = 0, asOf } = lag ?? {};
   const since = asOf ? ` Its last known state is from ${new Date(asOf.at).toISOString()}.` : '';
   return (
     `${name} is unreachable and cannot hand over its writes. Writes that reached no other peer are lost.` +

@@ -28,11 +28,13 @@ interface VoterChangeContext {
  */
 export async function planVoterChanges(context: VoterChangeContext): Promise<DecommissionStep[]> {
   const { survey, target } = context;
-  // A running peer also stays until each of its other buckets has a leader. The election may need its vote,
-  // and a quorum recovery may need its copy.
-  const affected = [...survey.listLeaderBuckets()]
-    .filter(([, { voters }]) => voters.length > 0)
-    .filter(([stored, report]) => isVoter(report, target.id) || survey.getCopyState(target.id, stored));
+  const affected = [...survey.listLeaderBuckets()].filter(([stored, report]) => {
+    if (report.voters.length === 0) return false;
+    if (isVoter(report, target.id)) return true;
+    // A running peer also stays until each of its other buckets has a leader. The election may need its vote,
+    // and a quorum recovery may need its copy.
+    return survey.getCopyState(target.id, stored) !== undefined;
+  });
   for (const [stored, report] of affected) checkQuorum(survey, stored, report);
   const steps = await Promise.all(affected.map(([stored]) => planChange(context, stored)));
   return steps.flat();
@@ -133,7 +135,9 @@ function chooseVoters(
     .filter(({ id }) => assigned.includes(id) && !isVoter(leadership, id))
     .filter(({ id }) => !leader || survey.isLinked(id, leader.id))
     .sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  const voters = [...leadership.voters.filter(({ id }) => id !== target.id), ...spares.slice(0, 1)];
+  const voters: NamedPeer[] = leadership.voters.filter(({ id }) => id !== target.id);
+  const [replacement] = spares;
+  if (replacement) voters.push(replacement);
   if (voters.length === 0) {
     throw new RumeurError('INVALID_STATE', `${target.name} is the last voter of bucket '${bucket}'`, {
       hint: 'first connect another permanent peer that stores this bucket on disk',

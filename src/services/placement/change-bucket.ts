@@ -7,7 +7,7 @@ import type {
   UpdateBucketOptions,
 } from '../../contract/types/buckets.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
+import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.js';
@@ -32,33 +32,17 @@ export async function createBucket(
   options: CreateBucketOptions,
 ): Promise<BucketDetails> {
   const { engine, placement } = caller.services;
-  const { policy = 'lww', on = [], shards, replicas, voters, forward } = options;
+  const { policy = 'lww', on = [], shards, replicas, voters = DEFAULT_VOTERS, forward = true } = options;
   const { usesConsensus } = getPolicy(policy);
-  if (!isBucketName(name) || isSystemBucket(name)) {
-    throw invalidArgument(
-      isBucketName(name) ? `the bucket name '${name}' is reserved` : 'the bucket name is not valid',
-      'use 1 to 64 characters from a-z, 0-9, _ and -, and start with a letter or a digit',
-    );
-  }
-  if (usesConsensus && shards !== undefined) {
-    throw invalidArgument('a leader bucket cannot be sharded', 'create several leader buckets instead');
-  }
-  if (!usesConsensus && (voters ?? forward) !== undefined) {
-    throw invalidArgument('the options "voters" and "forward" require the policy `leader`');
-  }
-  if (shards === undefined && replicas !== undefined) throw createReplicasError();
+  checkCreateOptions(name, options);
   // The config of another member may declare the name. The new bucket would conflict with it there.
-  if (placement.find(name).length > 0 || engine.placement.listCopies(name).length > 0) {
+  const isDeclaredElsewhere = engine.placement.listCopies(name).length > 0;
+  if (placement.find(name).length > 0 || isDeclaredElsewhere) {
     throw createExistsError(name);
   }
-  const change = {
-    do: 'create' as const,
-    name,
-    policy,
-    on: [...on],
-    ...(shards !== undefined && { shards, replicas }),
-    ...(usesConsensus && { voters: voters ?? DEFAULT_VOTERS, forward: forward ?? true }),
-  };
+  const sharding = shards === undefined ? {} : { shards, replicas };
+  const voting = usesConsensus ? { voters, forward } : {};
+  const change = { do: 'create' as const, name, policy, on: [...on], ...sharding, ...voting };
   const { definition } = await engine.request({ kind: 'changeBucket', change });
   const qualified = toQualifiedName(definition);
   await waitUntilUsable(caller, qualified, usesConsensus);
@@ -67,8 +51,26 @@ export async function createBucket(
   return placement.show(qualified);
 }
 
-const hasJoiningHolder = ({ placement }: BucketDetails): boolean =>
-  placement.some(({ holders }) => holders.some(({ reachable, state }) => reachable && state !== 'serving'));
+function checkCreateOptions(name: string, options: CreateBucketOptions): asserts name is BucketName {
+  const { policy = 'lww', shards, replicas, voters, forward } = options;
+  const { usesConsensus } = getPolicy(policy);
+  const hint = 'use 1 to 64 characters from a-z, 0-9, _ and -, and start with a letter or a digit';
+  if (!isBucketName(name)) throw invalidArgument('the bucket name is not valid', hint);
+  if (isSystemBucket(name)) throw invalidArgument(`the bucket name '${name}' is reserved`, hint);
+  if (usesConsensus && shards !== undefined) {
+    throw invalidArgument('a leader bucket cannot be sharded', 'create several leader buckets instead');
+  }
+  const hasLeaderOptions = voters !== undefined || forward !== undefined;
+  if (hasLeaderOptions && !usesConsensus) {
+    throw invalidArgument('the options "voters" and "forward" require the policy `leader`');
+  }
+  if (shards === undefined && replicas !== undefined) throw createReplicasError();
+}
+
+function hasJoiningHolder({ placement }: BucketDetails): boolean {
+  const holders = placement.flatMap((shard) => shard.holders);
+  return holders.some(({ reachable, state }) => reachable && state !== 'serving');
+}
 
 /** Repeats a scan until it succeeds. A scan needs every shard, and a linearizable one needs a leader. */
 async function waitUntilUsable(
@@ -80,7 +82,8 @@ async function waitUntilUsable(
   const options = { bucket, limit: 1, ...(hasLeader && { consistency: 'linearizable' as const }) };
   let lastError: RumeurError | undefined;
   const isUsable = async (): Promise<boolean> => {
-    const isServed = placement.show(bucket).placement.every(({ holders }) => holders.some(isAvailable));
+    const shards = placement.show(bucket).placement;
+    const isServed = shards.every(({ holders }) => holders.some(isAvailable));
     try {
       await LIST_KEYS.run(caller, [], options);
       return true;
@@ -102,22 +105,23 @@ async function waitUntilUsable(
 
 export async function updateBucket(
   { cluster, engine, placement }: Pick<Services, 'cluster' | 'engine' | 'placement'>,
-  given: string,
+  userName: string,
   options: UpdateBucketOptions & Pick<CreateBucketOptions, 'policy' | 'shards'>,
 ): Promise<BucketDetails> {
-  const { name, id, policy, definition, stored } = placement.resolve(given);
-  const { everywhere = false, on = everywhere ? [] : undefined, replicas, recover = false } = options;
-  const changesPolicy = (options.policy ?? policy.name) !== policy.name;
-  if (changesPolicy || (options.shards ?? definition?.shards) !== definition?.shards) {
-    throw new RumeurError(
-      'INVALID_STATE',
-      `the ${changesPolicy ? 'policy' : 'number of shards'} of bucket '${given}' cannot be changed`,
-      { hint: 'create another bucket, and copy the data with `export` and `import`' },
-    );
+  const { name, id, policy, definition, stored } = placement.resolve(userName);
+  const { everywhere = false, replicas, recover = false } = options;
+  if (options.policy !== undefined && options.policy !== policy.name) {
+    throw createImmutableError('policy', userName);
   }
+  if (options.shards !== undefined && options.shards !== definition?.shards) {
+    throw createImmutableError('number of shards', userName);
+  }
+  let on = options.on?.slice();
+  if (everywhere) on ??= [];
   if (everywhere && on?.length !== 0) throw invalidArgument('pass either "on" or "everywhere", not both');
   if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
-  if (!on && replicas === undefined && !recover) {
+  const changesSomething = on !== undefined || replicas !== undefined || recover;
+  if (!changesSomething) {
     throw invalidArgument('the update changes nothing', 'pass "on", "everywhere", "replicas" or "recover"');
   }
   if (recover) {
@@ -127,18 +131,18 @@ export async function updateBucket(
       checkInMemoryVotersAreGone(engine, survey, definition);
     }
   }
-  const change = { do: 'update' as const, name, id, on: on && [...on], replicas, recover };
+  const change = { do: 'update' as const, name, id, on, replicas, recover };
   await engine.request({ kind: 'changeBucket', change });
   return placement.show(toQualifiedName(change));
 }
 
 export async function deleteBucket(
   caller: Caller<StepService | 'kv' | 'placement'>,
-  given: string,
+  userName: string,
   { dryRun = false, force = false }: DeleteBucketOptions,
 ): Promise<BucketIdentity> {
   const { engine, placement } = caller.services;
-  const bucket = placement.resolve(given);
+  const bucket = placement.resolve(userName);
   const { name, id } = bucket;
   if (name === DEFAULT_BUCKET && id === CONFIG_ID) {
     throw new RumeurError('INVALID_STATE', 'the bucket `default` cannot be deleted');
@@ -153,6 +157,11 @@ export async function deleteBucket(
   await engine.request({ kind: 'changeBucket', change });
   return identifyBucket(bucket);
 }
+
+const createImmutableError = (setting: string, bucket: string): RumeurError =>
+  new RumeurError('INVALID_STATE', `the ${setting} of bucket '${bucket}' cannot be changed`, {
+    hint: 'create another bucket, and copy the data with `export` and `import`',
+  });
 
 const createExistsError = (name: string): RumeurError =>
   new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists in this cluster`, {

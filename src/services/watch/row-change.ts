@@ -36,14 +36,14 @@ export function toRowChange(
   if (isInternalRecordKey(entry.key)) return undefined;
   const bucket = toUserName(stored);
   if (policy.storesMembers) {
-    const { key, member } = splitMemberKey(entry.key);
+    const { key, member: setMember } = splitMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
     return {
       bucket,
       key,
       value: null,
       ...formatWriteId(entry),
-      member: { name: member, added: hasLive(cell) },
+      member: { name: setMember, added: hasLive(cell) },
     };
   }
   const { key } = entry;

@@ -26,6 +26,12 @@ import {
 
 /** How often the peer checks the schedule, and how long it waits for a competing lease to arrive. */
 const TICK_MS = 1000;
+/** A lease is renewed this often within its duration, so that one late renewal does not end it. */
+const RENEWALS_PER_LEASE = 3;
+const MIN_LEASE_MS = RENEWALS_PER_LEASE * TICK_MS;
+/** The renewal time of a released lease. */
+const RELEASED = 0;
+const SERIES_ID_BYTES = 4;
 /** A backup that transfers no bytes for this long has failed, for example on a hung network file system. */
 const MAX_STALL_MS = 600_000;
 /** How long `close` waits for an interrupted backup to remove its partial file. */
@@ -93,7 +99,7 @@ export class BackupScheduler {
       isTemporary: config.temporary,
       startedAt: this.#startedAt,
       everyMs: schedule.everyMs,
-      leaseMs: Math.max(config.gossip.pingTimeoutMs, 3 * TICK_MS),
+      leaseMs: Math.max(config.gossip.pingTimeoutMs, MIN_LEASE_MS),
     };
   }
 
@@ -117,7 +123,8 @@ export class BackupScheduler {
     this.#startedAt = Math.min(this.#startedAt, engine.now());
     const { store, sync } = status.health();
     // A peer that has not caught up may lack both data and the record of the last backup.
-    if ((store ?? sync) !== undefined || !isDue(records, this.#self, engine.now())) {
+    const isReady = store === undefined && sync === undefined;
+    if (!isReady || !isDue(records, this.#self, engine.now())) {
       this.#dueSince = undefined;
       return false;
     }
@@ -129,38 +136,34 @@ export class BackupScheduler {
     const { engine } = this.#dependencies;
     const { peer, leaseMs } = this.#self;
     const renew = (at = engine.now()): Promise<void> => this.#write(toOps({ lease: { peer, at } }));
-    const newSeries = randomBytes(4).toString('hex');
+    const newSeries = randomBytes(SERIES_ID_BYTES).toString('hex');
     this.#dueSince = undefined;
     if (readSeries(engine.state.view) === undefined) await this.#write([toSeriesOp(newSeries, engine.now())]);
     await renew();
     await sleep(TICK_MS, undefined, { signal: this.#closing.signal, ref: false });
     if (!isDue(this.#read(), this.#self, engine.now())) return;
     // A lease that cannot be renewed or released expires. At worst, that causes one additional backup.
-    const timer = setInterval(() => void renew().catch(() => undefined), leaseMs / 3).unref();
+    const renewInBackground = (): void => void renew().catch(() => undefined);
+    const timer = setInterval(renewInBackground, leaseMs / RENEWALS_PER_LEASE).unref();
     try {
-      await this.#runGuarded((guard, signal) =>
-        this.#backUp(readSeries(engine.state.view) ?? newSeries, guard, signal),
-      );
+      await this.#runGuarded((guard, signal) => {
+        const seriesId = readSeries(engine.state.view) ?? newSeries;
+        return this.#backUp(seriesId, guard, signal);
+      });
     } finally {
       clearInterval(timer);
-      await renew(0).catch(() => undefined);
+      await renew(RELEASED).catch(() => undefined);
     }
   }
 
   async #backUp(seriesId: string, guard: StreamGuard, signal: AbortSignal): Promise<void> {
-    const { engine, config, schedule, status, createBackup, onLog } = this.#dependencies;
+    const { engine, config, schedule, createBackup, onLog } = this.#dependencies;
     const at = Math.floor(engine.now());
     const target = await openTarget(schedule.to, signal);
     const series = new BackupSeries(target, config.cluster.name, seriesId);
-    const { placement } = engine;
-    // This peer does not know the key counts of the buckets that it does not serve.
-    const isEmpty =
-      placement.catalog
-        .list()
-        .flatMap(listStoredNames)
-        .every((name) => placement.getCopyState(name) === 'serving') &&
-      Object.values(status.status().buckets).every(({ keys }) => keys === 0);
-    if (isEmpty && this.#read().success?.isEmpty !== true) await series.requireNoBackups();
+    const isEmpty = this.#isClusterEmpty();
+    const wasEmpty = this.#read().success?.isEmpty;
+    if (isEmpty && !wasEmpty) await series.requireNoBackups();
     // Partial files go first, because they may fill the disk. A failure here must not prevent the backup.
     await series.removePartial(at, schedule.everyMs).catch((error: unknown) => {
       const message = `cannot remove partial backups: ${toRumeurError(error).message}`;
@@ -170,9 +173,21 @@ export class BackupScheduler {
     await this.#write(toOps({ success: { peer: engine.peerId, at, isEmpty } }));
     const location = target.locate(name);
     const gaps = [...header.unreachable, ...header.unconfirmed].join(', ');
-    const message = `stored and verified ${location}${gaps && `; it may lack the latest writes of ${gaps}`}`;
-    onLog({ level: gaps ? 'warn' : 'info', event: 'backup-succeeded', message, fields: { location } });
+    const level = gaps === '' ? 'info' : 'warn';
+    let message = `stored and verified ${location}`;
+    if (gaps !== '') message += `; it may lack the latest writes of ${gaps}`;
+    onLog({ level, event: 'backup-succeeded', message, fields: { location } });
     await series.deleteOldest(name, schedule.keep, engine.now());
+  }
+
+  #isClusterEmpty(): boolean {
+    const { engine, status } = this.#dependencies;
+    const { placement } = engine;
+    const storedNames = placement.catalog.list().flatMap(listStoredNames);
+    // This peer does not know the key counts of the buckets that it does not serve.
+    if (storedNames.some((name) => placement.getCopyState(name) !== 'serving')) return false;
+    const { buckets } = status.status();
+    return Object.values(buckets).every(({ keys }) => keys === 0);
   }
 
   /** Runs `work`. Once the peer closes or the work stalls, `signal` aborts and the guarded streams throw. */
@@ -189,13 +204,14 @@ export class BackupScheduler {
         attempt.abort(this.#stall);
         reject(this.#stall);
       }, MAX_STALL_MS).unref();
-      work(async function* (bytes) {
+      async function* guard(bytes: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
         for await (const chunk of bytes) {
           signal.throwIfAborted();
           timer.refresh();
           yield chunk;
         }
-      }, signal)
+      }
+      work(guard, signal)
         .finally(() => {
           clearTimeout(timer);
           this.#stall = undefined;
@@ -206,7 +222,8 @@ export class BackupScheduler {
 
   async #reportFailure({ code, message: reason, hint }: RumeurError): Promise<void> {
     const { engine, config, onLog } = this.#dependencies;
-    const text = `${code} at ${config.name}: ${reason}${hint === undefined ? '' : `; ${hint}`}`;
+    let text = `${code} at ${config.name}: ${reason}`;
+    if (hint !== undefined) text += `; ${hint}`;
     const failure = {
       peer: engine.peerId,
       at: Math.floor(engine.now()),
@@ -227,9 +244,9 @@ export class BackupScheduler {
     // Like a stored record, a failure from before the clock was set back must not postpone backups.
     if (this.#failure && this.#failure.at > latest) this.#failure = undefined;
     const failure = this.#failure;
-    return failure && failure.at > (this.#stored.failure?.at ?? 0)
-      ? { ...this.#stored, failure }
-      : this.#stored;
+    const storedFailureAt = this.#stored.failure?.at ?? 0;
+    if (failure && failure.at > storedFailureAt) return { ...this.#stored, failure };
+    return this.#stored;
   }
 
   #write(ops: readonly PutOp[]): Promise<void> {

@@ -13,6 +13,8 @@ import type { StoreView } from '../../../replica/state/store-interface.js';
 /** The keys contain no slash, so they cannot collide with those of writer tables. */
 const PREFIX = 'backup:';
 const SERIES_PREFIX = `${PREFIX}series:`;
+/** The key of a series ends with its id, which has eight hexadecimal digits. */
+const SERIES_ID = /[0-9a-f]{8}$/;
 const MAX_RETRY_MS = 300_000;
 export const MAX_MESSAGE_LENGTH = 500;
 
@@ -29,13 +31,14 @@ export type ScheduleRecords = { [Name in keyof typeof RECORDS]?: z.output<(typeo
 
 /** Skips a record that is malformed or later than `latest`, so that it cannot postpone backups. */
 export function readRecords(view: StoreView, latest: number): ScheduleRecords {
-  const entries = Object.entries(RECORDS).flatMap(([name, schema]) => {
-    const { data } = schema.safeParse(
-      JSON.parse(view.get(WRITERS_BUCKET, PREFIX + name)[0]?.value ?? 'null'),
-    );
-    return data && data.at <= latest ? [[name, data] as const] : [];
-  });
-  return Object.fromEntries(entries);
+  const records: ScheduleRecords = {};
+  for (const [name, schema] of Object.entries(RECORDS)) {
+    const [entry] = view.get(WRITERS_BUCKET, PREFIX + name);
+    const json = entry?.value ?? 'null';
+    const { data } = schema.safeParse(JSON.parse(json));
+    if (data && data.at <= latest) Object.assign(records, { [name]: data });
+  }
+  return records;
 }
 
 export const toOps = (records: ScheduleRecords): PutOp[] =>
@@ -47,7 +50,9 @@ export const toOps = (records: ScheduleRecords): PutOp[] =>
  */
 export function readSeries(view: StoreView): string | undefined {
   const [cell] = view.cells(WRITERS_BUCKET, { prefix: SERIES_PREFIX });
-  return cell && /[0-9a-f]{8}$/.exec(getCellKey(cell))?.[0];
+  if (!cell) return undefined;
+  const match = SERIES_ID.exec(getCellKey(cell));
+  return match?.[0];
 }
 
 export const toSeriesOp = (series: string, now: number): PutOp => ({
@@ -56,8 +61,11 @@ export const toSeriesOp = (series: string, now: number): PutOp => ({
 });
 
 /** Returns the last failure, unless a backup that started later has succeeded. */
-export const findOpenFailure = ({ success, failure }: ScheduleRecords): ScheduleRecords['failure'] =>
-  failure && failure.at >= (success?.at ?? 0) ? failure : undefined;
+export function findOpenFailure({ success, failure }: ScheduleRecords): ScheduleRecords['failure'] {
+  if (!failure) return undefined;
+  const successAt = success?.at ?? 0;
+  return failure.at >= successAt ? failure : undefined;
+}
 
 export interface Candidate {
   readonly peer: string;
@@ -71,10 +79,14 @@ export interface Candidate {
 
 /** Whether a backup is due and no other peer is taking it. */
 export function isDue({ lease, success, failure }: ScheduleRecords, self: Candidate, now: number): boolean {
-  if (lease && lease.peer !== self.peer && now < lease.at + self.leaseMs) return false;
+  const isLeased = lease !== undefined && now < lease.at + self.leaseMs;
+  if (isLeased && lease.peer !== self.peer) return false;
   if (success && now < success.at + self.everyMs) return false;
+  if (!failure) return true;
   // A restarted peer retries at once, because the operator may have corrected its config.
-  return !failure || failure.at < self.startedAt || now >= failure.at + Math.min(self.everyMs, MAX_RETRY_MS);
+  if (failure.at < self.startedAt) return true;
+  const retryMs = Math.min(self.everyMs, MAX_RETRY_MS);
+  return now >= failure.at + retryMs;
 }
 
 /**
@@ -82,14 +94,19 @@ export function isDue({ lease, success, failure }: ScheduleRecords, self: Candid
  * which keeps the backups in one directory. A peer that has just failed goes after the others, and temporary
  * peers go last.
  */
-export function getDelayMs(
-  records: ScheduleRecords,
-  { peer, isTemporary, leaseMs, startedAt }: Candidate,
-): number {
+export function getDelayMs(records: ScheduleRecords, self: Candidate): number {
+  let turn = goesFirst(records, self) ? 0 : 1;
+  // Permanent peers use the first two turns.
+  if (self.isTemporary) turn += 2;
+  return turn * self.leaseMs;
+}
+
+function goesFirst(records: ScheduleRecords, { peer, startedAt }: Candidate): boolean {
   const failure = findOpenFailure(records);
+  if (failure) {
+    const hasJustFailed = failure.peer === peer && failure.at >= startedAt;
+    return !hasJustFailed;
+  }
   const { success } = records;
-  const isFirst = failure
-    ? failure.peer !== peer || failure.at < startedAt
-    : (success?.peer ?? peer) === peer;
-  return leaseMs * (Number(!isFirst) + 2 * Number(isTemporary));
+  return success === undefined || success.peer === peer;
 }
