@@ -15,7 +15,7 @@ import { writeDocs } from './report/docs-report.js';
 import { describeMachine, BackgroundLoad, getInstalledVersion } from './harness/machine-info.js';
 import { HELP, parseOptions, type BenchOptions } from './harness/options.js';
 import type { Variant } from './systems/bench-peer.js';
-import { findLibraryEntry } from './systems/rumeur.js';
+import { findLibraryEntry } from './systems/rumeur-peer.js';
 import { ALL_ROWS, planRun } from './harness/plan.js';
 import { ROWS, formatResultTable } from './report/result-table.js';
 import {
@@ -28,7 +28,7 @@ import {
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
 import { churn } from './scenarios/core/churn.js';
 import { cliGet } from './scenarios/core/cli-get.js';
-import { events } from './scenarios/core/socketio.js';
+import { events } from './scenarios/core/events.js';
 import { http } from './scenarios/core/http.js';
 import { latency } from './scenarios/core/latency.js';
 import { leader } from './scenarios/core/leader.js';
@@ -38,15 +38,31 @@ import { scale } from './scenarios/core/scale.js';
 import type { BenchScenario, BenchVerdict } from './scenarios/core/scenario.js';
 import { overwrite, threeWriters, write, writeTtl } from './scenarios/core/write.js';
 import { getServerVersion, isRival, RIVALS } from './systems/servers/rivals.js';
-import { SYSTEM_NAMES } from './systems/systems.js';
+import { SYSTEM_NAMES } from './systems/system-names.js';
 
 const SCENARIOS: readonly BenchScenario[] = [
-  ...[write, writeTtl, threeWriters, overwrite, read, ycsb, latency, catchUp, joinManyWriters, leader],
-  ...[cliGet, limits, scale, http, events, churn],
+  write,
+  writeTtl,
+  threeWriters,
+  overwrite,
+  read,
+  ycsb,
+  latency,
+  catchUp,
+  joinManyWriters,
+  leader,
+  cliGet,
+  limits,
+  scale,
+  http,
+  events,
+  churn,
 ];
 const CLIENT_PACKAGES: Partial<Record<Variant, string>> = { redis: 'ioredis', nats: '@nats-io/kv' };
 /** The `statfs` type of Linux's tmpfs. */
 const TMPFS = 0x01021994;
+/** By shell convention, 128 plus the signal number. */
+const SIGTERM_EXIT_CODE = 143;
 
 const printNote = (text: string): void => void process.stderr.write(`bench: ${text}\n`);
 
@@ -70,9 +86,8 @@ export async function main(argv: readonly string[]): Promise<number> {
   const rows = evaluateAll(ALL_ROWS, results);
   const verdicts = listVerdicts(results);
   const notes = verdicts.flatMap(({ lines }) => lines);
-  process.stdout.write(
-    options.json ? `${JSON.stringify({ ...results, rows })}\n` : formatReport(results, notes),
-  );
+  if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows })}\n`);
+  else process.stdout.write(formatReport(results, notes));
   if (options.keep) saveBudget(rows);
   if (options.report) writeDocs(results, notes);
   if (options.check) {
@@ -80,7 +95,8 @@ export async function main(argv: readonly string[]): Promise<number> {
     failures.push(...listRegressions(rows, readBudget()));
   }
   failures.forEach(printNote);
-  return failures.length === 0 && verdicts.every(({ passed }) => passed) ? 0 : 1;
+  const hasPassed = failures.length === 0 && verdicts.every(({ passed }) => passed);
+  return hasPassed ? 0 : 1;
 }
 
 function validate({ only, before, from }: BenchOptions): void {
@@ -123,7 +139,7 @@ async function measure(options: BenchOptions, failures: string[]): Promise<Bench
   const folder = await mkdtemp(join(resolve(options.data ?? tmpdir()), 'rumeur-bench-'));
   if (options.profile !== undefined) await mkdir(options.profile, { recursive: true });
   // Without a handler, SIGTERM would skip the exit handler that kills the servers.
-  process.once('SIGTERM', () => process.exit(143));
+  process.once('SIGTERM', () => process.exit(SIGTERM_EXIT_CODE));
   try {
     await warnIfTmpfs(folder);
     return await runAll(options, folder, failures);
@@ -172,7 +188,11 @@ async function warnIfTmpfs(folder: string): Promise<void> {
 
 /** Returns the verdicts of the scenarios that were run. */
 const listVerdicts = ({ scenarios }: BenchResults): BenchVerdict[] =>
-  SCENARIOS.flatMap(({ name, judge }) => (scenarios[name] && judge?.(scenarios[name].rounds)) ?? []);
+  SCENARIOS.flatMap(({ name, judge }) => {
+    const result = scenarios[name];
+    if (!result || !judge) return [];
+    return [judge(result.rounds)];
+  });
 
 function formatReport(results: BenchResults, notes: readonly string[]): string {
   const others = ['before', 'redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;

@@ -23,7 +23,7 @@ const PROGRAMS = {
       'dist/bench/scenarios/security/main.js',
       'a cluster with security on, compared with security off',
     ],
-    sessions: ['dist/bench/scenarios/sessions.js', 'session reads, compared with connect-redis'],
+    sessions: ['dist/bench/scenarios/web-sessions.js', 'session reads, compared with connect-redis'],
     backup: ['dist/bench/scenarios/backup.js', 'backup and restore, compared with the join of a fresh peer'],
     sharding: ['dist/bench/scenarios/sharding.js', 'a sharded bucket, compared with full replication'],
     connectors: [

@@ -15,11 +15,11 @@ import type {
 import type { StoreView } from '../src/replica/state/store-interface.js';
 import type { Salvage } from '../src/storage/log/salvage.js';
 import { SimTimer } from './sim-timer.js';
-import { type DiskCorruption, SimDisk, type FileCopy } from './disk/disk.js';
+import { type DiskCorruption, SimDisk, type FileCopy } from './disk/sim-disk.js';
 import { DurableState } from './disk/durable-state.js';
 import type { AnnouncementCache, FrameCache } from './shared-caches.js';
 import { SimInbox } from './sim-inbox.js';
-import { SimMemoryStore } from './memory-store.js';
+import { SimMemoryStore } from './sim-memory-store.js';
 import {
   type AcknowledgedWrite,
   listAcknowledged,
@@ -29,7 +29,7 @@ import {
   type SimPeerOptions,
 } from './sim-peer-options.js';
 import { SimLog, type SimStore } from './sim-store.js';
-import type { SimNetwork, NetworkObserver } from './network.js';
+import type { SimNetwork, NetworkObserver } from './sim-network.js';
 
 /** A timer never fires exactly on time, so virtual time always advances. */
 const MIN_TIMER_DELAY_MS = 0.01;

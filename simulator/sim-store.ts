@@ -7,7 +7,7 @@ import { type ReplayResult, Replay } from '../src/storage/log/replay.js';
 import { Salvage } from '../src/storage/log/salvage.js';
 import { chooseIds } from '../src/storage/choose-ids.js';
 import { loadStoredState } from '../src/storage/load-stored-state.js';
-import type { SimDisk } from './disk/disk.js';
+import type { SimDisk } from './disk/sim-disk.js';
 import { type DiskScheduler, SimFileSystem } from './disk/sim-file-system.js';
 
 /** The store of a simulated peer. */

@@ -6,7 +6,7 @@ import { AnnouncementCache, FrameCache } from './shared-caches.js';
 import { equalBytes } from '../src/model/base/bytes.js';
 import { toCutoff } from '../src/replica/state/ttl-hash.js';
 import { YEAR_2100 } from './state-dump.js';
-import { SimNetwork, type NetworkOptions } from './network.js';
+import { SimNetwork, type NetworkOptions } from './sim-network.js';
 import { type SimObserver, SimPeer } from './sim-peer.js';
 import type { InjectedBugs, SimPeerOptions } from './sim-peer-options.js';
 

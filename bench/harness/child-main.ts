@@ -15,8 +15,10 @@ process.on('message', (message) => {
       send({ id, answer });
       if (method === 'close') process.disconnect();
     },
-    (error: unknown) =>
-      send({ id, error: error instanceof Error ? (error.stack ?? error.message) : String(error) }),
+    (error: unknown) => {
+      const stack = error instanceof Error ? error.stack : undefined;
+      send({ id, error: stack ?? String(error) });
+    },
   );
 });
 // Exit explicitly, because a peer that was not closed keeps listening.

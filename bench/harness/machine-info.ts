@@ -2,6 +2,9 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { cpus, release, totalmem, type } from 'node:os';
 import { VERSION } from '../../src/index.js';
+import { readProcessTicks } from './cpu-time.js';
+
+const GIB = 2 ** 30;
 
 /** Describes the machine that ran a benchmark. It omits the host name. */
 export interface MachineInfo {
@@ -18,7 +21,7 @@ export function describeMachine(versions: MachineInfo['versions'] = {}): Machine
   return {
     cpu: cores[0]?.model.trim() ?? process.arch,
     cores: cores.length,
-    memoryGiB: Math.round(totalmem() / 2 ** 30),
+    memoryGiB: Math.round(totalmem() / GIB),
     system: `${type()} ${release().split('-')[0] ?? ''}`,
     node: process.versions.node,
     versions: { rumeur: VERSION, 'socket.io': getInstalledVersion('socket.io'), ...versions },
@@ -30,8 +33,9 @@ export function getInstalledVersion(name: string): string {
   const paths = createRequire(import.meta.url).resolve.paths(name) ?? [];
   for (const path of paths) {
     try {
-      return (JSON.parse(readFileSync(`${path}/${name}/package.json`, 'utf8')) as { version: string })
-        .version;
+      const manifest = readFileSync(`${path}/${name}/package.json`, 'utf8');
+      const { version } = JSON.parse(manifest) as { version: string };
+      return version;
     } catch {
       // The package is not in this folder.
     }
@@ -59,8 +63,11 @@ export class BackgroundLoad {
   share(): number | undefined {
     const end = readCpuTicks();
     if (this.#startTicks === undefined || end === undefined) return undefined;
-    const { all, busy, own } = this.#startTicks;
-    return Math.max(0, end.busy - busy - (end.own - own)) / Math.max(1, end.all - all);
+    const start = this.#startTicks;
+    const busyTicks = end.busy - start.busy;
+    const ownTicks = end.own - start.own;
+    const allTicks = end.all - start.all;
+    return Math.max(0, busyTicks - ownTicks) / Math.max(1, allTicks);
   }
 
   /** Prints a warning if the load was too high for reliable results. */
@@ -75,15 +82,9 @@ export class BackgroundLoad {
 function readCpuTicks(): Ticks | undefined {
   if (process.platform !== 'linux') return undefined;
   const [total = ''] = readFileSync('/proc/stat', 'utf8').split('\n');
-  const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, ...interrupts] = total
-    .split(/\s+/)
-    .slice(1, 9)
-    .map(Number);
-  const busy = interrupts.reduce((sum, part) => sum + part, user + nice + system);
-  const self = readFileSync('/proc/self/stat', 'utf8');
-  // Skip the process name, which is in parentheses. Of the fields after the name, numbers 12 to 15 are utime,
-  // stime, cutime and cstime.
-  const fields = self.slice(self.lastIndexOf(')') + 2).split(' ');
-  const own = fields.slice(11, 15).reduce((sum, part) => sum + Number(part), 0);
-  return { all: busy + idle + waiting, busy, own };
+  const columns = total.split(/\s+/).slice(1).map(Number);
+  const [user = 0, nice = 0, system = 0, idle = 0, waiting = 0, irq = 0, softIrq = 0, steal = 0] = columns;
+  const busy = user + nice + system + irq + softIrq + steal;
+  const { own, children } = readProcessTicks(process.pid);
+  return { all: busy + idle + waiting, busy, own: own + children };
 }

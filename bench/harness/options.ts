@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import type { Variant } from '../systems/bench-peer.js';
 import type { BenchSizes } from '../scenarios/core/scenario.js';
-import { VARIANTS } from '../systems/systems.js';
+import { VARIANTS } from '../systems/system-names.js';
 
 export interface BenchOptions {
   readonly help: boolean;
@@ -60,6 +60,8 @@ What to do with the results:
   --keep              save the ratios to bench/budget.json
 `;
 
+const DEFAULT_ROUNDS = { full: 3, check: 2, quick: 1 };
+
 const FULL: BenchSizes = {
   writes: 100_000,
   latencies: 1000,
@@ -109,17 +111,20 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
       report: { type: 'boolean', default: false },
     },
   });
-  const defaults = values.quick ? QUICK : FULL;
-  const sizes = values.keys === undefined ? defaults : resize(defaults, parsePositive('--keys', values.keys));
-  const defaultRounds = values.quick ? 1 : values.check ? 2 : 3;
+  let sizes = values.quick ? QUICK : FULL;
+  if (values.keys !== undefined) sizes = resize(sizes, parsePositive('--keys', values.keys));
+  let rounds = DEFAULT_ROUNDS.full;
+  if (values.rounds !== undefined) rounds = parsePositive('--rounds', values.rounds);
+  else if (values.quick) rounds = DEFAULT_ROUNDS.quick;
+  else if (values.check) rounds = DEFAULT_ROUNDS.check;
+  if (values.duration !== undefined) {
+    sizes = { ...sizes, durationMs: parsePositive('--duration', values.duration) };
+  }
   return {
     help: values.help,
     json: values.json,
-    rounds: values.rounds === undefined ? defaultRounds : parsePositive('--rounds', values.rounds),
-    sizes:
-      values.duration === undefined
-        ? sizes
-        : { ...sizes, durationMs: parsePositive('--duration', values.duration) },
+    rounds,
+    sizes,
     systems: parseSystems(values.systems, values.before !== undefined),
     before: values.before,
     targets: values.targets,
@@ -153,9 +158,10 @@ function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
   if (!hasBefore && list !== undefined && names.includes('before')) {
     throw new Error("the system 'before' needs --before <folder>");
   }
-  return VARIANTS.filter((name) =>
-    name === 'before' ? hasBefore : name === 'fsync' || names.includes(name),
-  );
+  return VARIANTS.filter((name) => {
+    if (name === 'before') return hasBefore;
+    return name === 'fsync' || names.includes(name);
+  });
 }
 
 function parsePositive(name: string, text: string): number {

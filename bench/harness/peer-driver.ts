@@ -4,6 +4,7 @@ import { canReconnect, type BenchPeer, type BenchPeerSettings } from '../systems
 import { importSystem } from '../systems/import-system.js';
 import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
 import { destroySockets, getWireBytes } from './wire-bytes.js';
+import { readOwnCpuMs } from './cpu-time.js';
 
 /** A range of keys: the indexes `from` to `from + count - 1`, with a one-letter prefix. */
 export interface KeyLoad {
@@ -52,6 +53,8 @@ const BATCH = 1000;
 // reading the baseline peer's counter.
 const POLL_MS = 5;
 const SAMPLES = 200;
+/** One garbage collection does not return all free memory to the system. */
+const COLLECTIONS = 4;
 /** How many operations a caller makes before it lets the event loop run. Embedded reads never do that. */
 const OPERATIONS_PER_TURN = 256;
 
@@ -90,11 +93,11 @@ export class PeerDriver {
   async waitForLinks({ links, withinMs }: { links: number; withinMs: number }): Promise<void> {
     // Poll one peer at a time. Polling all peers continuously would cost more CPU than the work being
     // measured.
-    do {
+    for (;;) {
       for (const peer of this.#peers) await waitForCount('links', () => peer.links(), links, withinMs);
-    } while (
-      (await Promise.all(this.#peers.map(async (peer) => peer.links()))).some((count) => count < links)
-    );
+      const counts = await Promise.all(this.#peers.map(async (peer) => peer.links()));
+      if (counts.every((count) => count >= links)) return;
+    }
   }
 
   /** Destroys all connections, and resolves when each peer has noticed the disconnect. */
@@ -112,14 +115,16 @@ export class PeerDriver {
   async write(load: WriteLoad): Promise<TimeSpan & { written: number }> {
     const { prefix, from, count, inFlight, maxMs, ttlMs, isOverwrite = false } = load;
     const peer = this.#firstPeer;
+    const version = isOverwrite ? 2 : 1;
     let written = 0;
     let limit = count;
     const timer = maxMs === undefined ? undefined : setTimeout(() => (limit = 0), maxMs);
     const worker = async (): Promise<void> => {
       while (written < limit) {
         const position = written++;
-        const index = from + (isOverwrite ? scatter(position, count) : position);
-        const value = buildValue(index, 0, isOverwrite ? 2 : 1);
+        const offset = isOverwrite ? scatter(position, count) : position;
+        const index = from + offset;
+        const value = buildValue(index, 0, version);
         const acknowledged = peer.set(buildKey(prefix, index), value, ttlMs);
         if (acknowledged) await acknowledged;
         // Even if writes are acknowledged synchronously, yield regularly so that the peer can do its socket
@@ -147,8 +152,9 @@ export class PeerDriver {
         operations++;
         if (Math.random() >= readShare) {
           await peer.set(key, buildValue(index, 0, operations));
-        } else if (((await peer.get(key)) as BenchValue | undefined)?.id !== index) {
-          throw new Error(`${key} has an unexpected value`);
+        } else {
+          const value = (await peer.get(key)) as BenchValue | undefined;
+          if (value?.id !== index) throw new Error(`${key} has an unexpected value`);
         }
         if (own % OPERATIONS_PER_TURN === 0) await turn();
       }
@@ -159,7 +165,8 @@ export class PeerDriver {
 
   /** Writes keys in batches. With `overwriteStep`, it writes version 2 of every n-th key instead. */
   async load({ prefix, from, count, overwriteStep }: KeyLoad & { overwriteStep?: number }): Promise<void> {
-    const [step, version] = overwriteStep === undefined ? [1, 1] : [overwriteStep, 2];
+    const step = overwriteStep ?? 1;
+    const version = overwriteStep === undefined ? 1 : 2;
     for (let at = from; at < from + count; at += BATCH * step) {
       const length = Math.min(BATCH, Math.ceil((from + count - at) / step));
       const rows = Array.from({ length }, (_, i) => {
@@ -184,7 +191,8 @@ export class PeerDriver {
     // An odd step samples both overwritten and original keys.
     const step = Math.floor(count / SAMPLES) | 1;
     for (let index = from; index < from + count; index += step) {
-      const version = overwriteStep !== undefined && (index - from) % overwriteStep === 0 ? 2 : 1;
+      const isOverwritten = overwriteStep !== undefined && (index - from) % overwriteStep === 0;
+      const version = isOverwritten ? 2 : 1;
       const value = JSON.stringify(await this.#firstPeer.get(buildKey(prefix, index)));
       if (value !== JSON.stringify(buildValue(index, 0, version))) {
         throw new Error(`${buildKey(prefix, index)} holds ${value}, which is not the last value written`);
@@ -228,13 +236,12 @@ export class PeerDriver {
    * threads and includes kernel time.
    */
   usage(): Promise<ResourceUsage> {
-    const { user, system } = process.cpuUsage();
-    return Promise.resolve({ cpuMs: (user + system) / 1000, wireBytes: getWireBytes() });
+    return Promise.resolve({ cpuMs: readOwnCpuMs(), wireBytes: getWireBytes() });
   }
 
   /** Resident bytes of the process that holds the data, after garbage collection. */
   async memory(): Promise<number> {
-    for (let i = 0; i < 4; i++) {
+    for (let i = 0; i < COLLECTIONS; i++) {
       globalThis.gc?.();
       await wait(100);
     }

@@ -21,20 +21,23 @@ export function planRun(
   { only, systems, check, targets }: Pick<BenchOptions, 'only' | 'systems' | 'check' | 'targets'>,
 ): PlannedScenario[] {
   const isEverything = !check && !targets;
-  const wanted = ALL_ROWS.filter(
-    (row) => isEverything || (check && BUDGET_ROWS.includes(row)) || (targets && row.target !== undefined),
-  );
+  const wanted = ALL_ROWS.filter((row) => {
+    if (isEverything) return true;
+    if (check && BUDGET_ROWS.includes(row)) return true;
+    return targets && row.target !== undefined;
+  });
   return scenarios.flatMap((scenario) => {
     const rows = wanted.filter(
       (row) =>
         row.scenario === scenario.name && systems.includes(row.variant) && systems.includes(row.against),
     );
-    const isDefault =
-      !scenario.isExtra && (rows.length > 0 || (isEverything && scenario.judge !== undefined));
-    if (only.length > 0 ? !only.includes(scenario.name) : !isDefault) return [];
-    const variants = systems.filter(
-      (name) => name === 'fsync' || rows.some(({ variant, against }) => name === variant || name === against),
-    );
+    const isJudged = isEverything && scenario.judge !== undefined;
+    const hasResults = rows.length > 0 || isJudged;
+    const isDefault = hasResults && !scenario.isExtra;
+    const isSelected = only.length > 0 ? only.includes(scenario.name) : isDefault;
+    if (!isSelected) return [];
+    const compared = rows.flatMap(({ variant, against }) => [variant, against]);
+    const variants = systems.filter((name) => name === 'fsync' || compared.includes(name));
     return [{ scenario, variants }];
   });
 }

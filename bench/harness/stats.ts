@@ -1,3 +1,7 @@
+/** From these sizes on, `formatNumber` shows thousands with one decimal, and with none. */
+const MIN_DECIMAL_THOUSANDS = 10_000;
+const MIN_WHOLE_THOUSANDS = 100_000;
+
 /** The median and range of a series of rounds. */
 export interface SeriesSummary {
   readonly median: number;
@@ -11,7 +15,8 @@ export interface SeriesSummary {
  */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? NaN;
+  const index = Math.min(sorted.length - 1, Math.floor(sorted.length * share));
+  return sorted[index] ?? NaN;
 }
 
 /** Returns the median. For an even count, this is the mean of the two middle values. */
@@ -19,7 +24,9 @@ export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length / 2;
   const upper = sorted[Math.floor(middle)] ?? NaN;
-  return Number.isInteger(middle) ? ((sorted[middle - 1] ?? NaN) + upper) / 2 : upper;
+  if (!Number.isInteger(middle)) return upper;
+  const lower = sorted[middle - 1] ?? NaN;
+  return (lower + upper) / 2;
 }
 
 export const summarize = (values: readonly number[]): SeriesSummary => ({
@@ -32,8 +39,8 @@ export const summarize = (values: readonly number[]): SeriesSummary => ({
 export function formatNumber(value: number): string {
   const size = Math.abs(value);
   if (size >= 1_000_000) return `${(value / 1_000_000).toFixed(1)}M`;
-  if (size >= 100_000) return `${Math.round(value / 1000)}k`;
-  if (size >= 10_000) return `${(value / 1000).toFixed(1)}k`;
+  if (size >= MIN_WHOLE_THOUSANDS) return `${Math.round(value / 1000)}k`;
+  if (size >= MIN_DECIMAL_THOUSANDS) return `${(value / 1000).toFixed(1)}k`;
   if (size >= 100) return value.toFixed(0);
   if (size >= 10) return value.toFixed(1);
   return size >= 1 ? value.toFixed(2) : value.toFixed(3);
@@ -41,3 +48,9 @@ export function formatNumber(value: number): string {
 
 export const formatSummary = ({ median, min, max }: SeriesSummary): string =>
   min === max ? formatNumber(median) : `${formatNumber(median)} (${formatNumber(min)}-${formatNumber(max)})`;
+
+export const formatSeries = (values: readonly number[]): string => formatSummary(summarize(values));
+
+export const formatVerdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED');
+
+export const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

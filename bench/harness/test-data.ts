@@ -8,18 +8,25 @@ export interface BenchValue {
   readonly text: string;
 }
 
+/** Two multiplicative hashes make the text of each value look random. */
+const FIRST_HASH = { offset: 1, factor: 2654435761 };
+const SECOND_HASH = { offset: 7, factor: 2246822519 };
+
 export const buildKey = (prefix: string, index: number): string =>
   `${prefix}-${String(index).padStart(14, '0')}`;
 
 export function buildValue(index: number, at = 0, version = 1): BenchValue {
-  const one = hash(index + 1, 2654435761);
-  const two = hash(index + 7, 2246822519);
+  const first = hash(index, FIRST_HASH);
+  const second = hash(index, SECOND_HASH);
   const name = `user-${String(index).padStart(6, '0')}`;
-  return { id: index, name, version, at, text: `${one}${two}${one}${two.slice(2)}` };
+  return { id: index, name, version, at, text: `${first}${second}${first}${second.slice(2)}` };
 }
 
-const hash = (value: number, factor: number): string =>
-  (Math.imul(value, factor) >>> 0).toString(16).padStart(8, '0');
+/** Returns eight hexadecimal digits. */
+function hash(index: number, { offset, factor }: typeof FIRST_HASH): string {
+  const unsigned = Math.imul(index + offset, factor) >>> 0;
+  return unsigned.toString(16).padStart(8, '0');
+}
 
 /** Milliseconds on the system's monotonic clock, which all processes of one machine share. */
 export const now = (): number => Number(process.hrtime.bigint()) / 1e6;

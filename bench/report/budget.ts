@@ -31,7 +31,8 @@ export function saveBudget(rows: readonly ResultRow[]): void {
   const measured = rows
     .filter(({ label }) => BUDGET_ROWS.some((row) => row.label === label))
     .map(({ label, ratio }) => [label, Number(ratio.median.toPrecision(3))] as const);
-  writeFileSync(PATH, `${JSON.stringify({ ...readBudget(), ...Object.fromEntries(measured) }, null, 2)}\n`);
+  const budget = { ...readBudget(), ...Object.fromEntries(measured) };
+  writeFileSync(PATH, `${JSON.stringify(budget, null, 2)}\n`);
 }
 
 /** Returns one line for each row that `--check` could not compare with the budget. */

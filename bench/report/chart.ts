@@ -11,6 +11,9 @@ const PANEL_WIDTH = 360;
 const MARGIN = 12;
 const NAME_WIDTH = 66;
 const BAR_WIDTH = 220;
+const BAR_HEIGHT = 15;
+const TEXT_BASELINE = 12;
+const VALUE_GAP = 5;
 const BAR_PITCH = 20;
 const TITLE_HEIGHT = 24;
 /** The chart has its own background, because the theme of a page can differ from that of the browser. */
@@ -29,7 +32,8 @@ export function formatBarChart(title: string, panels: readonly ChartPanel[]): st
     for (const [i, panel] of row.entries()) {
       shapes.push(`<g transform="translate(${MARGIN + i * PANEL_WIDTH} ${top})">${drawPanel(panel)}</g>`);
     }
-    top += TITLE_HEIGHT + BAR_PITCH * Math.max(...row.map(({ bars }) => bars.length)) + MARGIN;
+    const barCount = Math.max(...row.map(({ bars }) => bars.length));
+    top += TITLE_HEIGHT + BAR_PITCH * barCount + MARGIN;
   }
   const width = COLUMNS * PANEL_WIDTH + MARGIN;
   const size = `width="${width}" height="${top}"`;
@@ -48,10 +52,10 @@ function drawPanel({ title, bars }: ChartPanel): string {
     const y = TITLE_HEIGHT + i * BAR_PITCH;
     const style = i === 0 ? 'a' : 'b';
     return [
-      `<text y="${y + 12}">${name}</text>`,
-      `<rect class="${style}" x="${NAME_WIDTH}" y="${y}" width="${toWidth(median)}" height="15"/>`,
-      `<path d="M${NAME_WIDTH + toWidth(min)} ${y + 7.5}H${NAME_WIDTH + toWidth(max)}"/>`,
-      `<text x="${NAME_WIDTH + toWidth(max) + 5}" y="${y + 12}">${formatNumber(median)}</text>`,
+      `<text y="${y + TEXT_BASELINE}">${name}</text>`,
+      `<rect class="${style}" x="${NAME_WIDTH}" y="${y}" width="${toWidth(median)}" height="${BAR_HEIGHT}"/>`,
+      `<path d="M${NAME_WIDTH + toWidth(min)} ${y + BAR_HEIGHT / 2}H${NAME_WIDTH + toWidth(max)}"/>`,
+      `<text x="${NAME_WIDTH + toWidth(max) + VALUE_GAP}" y="${y + TEXT_BASELINE}">${formatNumber(median)}</text>`,
     ].join('');
   });
   return `<text class="t" y="14">${title}</text>${shapes.join('')}`;

@@ -3,7 +3,7 @@ import type { Variant } from '../systems/bench-peer.js';
 import { formatAlignedTable, type ResultRow } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber, formatSummary, summarize, type SeriesSummary } from '../harness/stats.js';
-import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/systems.js';
+import { ACKNOWLEDGEMENTS, SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** Returns the values of one system, or `undefined` if the system was not measured on this figure. */
 export function summarizeFigure(
@@ -12,52 +12,57 @@ export function summarizeFigure(
   variant: Variant,
 ): SeriesSummary | undefined {
   if (variant !== 'fsync' && !against.includes(variant)) return undefined;
-  const values = scenarios[scenario]?.rounds.flatMap((round) => round[variant]?.[figure] ?? []) ?? [];
+  const rounds = scenarios[scenario]?.rounds ?? [];
+  const values = rounds.map((round) => round[variant]?.[figure]).filter((value) => value !== undefined);
   return values.length === 0 ? undefined : summarize(values);
+}
+
+interface MatrixColumn {
+  readonly title: string;
+  readonly getCell: (figure: ComparedFigure) => SeriesSummary | undefined;
 }
 
 /** Formats a table with a row per figure and a column per system. Omits empty rows and columns. */
 function formatMatrix(
   results: BenchResults,
   figures: readonly ComparedFigure[],
-  columns: readonly (readonly [title: string, cell: (figure: ComparedFigure) => SeriesSummary | undefined])[],
+  columns: readonly MatrixColumn[],
 ): string {
-  const shown = columns.filter(([, cell]) => figures.some(cell));
-  const rows = figures
-    .filter((figure) => shown.some(([, cell]) => cell(figure)))
-    .map((figure) => [
-      fillSizes(figure.label, results.sizes),
-      ...shown.map(([, cell]) => cell(figure)).map((summary) => (summary ? formatSummary(summary) : '')),
-      figure.better,
-    ]);
-  const header = ['figure', ...shown.map(([title]) => title), 'better'];
+  const shown = columns.filter(({ getCell }) => figures.some(getCell));
+  const rows: string[][] = [];
+  for (const figure of figures) {
+    const summaries = shown.map(({ getCell }) => getCell(figure));
+    if (summaries.every((summary) => summary === undefined)) continue;
+    const cells = summaries.map((summary) => (summary ? formatSummary(summary) : ''));
+    rows.push([fillSizes(figure.label, results.sizes), ...cells, figure.better]);
+  }
+  const header = ['figure', ...shown.map(({ title }) => title), 'better'];
   return rows.length === 0 ? '' : formatAlignedTable(header, rows);
 }
 
 /** Formats the values of Rumeur and of the other systems. */
-export const formatValueTable = (results: BenchResults, others: readonly Variant[]): string =>
-  formatMatrix(
-    results,
-    FIGURES.filter(({ against }) => against.some((variant) => others.includes(variant))),
-    (['fsync', ...others] as const).map((variant) => [
-      SYSTEM_NAMES[variant],
-      (figure) => summarizeFigure(results, figure, variant),
-    ]),
-  );
+export function formatValueTable(results: BenchResults, others: readonly Variant[]): string {
+  const figures = FIGURES.filter(({ against }) => against.some((variant) => others.includes(variant)));
+  const variants: Variant[] = ['fsync', ...others];
+  const columns = variants.map((variant): MatrixColumn => ({
+    title: SYSTEM_NAMES[variant],
+    getCell: (figure) => summarizeFigure(results, figure, variant),
+  }));
+  return formatMatrix(results, figures, columns);
+}
 
 /** Formats the ratios of Rumeur to the other systems. */
-export const formatRatioTable = (results: BenchResults, others: readonly Variant[]): string =>
-  formatMatrix(
-    results,
-    FIGURES,
-    others.map((variant) => [
-      `Rumeur / ${SYSTEM_NAMES[variant]}`,
-      (figure) =>
-        figure.against.includes(variant)
-          ? evaluateAll([toRow(figure, variant)], results)[0]?.ratio
-          : undefined,
-    ]),
-  );
+export function formatRatioTable(results: BenchResults, others: readonly Variant[]): string {
+  const columns = others.map((variant): MatrixColumn => ({
+    title: `Rumeur / ${SYSTEM_NAMES[variant]}`,
+    getCell(figure) {
+      if (!figure.against.includes(variant)) return undefined;
+      const [row] = evaluateAll([toRow(figure, variant)], results);
+      return row?.ratio;
+    },
+  }));
+  return formatMatrix(results, FIGURES, columns);
+}
 
 /** Formats what an acknowledgement promises, for Rumeur and each rival that was measured. */
 export function formatPromiseTable({ scenarios }: BenchResults): string {
@@ -97,17 +102,17 @@ export function formatConditions({ date, machine, sizes, scenarios }: BenchResul
   const all = Object.entries(scenarios);
   const seconds = all.reduce((sum, [, scenario]) => sum + scenario.seconds, 0);
   // The rounds of `cli-get` are pairs of commands.
-  const counts = new Set(all.flatMap(([name, { rounds }]) => (name === 'cli-get' ? [] : rounds.length)));
+  const withRounds = all.filter(([name]) => name !== 'cli-get');
+  const counts = new Set(withRounds.map(([, scenario]) => scenario.rounds.length));
   const rounds = [...counts].join(' or ') || String(sizes.gets);
-  return [
+  const lines = [
     `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
     fillSizes('Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.', sizes),
     `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${date}.`,
-    ...all.flatMap(([name, { foreign = 0 }]) =>
-      foreign > MAX_BACKGROUND_LOAD
-        ? `DISTURBED: other programs used ${Math.round(100 * foreign)}% of the CPU during ${name}.`
-        : [],
-    ),
-    '',
-  ].join('\n');
+  ];
+  for (const [name, { foreign = 0 }] of all) {
+    if (foreign <= MAX_BACKGROUND_LOAD) continue;
+    lines.push(`DISTURBED: other programs used ${Math.round(100 * foreign)}% of the CPU during ${name}.`);
+  }
+  return `${lines.join('\n')}\n`;
 }

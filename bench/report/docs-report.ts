@@ -12,7 +12,7 @@ import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
 import { formatResultTable, ROWS } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber } from '../harness/stats.js';
-import { SYSTEM_NAMES } from '../systems/systems.js';
+import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 const RIVALS = ['redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
 /** The systems in the README and in the charts. */
@@ -47,7 +47,8 @@ const selectFigures = (results: BenchResults, paths: readonly string[]): Compare
 export function formatReadmeTable(results: BenchResults): string {
   const rows = selectFigures(results, README_FIGURES).map((figure) => {
     const medians = SYSTEMS.map((variant) => summarizeFigure(results, figure, variant)?.median);
-    const best = Math[figure.better === 'more' ? 'max' : 'min'](...medians.flatMap((value) => value ?? []));
+    const measured = medians.filter((value) => value !== undefined);
+    const best = figure.better === 'more' ? Math.max(...measured) : Math.min(...measured);
     const cells = medians.map((value) => {
       if (value === undefined) return '';
       return value === best ? `**${formatNumber(value)}**` : formatNumber(value);
@@ -103,11 +104,12 @@ export function renderDocs(
     results: [formatResultTable(evaluateAll(ROWS, results)), ...notes].join('\n'),
   };
   const page = 'docs/internals/benchmarks.md';
+  let text = readPage(page);
+  for (const [name, section] of Object.entries(sections)) {
+    text = replaceSection(text, name, removePadding(section));
+  }
   return {
-    [page]: Object.entries(sections).reduce(
-      (text, [name, section]) => replaceSection(text, name, removePadding(section)),
-      readPage(page),
-    ),
+    [page]: text,
     'README.md': replaceSection(readPage('README.md'), 'readme', formatReadmeTable(results)),
     ...Object.fromEntries(charts.map(({ file, svg }) => [`docs/internals/${file}`, svg])),
   };

@@ -1,7 +1,7 @@
 import type { Variant } from '../systems/bench-peer.js';
 import type { RowSpec } from './result-table.js';
 import type { BenchSizes } from '../scenarios/core/scenario.js';
-import { SYSTEM_NAMES } from '../systems/systems.js';
+import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
 export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'better' | 'baseFigure'> {
@@ -70,7 +70,7 @@ export const FIGURES: readonly ComparedFigure[] = [
 /** Returns the row that compares Rumeur with one system on one figure. */
 export function toRow(compared: ComparedFigure, against: Variant): RowSpec {
   const { scenario, figure, baseFigure, better, label, target } = compared;
-  return {
+  const row: RowSpec = {
     scenario,
     figure,
     baseFigure,
@@ -78,8 +78,10 @@ export function toRow(compared: ComparedFigure, against: Variant): RowSpec {
     variant: 'fsync',
     against,
     label: against === 'fsync' ? label : `${label}, to ${SYSTEM_NAMES[against]}`,
-    ...(target?.includes(against) && { target: target[0] }),
   };
+  if (!target) return row;
+  const [ratio, ...targetSystems] = target;
+  return targetSystems.includes(against) ? { ...row, target: ratio } : row;
 }
 
 export const COMPARED_ROWS: readonly RowSpec[] = FIGURES.flatMap((figure) =>

@@ -59,8 +59,10 @@ export function evaluate(spec: RowSpec, rounds: readonly BenchRound[] | undefine
   const pairs = (rounds ?? []).flatMap((round) => {
     const ours = round[spec.variant]?.[spec.figure];
     const theirs = round[spec.against]?.[spec.baseFigure ?? spec.figure];
+    if (ours === undefined || theirs === undefined) return [];
     // With very few keys, the memory of a server may not grow at all. Such a round has no ratio.
-    return ours === undefined || theirs === undefined || theirs === 0 ? [] : [{ ours, theirs }];
+    if (theirs === 0) return [];
+    return [{ ours, theirs }];
   });
   if (pairs.length === 0) return undefined;
   return {

@@ -10,13 +10,14 @@ import { cli, Cluster, type TestPeer } from '../../test/tools/peer-process.js';
 import { findFreePorts } from '../../test/tools/ports.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';
-import { formatSummary, quantile, summarize } from '../harness/stats.js';
+import { formatSeries, formatVerdict, median, quantile } from '../harness/stats.js';
 import { buildKey, buildValue } from '../harness/test-data.js';
 
 const STEPS = ['join', 'backup', 'restore', 'restore-from'] as const;
 /** The goal for each time as a multiple of the join, and for the write p99 as a multiple of normal. */
 const MAX_RATIO = 2;
 const BATCH = 1000;
+const WARM_UP_SHARE = 1 / 3;
 const RSS_EVERY_MS = 50;
 
 const { keys, rounds, idleMs, json } = new Command('npm run bench -- backup')
@@ -33,8 +34,11 @@ type Measurement = Partial<Record<'normalP99' | 'p99' | 'rssBeforeMiB' | 'peakRs
   ms: number;
 };
 
-const readRssMiB = ({ pid }: TestPeer, field = 'VmRSS'): number =>
-  Number(new RegExp(`${field}:\\s*(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024;
+function readRssMiB({ pid }: TestPeer, field = 'VmRSS'): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  const kibibytes = new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1];
+  return Number(kibibytes) / 1024;
+}
 
 async function load(peer: TestPeer): Promise<void> {
   const client = await connect(peer.url);
@@ -45,15 +49,14 @@ async function load(peer: TestPeer): Promise<void> {
   await client.close();
 }
 
-const waitForKeys = (peer: TestPeer): Promise<unknown> =>
-  eventually(
-    `${peer.name} has all keys`,
-    async () => ((await peer.status()).buckets['default']?.keys ?? 0) >= keys,
-    {
-      withinMs: 600_000,
-      everyMs: 25,
-    },
-  );
+function waitForKeys(peer: TestPeer): Promise<unknown> {
+  const hasAllKeys = async (): Promise<boolean> => {
+    const { buckets } = await peer.status();
+    const held = buckets['default']?.keys ?? 0;
+    return held >= keys;
+  };
+  return eventually(`${peer.name} has all keys`, hasAllKeys, { withinMs: 600_000, everyMs: 25 });
+}
 
 /** Starts a peer, and measures the time until it has all keys. */
 async function measureStart(peer: TestPeer): Promise<Measurement> {
@@ -80,7 +83,7 @@ async function measureWrites(peer: TestPeer, work: Promise<unknown>): Promise<nu
 
 /** Runs a CLI command in its own process, while a client writes to the peer. */
 async function measureCommand(peer: TestPeer, folder: string, args: readonly string[]): Promise<Measurement> {
-  await measureWrites(peer, sleep(idleMs / 3));
+  await measureWrites(peer, sleep(idleMs * WARM_UP_SHARE));
   const normalP99 = await measureWrites(peer, sleep(idleMs));
   const samples = [readRssMiB(peer)];
   const timer = setInterval(() => samples.push(readRssMiB(peer)), RSS_EVERY_MS);
@@ -96,8 +99,10 @@ async function measureCommand(peer: TestPeer, folder: string, args: readonly str
 async function runRound(cluster: Cluster) {
   const { folder } = cluster;
   const file = join(folder, 'bench.backup');
-  const configure = async (name: string, peers: string[] = []): Promise<TestPeer> =>
-    cluster.configure(name, { port: (await findFreePorts(1))[0] ?? 0, peers, log: { level: 'error' } });
+  const configure = async (name: string, peers: string[] = []): Promise<TestPeer> => {
+    const [port = 0] = await findFreePorts(1);
+    return cluster.configure(name, { port, peers, log: { level: 'error' } });
+  };
   const source = await configure('source');
   await source.start();
   await load(source);
@@ -132,25 +137,24 @@ const machine = describeMachine();
 if (json) {
   console.log(JSON.stringify({ machine, backgroundLoad: others.share(), keys, results }, null, 2));
 } else {
-  const format = (values: number[]): string =>
-    values.some(Number.isNaN) ? '' : formatSummary(summarize(values));
+  const format = (values: number[]): string => (values.some(Number.isNaN) ? '' : formatSeries(values));
   const rows = STEPS.map((step) => {
     const pick = (field: keyof Measurement): number[] => results.map((result) => result[step][field] ?? NaN);
-    const ratios = [
-      results.map((result) => result[step].ms / result.join.ms),
-      results.map(({ [step]: { p99 = NaN, normalP99 = NaN } }) => p99 / normalP99),
-    ] as const;
-    const isMissed = ratios.some((values) => summarize(values).median > MAX_RATIO);
+    const measurements = results.map((result) => result[step]);
+    const timeRatios = results.map((result) => result[step].ms / result.join.ms);
+    const latencyRatios = measurements.map(({ p99 = NaN, normalP99 = NaN }) => p99 / normalP99);
+    const isMissed = median(timeRatios) > MAX_RATIO || median(latencyRatios) > MAX_RATIO;
+    const verdict = step === 'join' ? '' : formatVerdict(!isMissed);
     const columns = [
       pick('ms'),
-      ratios[0],
+      timeRatios,
       pick('normalP99'),
       pick('p99'),
-      ratios[1],
+      latencyRatios,
       pick('rssBeforeMiB'),
       pick('peakRssMiB'),
     ];
-    return [step, ...columns.map(format), step === 'join' ? '' : isMissed ? 'MISSED' : 'met'];
+    return [step, ...columns.map(format), verdict];
   });
   const head = [
     'step',

@@ -11,12 +11,13 @@ import { Cluster, type TestPeer } from '../../test/tools/peer-process.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';
 import { buildKey, buildValue } from '../harness/test-data.js';
+import { readCpuMicros } from '../harness/cpu-time.js';
+import { formatVerdict, sum } from '../harness/stats.js';
 
 const PEERS = 6;
 const REPLICAS = 2;
 const BUCKET = 'events';
-/** Linux reports CPU time in ticks of 10 ms. */
-const MICROS_PER_TICK = 10_000;
+const SINGLE_WRITES_PER_BATCH = 4;
 const PATIENT = { withinMs: 120_000, everyMs: 250 };
 const REPORT_EVERY_CALLS = 2_000;
 const BATCH_SIZE = 100;
@@ -39,24 +40,17 @@ const report = (step: string): void => {
   console.error(`${process.uptime().toFixed(1).padStart(6)} s  ${step}`);
 };
 
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
-
-/** Returns the user and system time of all threads. They are fields 14 and 15 in proc(5). */
-function readCpuMicros({ pid }: TestPeer): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    .replace(/^.*\) /s, '')
-    .split(' ');
-  return sum(fields.slice(11, 13).map(Number)) * MICROS_PER_TICK;
-}
-
 /** Counts the bytes of the log without the zeros that the peer has allocated at the end of a file. */
-const readLogBytes = ({ dataDir }: TestPeer): number =>
-  sum(
-    readdirSync(dataDir)
-      .map((name) => join(dataDir, name))
-      .filter((path) => path.endsWith('.log') && statSync(path).isFile())
-      .map((path) => readFileSync(path).findLastIndex((byte) => byte !== 0) + 1),
-  );
+function readLogBytes({ dataDir }: TestPeer): number {
+  let bytes = 0;
+  for (const name of readdirSync(dataDir)) {
+    const path = join(dataDir, name);
+    if (!name.endsWith('.log') || !statSync(path).isFile()) continue;
+    const lastUsed = readFileSync(path).findLastIndex((byte) => byte !== 0);
+    bytes += lastUsed + 1;
+  }
+  return bytes;
+}
 
 const startPeer = (cluster: Cluster): Promise<TestPeer> =>
   cluster.start(`peer${cluster.peers.length}`, {
@@ -75,7 +69,8 @@ const waitForPlacement = ({ peers }: Cluster): Promise<string[]> =>
         holders.map((holder) => ({ ...holder, shard })),
       );
       const isSettled = copies.every(({ state, assigned }) => assigned && state === 'serving');
-      if (!isSettled || new Set(copies.map(({ id }) => id)).size < peers.length) {
+      const holderIds = new Set(copies.map(({ id }) => id));
+      if (!isSettled || holderIds.size < peers.length) {
         throw new Error(JSON.stringify(copies));
       }
       return copies.map(({ name, shard }) => `${name} ${shard}`);
@@ -110,12 +105,17 @@ async function measureWrites(cluster: Cluster, settings: object) {
     bucket.set(buildKey('w', index), { ...buildValue(index) }),
   );
   const logBytes = peers.map(readLogBytes);
-  const keys = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets[BUCKET]?.keys ?? 0));
+  const statuses = await Promise.all(peers.map((peer) => peer.status()));
+  const keys = statuses.map(({ buckets }) => buckets[BUCKET]?.keys ?? 0);
   // The hash tag keeps each batch within one shard.
-  const batched = await measureCalls(cluster, 'batches', Math.ceil(writes / 4), (index) =>
-    bucket.setMany(
-      Array.from({ length: BATCH_SIZE }, (_, row) => [buildKey(`{${index}}`, row), { ...buildValue(row) }]),
-    ),
+  const batched = await measureCalls(
+    cluster,
+    'batches',
+    Math.ceil(writes / SINGLE_WRITES_PER_BATCH),
+    (index) =>
+      bucket.setMany(
+        Array.from({ length: BATCH_SIZE }, (_, row) => [buildKey(`{${index}}`, row), { ...buildValue(row) }]),
+      ),
   );
   return {
     cpuMicrosPerWrite: single.cpuMicrosPerCall,
@@ -141,7 +141,8 @@ async function measureCalls(
     const run = async (): Promise<void> => {
       while (next < end) {
         await call(next++);
-        if (++acknowledged % REPORT_EVERY_CALLS === 0) {
+        acknowledged++;
+        if (acknowledged % REPORT_EVERY_CALLS === 0) {
           report(`${acknowledged} of ${warmUp + count} ${title}`);
         }
       }
@@ -151,11 +152,12 @@ async function measureCalls(
   };
   await runUntil(warmUp);
   const begin = performance.now();
-  const cpuBefore = sum(cluster.peers.map(readCpuMicros));
+  const pids = cluster.peers.map(({ pid }) => pid).filter((pid) => pid !== undefined);
+  const cpuBefore = readCpuMicros(pids);
   await runUntil(warmUp + count);
   report(`the peers are in sync after the ${title}`);
   return {
-    cpuMicrosPerCall: (sum(cluster.peers.map(readCpuMicros)) - cpuBefore) / count,
+    cpuMicrosPerCall: (readCpuMicros(pids) - cpuBefore) / count,
     callsPerSecond: (1000 * count) / (performance.now() - begin),
   };
 }
@@ -208,7 +210,7 @@ if (json) {
     value.toFixed(1),
     reference.toFixed(1),
     (value / reference).toFixed(2),
-    `${target}: ${value / reference <= target ? 'met' : 'MISSED'}`,
+    `${target}: ${formatVerdict(value / reference <= target)}`,
   ]);
   console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}`);
   console.log(`${PEERS} peers, ${shards} shards, ${REPLICAS} replicas, ${writes} writes\n`);

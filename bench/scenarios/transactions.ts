@@ -8,7 +8,7 @@ import { type RumeurSystem, startRumeur } from './leader/rumeur.js';
 import type { SystemUnderTest } from './leader/system-under-test.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';
-import { formatSummary, summarize } from '../harness/stats.js';
+import { formatSummary, formatVerdict, summarize } from '../harness/stats.js';
 
 const CLIENTS = [1, 64];
 /** The goal for the time of a commit in two buckets, as a multiple of a commit in one. */
@@ -31,20 +31,28 @@ type RateMeter = () => Promise<number[]>;
 async function measureRates(system: SystemUnderTest): Promise<number[]> {
   const rates: number[] = [];
   for (const clients of CLIENTS) {
-    rates.push((await measure(system, { kind: 'writes', clients }, seconds)).perSecond);
+    const { perSecond } = await measure(system, { kind: 'writes', clients }, seconds);
+    rates.push(perSecond);
   }
   return rates;
 }
 
 /** Measures both sides in each round. `timeRatio` divides the subject's time per call by the baseline's. */
 async function compare(name: string, baseline: RateMeter, subject: RateMeter) {
-  const sides = [baseline, subject].map((meter) => ({ meter, rates: [] as number[][] }));
-  for (let round = 1, order = [...sides]; round <= rounds; round++, order.reverse()) {
+  const baselineRates: number[][] = [];
+  const subjectRates: number[][] = [];
+  const order = [
+    { meter: baseline, rates: baselineRates },
+    { meter: subject, rates: subjectRates },
+  ];
+  for (let round = 1; round <= rounds; round++) {
     console.error(`round ${round} of ${rounds}: ${name}`);
     for (const { meter, rates } of order) rates.push(await meter());
+    order.reverse();
   }
   return CLIENTS.map((clients, i) => {
-    const [base = [], own = []] = sides.map(({ rates }) => rates.map((ofRound) => ofRound[i] ?? NaN));
+    const base = baselineRates.map((rates) => rates[i] ?? NaN);
+    const own = subjectRates.map((rates) => rates[i] ?? NaN);
     const timeRatio = summarize(base.map((rate, round) => rate / (own[round] ?? NaN)));
     return { name, clients, baselinePerSecond: summarize(base), perSecond: summarize(own), timeRatio };
   });
@@ -97,16 +105,13 @@ try {
     ...(await compareCommits('two buckets, to one', {})),
     ...(await compareCommits('two buckets, to one, in a session', { session: 'new' })),
   ];
-  const plain =
-    before === undefined
-      ? []
-      : await compare(
-          'plain writes, to before',
-          () => measurePlainWrites(resolve(before)),
-          measurePlainWrites,
-        );
+  const results = [...commits];
+  if (before !== undefined) {
+    const measureBefore: RateMeter = () => measurePlainWrites(resolve(before));
+    const plain = await compare('plain writes, to before', measureBefore, measurePlainWrites);
+    results.push(...plain);
+  }
   const machine = describeMachine();
-  const results = [...commits, ...plain];
   if (json) {
     console.log(JSON.stringify({ machine, backgroundLoad: others.share(), results }, null, 2));
   } else {
@@ -115,7 +120,7 @@ try {
       String(row.clients),
       ...[row.baselinePerSecond, row.perSecond, row.timeRatio].map(formatSummary),
       commits.includes(row)
-        ? `at most ${MAX_RATIO} x: ${row.timeRatio.median <= MAX_RATIO ? 'met' : 'MISSED'}`
+        ? `at most ${MAX_RATIO} x: ${formatVerdict(row.timeRatio.median <= MAX_RATIO)}`
         : '',
     ]);
     console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}\n`);

@@ -8,28 +8,28 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
   const { variant, peers, beforeDir, server = { port: 0 } } = settings;
   switch (variant) {
     case 'plain': {
-      const { BaselinePeer } = await import('./baseline.js');
+      const { BaselinePeer } = await import('./baseline-peer.js');
       return () => BaselinePeer.open(peers);
     }
     case 'redis':
     case 'redis-everysec':
     case 'redis-auto': {
-      const { RedisPeer } = await import('./redis.js');
+      const { RedisPeer } = await import('./redis-peer.js');
       return () => RedisPeer.open(server, peers[0], variant === 'redis');
     }
     case 'nats': {
-      const { NatsPeer } = await import('./nats.js');
+      const { NatsPeer } = await import('./nats-peer.js');
       return () => NatsPeer.open(server);
     }
     case 'etcd': {
-      const { EtcdPeer } = await import('./etcd.js');
+      const { EtcdPeer } = await import('./etcd-peer.js');
       return () => Promise.resolve(new EtcdPeer(server));
     }
     case 'fsync':
     case 'buffered':
     case 'memory':
     case 'before': {
-      const { importLibrary, RumeurPeer } = await import('./rumeur.js');
+      const { importLibrary, RumeurPeer } = await import('./rumeur-peer.js');
       const library = await importLibrary(variant === 'before' ? beforeDir : undefined);
       return () => RumeurPeer.open(library, settings);
     }

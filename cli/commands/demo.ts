@@ -6,7 +6,7 @@ import {
   getTextOption,
   parseInteger,
 } from '../command.js';
-import { DemoCluster } from '../demo/cluster.js';
+import { DemoCluster } from '../demo/demo-cluster.js';
 import { MAX_DEMO_PEERS } from '../demo/playground/topology.js';
 import { findFreePorts } from '../free-ports.js';
 import { MAX_PORT } from '../../src/model/base/addresses.js';

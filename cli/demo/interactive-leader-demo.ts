@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import type { DemoCluster } from './cluster.js';
+import type { DemoCluster } from './demo-cluster.js';
 import { formatLogLine } from './demo-process.js';
 
 /**

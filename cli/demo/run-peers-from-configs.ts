@@ -4,7 +4,7 @@ import { pc } from '../format/colors.js';
 import { formatError, printDiagnostic } from '../output.js';
 import { PROGRAM_NAME } from '../program-name.js';
 import { findConfig } from '../target-peer.js';
-import type { DemoCluster } from './cluster.js';
+import type { DemoCluster } from './demo-cluster.js';
 import { formatLogLine } from './demo-process.js';
 
 const CONNECT_TIMEOUT_MS = 10_000;

@@ -1,7 +1,7 @@
 import { RecordReader } from '../../src/storage/log/record-codec.js';
 import { segmentFileName, parseSegmentNumber } from '../../src/storage/log/segment-frame-source.js';
 import { StoreMetadata } from '../../src/storage/metadata/store-metadata.js';
-import type { SimDisk } from './disk.js';
+import type { SimDisk } from './sim-disk.js';
 
 /** Tracks the store metadata that would survive a power loss, by reading the flushed log incrementally. */
 export class DurableState {

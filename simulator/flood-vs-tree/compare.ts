@@ -1,7 +1,7 @@
 import { buildLossRates, buildMeasuredSettings, type BroadcastMode } from '../experiment/cluster-setup.js';
 import { TREE_WARM_UP_WRITES } from '../experiment/measurement-window.js';
 import { startTrafficMeter } from '../experiment/traffic.js';
-import { getMessageType } from '../network.js';
+import { getMessageType } from '../sim-network.js';
 import type { SimPeer } from '../sim-peer.js';
 import { buildPeerUrl, World } from '../world.js';
 import { WriteTracer, type WriteSpread } from './write-tracer.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { getMessageType } from '../../simulator/network.js';
+import { getMessageType } from '../../simulator/sim-network.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
 import { isLive } from '../../src/model/cell.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Random } from '../../src/model/base/random.js';
-import { SimMemoryStore } from '../../simulator/memory-store.js';
+import { SimMemoryStore } from '../../simulator/sim-memory-store.js';
 import { peerId } from '../unit/replica/builders.js';
 import { BUCKETS, expectSame, KEYS } from '../integration/compliance/store.checks.js';
 import { type ModelOp, WRITER_IDS, StoreModel } from '../integration/compliance/store.model.js';

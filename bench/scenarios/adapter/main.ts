@@ -18,7 +18,7 @@ import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { BackgroundLoad, describeMachine } from '../../harness/machine-info.js';
 import { createRedisGroup } from '../../systems/servers/redis.js';
 import { getServerVersion, locateServer } from '../../systems/servers/rivals.js';
-import { formatNumber, formatSummary, median, quantile, summarize } from '../../harness/stats.js';
+import { formatNumber, formatSeries, median, quantile, sum } from '../../harness/stats.js';
 import type { Order, System } from './server.js';
 
 const SERVER_SCRIPT = fileURLToPath(new URL('server.js', import.meta.url));
@@ -29,6 +29,8 @@ const WARM_UP_SECONDS = 1;
 const WARM_UP_SAMPLES = 2000;
 /** The pause before each latency sample, which lets all processes become idle. */
 const PAUSE_MS = 2;
+const TIMEOUT_MS = 30_000;
+const SERVERS = 3;
 
 const { rounds, seconds, samples, json, profile } = new Command('npm run bench -- adapter')
   .description('Compares the Socket.IO adapter with @socket.io/redis-adapter, on three servers.')
@@ -53,7 +55,7 @@ interface Round {
 
 async function ask<T>(child: ChildProcess, order: Order): Promise<T> {
   child.send(order);
-  const [reply] = (await once(child, 'message', { signal: AbortSignal.timeout(30_000) })) as [T];
+  const [reply] = (await once(child, 'message', { signal: AbortSignal.timeout(TIMEOUT_MS) })) as [T];
   return reply;
 }
 
@@ -67,12 +69,15 @@ async function measureThroughput(sender: ChildProcess, clients: Socket[], durati
     sent += BATCH;
   };
   await new Promise<void>((resolve, reject) => {
-    setTimeout(() => reject(new Error('broadcasts were lost')), (duration + 30) * 1000).unref();
+    setTimeout(() => reject(new Error('broadcasts were lost')), duration * 1000 + TIMEOUT_MS).unref();
     for (const [i, client] of clients.entries()) {
       client.off('chat').on('chat', ({ n }: { n: number }) => {
         if (n !== received[i]) reject(new Error(`expected broadcast ${received[i]}, but received ${n}`));
         received[i] = n + 1;
-        if ((n + 1) % BATCH !== 0 || Math.min(...received) !== n + 1) return;
+        const endsBatch = (n + 1) % BATCH === 0;
+        if (!endsBatch) return;
+        const isSlowestClient = Math.min(...received) === n + 1;
+        if (!isSlowestClient) return;
         if (performance.now() - startedAt < duration * 1000) grant();
         else if (n + 1 === sent) resolve();
       });
@@ -115,16 +120,25 @@ async function runRound(system: System, folder: string): Promise<Round> {
     children.unshift(child);
     return ask(child, order);
   };
-  const readCpuUs = async (): Promise<number> =>
-    (await Promise.all(children.map((child) => ask<number>(child, 'cpu')))).reduce((a, b) => a + b);
+  const readCpuUs = async (): Promise<number> => {
+    const times = await Promise.all(children.map((child) => ask<number>(child, 'cpu')));
+    return sum(times);
+  };
   try {
     const addresses: string[] = [];
-    if (system === 'rumeur-remote') addresses.push((await start({ start: 'peer', addresses })).address);
-    else if (system !== 'rumeur') addresses.push(`redis://127.0.0.1:${(await redis.start(0)).port}`);
-    for (let i = 0; i < 3; i++) {
+    if (system === 'rumeur-remote') {
+      const { address } = await start({ start: 'peer', addresses });
+      addresses.push(address);
+    } else if (system !== 'rumeur') {
+      const { port } = await redis.start(0);
+      addresses.push(`redis://127.0.0.1:${port}`);
+    }
+    for (let i = 0; i < SERVERS; i++) {
       const { port, address } = await start({ start: system, addresses });
       addresses.push(address);
-      if (i < 2) clients.push(io(`http://127.0.0.1:${port}`, { transports: ['websocket'], forceNew: true }));
+      const isSender = i === SERVERS - 1;
+      if (isSender) continue;
+      clients.push(io(`http://127.0.0.1:${port}`, { transports: ['websocket'], forceNew: true }));
     }
     const sender = children[0] as ChildProcess;
     const reached = new Set<Socket>();
@@ -157,20 +171,25 @@ function printResults(results: readonly Round[]): void {
   const list = (system: System, metric: Exclude<keyof Round, 'system'>): number[] =>
     results.filter((round) => round.system === system).map((round) => round[metric]);
   // Each ratio compares with the better of the two Redis clients.
-  const compare = (metric: 'perSecond' | 'p50Ms', pickBest: (...values: number[]) => number): number =>
-    median(list('rumeur', metric)) / pickBest(median(list('redis', metric)), median(list('ioredis', metric)));
+  const compare = (metric: 'perSecond' | 'p50Ms', pickBest: (...values: number[]) => number): number => {
+    const getMedian = (system: System): number => median(list(system, metric));
+    const bestRedis = pickBest(getMedian('redis'), getMedian('ioredis'));
+    return getMedian('rumeur') / bestRedis;
+  };
   const ratios = { throughput: compare('perSecond', Math.max), latency: compare('p50Ms', Math.min) };
   const machine = describeMachine({ redis: getServerVersion('redis') ?? 'unknown' });
-  if (json) return console.log(JSON.stringify({ machine, rounds: results, ratios }, null, 2));
+  if (json) {
+    console.log(JSON.stringify({ machine, rounds: results, ratios }, null, 2));
+    return;
+  }
   console.log(`${machine.cores} cores of ${machine.cpu}, Node ${machine.node}; ${rounds} x ${seconds} s\n`);
   console.log(
     '| adapter | broadcasts per second | p50 ms | p99 ms | CPU us, Node.js servers |\n|---|---|---|---|---|',
   );
   for (const system of SYSTEMS) {
     const metrics = ['perSecond', 'p50Ms', 'p99Ms', 'cpuUs'] as const;
-    console.log(
-      `| ${system} | ${metrics.map((name) => formatSummary(summarize(list(system, name)))).join(' | ')} |`,
-    );
+    const cells = metrics.map((name) => formatSeries(list(system, name)));
+    console.log(`| ${system} | ${cells.join(' | ')} |`);
   }
   console.log(
     `\nEmbedded throughput: ${formatNumber(ratios.throughput)} x that of Redis (target: at least 1)`,
@@ -184,11 +203,12 @@ try {
   const others = new BackgroundLoad();
   const results: Round[] = [];
   const order = [...SYSTEMS];
-  for (let round = 1; round <= rounds; round++, order.reverse()) {
+  for (let round = 1; round <= rounds; round++) {
     for (const system of order) {
       console.error(`round ${round} of ${rounds}: ${system}`);
       results.push(await runRound(system, folder));
     }
+    order.reverse();
   }
   printResults(results);
   if (!json) others.warn();

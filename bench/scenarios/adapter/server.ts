@@ -30,13 +30,18 @@ async function openAdapter(system: System, addresses: readonly string[]): Promis
   if (system === 'rumeur' || system === 'rumeur-remote') {
     const { createAdapter } = await import('../../../src/integrations/socket-io/create-adapter.js');
     const { connect } = await import('../../../src/client/connect.js');
-    return createAdapter(await (system === 'rumeur' ? openPeer(addresses) : connect(url)));
+    const db = system === 'rumeur' ? await openPeer(addresses) : await connect(url);
+    return createAdapter(db);
   }
   const { createAdapter } = await import('@socket.io/redis-adapter');
-  const connect = async (): Promise<unknown> =>
-    system === 'redis'
-      ? (await import('redis')).createClient({ url }).connect()
-      : new (await import('ioredis')).Redis(url);
+  const connect = async (): Promise<unknown> => {
+    if (system === 'redis') {
+      const { createClient } = await import('redis');
+      return createClient({ url }).connect();
+    }
+    const { Redis } = await import('ioredis');
+    return new Redis(url);
+  };
   return createAdapter(await connect(), await connect());
 }
 
@@ -49,11 +54,17 @@ async function start(order: Extract<Order, { start: unknown }>): Promise<object>
 }
 
 process.on('message', (order: Order) => {
-  if (order === 'probe') return void io.to('room').emit('probe');
-  if (order === 'cpu') return void process.send?.(process.cpuUsage().user + process.cpuUsage().system);
-  if ('start' in order) return void start(order).then((reply) => process.send?.(reply));
-  for (let n = order.first; n < order.first + order.emit; n++) {
-    io.to('room').emit('chat', { n, at: Number(process.hrtime.bigint()), user: 'ada', text: TEXT });
+  if (order === 'probe') {
+    io.to('room').emit('probe');
+  } else if (order === 'cpu') {
+    const { user, system } = process.cpuUsage();
+    process.send?.(user + system);
+  } else if ('start' in order) {
+    void start(order).then((reply) => process.send?.(reply));
+  } else {
+    for (let n = order.first; n < order.first + order.emit; n++) {
+      io.to('room').emit('chat', { n, at: Number(process.hrtime.bigint()), user: 'ada', text: TEXT });
+    }
   }
 });
 process.on('disconnect', () => process.exit());

@@ -10,13 +10,20 @@ export interface UpsertRow {
 
 type Upsert = (rows: readonly UpsertRow[]) => { source: string; values: unknown[] };
 
-const listParameters = (before: number): string =>
-  `($${before + 1},$${before + 2},$${before + 3},$${before + 4})`;
+const COLUMNS = 4;
+
+/** Returns the placeholders of one row, such as `($5,$6,$7,$8)` for row 1. */
+function listParameters(row: number): string {
+  const last = COLUMNS * (row + 1);
+  let text = '(';
+  for (let number = COLUMNS * row + 1; number < last; number++) text += `$${number},`;
+  return `${text}$${last})`;
+}
 
 /** The usual ways to send a batch. The benchmark compares the connector with the fastest. */
 export const UPSERTS = {
   values: (rows) => ({
-    source: `VALUES ${rows.map((_, i) => listParameters(4 * i)).join()}`,
+    source: `VALUES ${rows.map((_, i) => listParameters(i)).join()}`,
     values: rows.flatMap(({ bucket, key, value, version }) => [bucket, key, JSON.stringify(value), version]),
   }),
   unnest: (rows) => ({

@@ -15,12 +15,14 @@ import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { Postgres } from '../../../test/tools/postgres.js';
 import { BackgroundLoad, describeMachine } from '../../harness/machine-info.js';
 import { formatAlignedTable } from '../../report/result-table.js';
-import { formatNumber, formatSummary, median, quantile, summarize } from '../../harness/stats.js';
+import { formatNumber, formatSeries, formatVerdict, median, quantile } from '../../harness/stats.js';
 import { buildKey, buildValue } from '../../harness/test-data.js';
 import { buildUpsert, createTable, type UpsertRow, UPSERTS, type UpsertStyle } from './baseline.js';
 
 /** The default batch size of a connector. */
 const BATCH = 2000;
+const COMMIT_TIMEOUT_MS = 60_000;
+const MIB = 2 ** 20;
 const IDLE_MS = 10;
 const MEMORY_SAMPLES = 10;
 const STYLES = Object.keys(UPSERTS) as UpsertStyle[];
@@ -70,7 +72,9 @@ class CountingSink extends PostgresSink {
   }
 
   async waitForRows(count: number): Promise<void> {
-    while (this.#rows < count) await once(this.#commits, 'commit', { signal: AbortSignal.timeout(60_000) });
+    while (this.#rows < count) {
+      await once(this.#commits, 'commit', { signal: AbortSignal.timeout(COMMIT_TIMEOUT_MS) });
+    }
   }
 }
 
@@ -168,10 +172,11 @@ async function measureDelays(rig: ConnectorRig): Promise<Record<'connector' | 'd
       const key = buildKey('k', index);
       const value = { ...buildValue(index) };
       const row = { bucket, key, value, version: String(index) };
-      direct.push(await time(() => client.query(buildUpsert('values', 'direct', [row]))));
-      connector.push(
-        await time(() => Promise.all([once(client, 'notification'), peer.set(key, value, { bucket })])),
-      );
+      const writeDirectly = () => client.query(buildUpsert('values', 'direct', [row]));
+      const writeThroughPeer = () =>
+        Promise.all([once(client, 'notification'), peer.set(key, value, { bucket })]);
+      direct.push(await time(writeDirectly));
+      connector.push(await time(writeThroughPeer));
     }
     return { connector: connector.slice(samples), direct: direct.slice(samples) };
   });
@@ -184,7 +189,7 @@ async function measureMemory(rig: ConnectorRig): Promise<number[]> {
     // Memory held by finalizers is freed only by a second collection.
     for (let i = 0; i < 2; i++) collectGarbage();
     const { heapUsed, external } = process.memoryUsage();
-    return (heapUsed + external) / 2 ** 20;
+    return (heapUsed + external) / MIB;
   };
   const retained = [readRetained()];
   return withTable(rig, 'memory', memoryKeys, () =>
@@ -234,7 +239,7 @@ if (json) {
     name,
     ...[value, reference, value / reference].map(formatNumber),
   ];
-  const judge = (target: string, isMet: boolean): string => `${target}: ${isMet ? 'met' : 'MISSED'}`;
+  const judge = (target: string, isMet: boolean): string => `${target}: ${formatVerdict(isMet)}`;
   const rate = median(rates.connector);
   const fastest = Math.max(...STYLES.map((style) => median(rates[style])));
   const delay = median(delays.connector);
@@ -248,7 +253,7 @@ if (json) {
   console.log(formatAlignedTable(['figure', 'connector', 'hand-written', 'ratio', 'target'], rows));
   console.log(`\nRows per second over ${keys} keys:`);
   for (const [system, series] of Object.entries(rates)) {
-    console.log(`  ${system}: ${formatSummary(summarize(series))}`);
+    console.log(`  ${system}: ${formatSeries(series)}`);
   }
   console.log(`\nRetained MiB before a copy of ${memoryKeys} keys, and after each tenth:`);
   console.log(`  ${memoryMiB.map((size) => size.toFixed(1)).join(' ')}`);

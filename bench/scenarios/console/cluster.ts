@@ -10,13 +10,13 @@ const [count = 0, rate = 0] = process.argv.slice(2).map(Number);
 const peers: Peer[] = [];
 process.on('disconnect', () => process.exit());
 for (let i = 1; i <= count; i++) {
-  const known = peers.slice(-2).map(({ url }) => url);
+  const seeds = peers.slice(-2).map(({ url }) => url);
   peers.push(
     await Peer.open({
       name: `peer${i}`,
       port: 0,
       storage: 'memory',
-      peers: known,
+      peers: seeds,
       gossip: { fullMeshMaxPeers: 8, activeViewSize: 5 },
       log: { level: 'error' },
     }),
@@ -28,8 +28,11 @@ const begunAt = performance.now();
 let written = 0;
 let turn = 0;
 setInterval(() => {
-  const peer = peers[turn++ % count] as Peer;
-  for (const due = (rate * (performance.now() - begunAt)) / 1_000; written < due; written++) {
+  const peer = peers[turn % count] as Peer;
+  turn++;
+  const elapsedSeconds = (performance.now() - begunAt) / 1000;
+  const due = rate * elapsedSeconds;
+  for (; written < due; written++) {
     void peer.set(buildKey('k', written % KEYS), buildValue(written));
   }
 }, EVERY_MS);

@@ -7,11 +7,13 @@ import { PeerProcess } from '../../../cli/demo/peer-process.js';
 import { launchChromium } from '../../../test/system/browser/chromium.js';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { describeMachine } from '../../harness/machine-info.js';
-import { quantile, formatNumber, formatSummary, summarize } from '../../harness/stats.js';
+import { quantile, formatNumber, formatSeries, sum } from '../../harness/stats.js';
 
 const CLUSTER_SCRIPT = fileURLToPath(new URL('cluster.js', import.meta.url));
 const LOADS = 7;
 const ROWS = 6;
+const MINUTE_MS = 60_000;
+const FRAME_SAMPLE_MS = 10_000;
 
 const { peers, rate, minutes } = new Command('npm run bench -- console')
   .description('Measures the console in Chromium: load time, and frame rate and memory under load.')
@@ -21,7 +23,10 @@ const { peers, rate, minutes } = new Command('npm run bench -- console')
   .parse()
   .opts<{ peers: number; rate: number; minutes: number }>();
 
-const nextMessage = async <T>(child: ChildProcess): Promise<T> => ((await once(child, 'message')) as [T])[0];
+async function nextMessage<T>(child: ChildProcess): Promise<T> {
+  const [message] = (await once(child, 'message')) as [T];
+  return message;
+}
 
 async function withCluster<T>(
   count: number,
@@ -41,8 +46,12 @@ async function withCluster<T>(
 /** Measures the time from navigation until the console shows the cluster map, with an empty browser cache. */
 async function load(browser: Browser, url: string): Promise<{ ms: number; bytes: number }> {
   const page = await browser.newPage();
-  await page.addInitScript(`window.ready = new Promise((resolve) =>
-    new MutationObserver(() => document.querySelector('.map') && resolve(performance.now())).observe(document, { childList: true, subtree: true }))`);
+  await page.addInitScript(`window.ready = new Promise((resolve) => {
+    const observer = new MutationObserver(() => {
+      if (document.querySelector('.map')) resolve(performance.now());
+    });
+    observer.observe(document, { childList: true, subtree: true });
+  })`);
   await page.goto(url, { waitUntil: 'commit' });
   const ms = await page.evaluate<number>('window.ready');
   const bytes = await page.evaluate<number>(
@@ -55,7 +64,11 @@ async function load(browser: Browser, url: string): Promise<{ ms: number; bytes:
 /** A script that returns the intervals between frames over ten seconds. */
 const FRAMES = `new Promise((resolve) => {
   const times = [];
-  const frame = (at) => (times.push(at), at - times[0] < 10_000 ? requestAnimationFrame(frame) : resolve(times.slice(1).map((one, i) => one - times[i])));
+  const frame = (at) => {
+    times.push(at);
+    if (at - times[0] < ${FRAME_SAMPLE_MS}) requestAnimationFrame(frame);
+    else resolve(times.slice(1).map((time, i) => time - times[i]));
+  };
   requestAnimationFrame(frame);
 })`;
 
@@ -68,7 +81,7 @@ async function watch(browser: Browser, url: string, child: ChildProcess): Promis
     '| minute | frames/s | p99 ms | page heap MB | DOM nodes | peers heap MB | page status |\n|---|---|---|---|---|---|---|',
   );
   for (let row = 1; row <= ROWS; row++) {
-    await page.waitForTimeout((60_000 * minutes) / ROWS - 10_000);
+    await page.waitForTimeout((MINUTE_MS * minutes) / ROWS - FRAME_SAMPLE_MS);
     const gaps = await page.evaluate<number[]>(FRAMES);
     await devtools.send('HeapProfiler.collectGarbage');
     const [{ usedSize }, { nodes }] = await Promise.all([
@@ -79,7 +92,7 @@ async function watch(browser: Browser, url: string, child: ChildProcess): Promis
     child.send('heap');
     const figures = [
       (row * minutes) / ROWS,
-      (1_000 * gaps.length) / gaps.reduce((sum, gap) => sum + gap),
+      (1_000 * gaps.length) / sum(gaps),
       quantile(gaps, 0.99),
       usedSize / 1e6,
       nodes,
@@ -95,8 +108,9 @@ try {
   console.log(`${cores} cores of ${cpu}, Node ${node}, Chromium ${browser.version()} without a GPU\n`);
   const loads = [];
   for (let i = 0; i < LOADS; i++) loads.push(await withCluster(3, 0, (url) => load(browser, url)));
+  const readyMs = formatSeries(loads.map(({ ms }) => ms));
   console.log(
-    `First page load with three newly started peers: ${loads[0]?.bytes} bytes, ready after ${formatSummary(summarize(loads.map(({ ms }) => ms)))} ms\n`,
+    `First page load with three newly started peers: ${loads[0]?.bytes} bytes, ready after ${readyMs} ms\n`,
   );
   await withCluster(peers, rate, (url, child) => watch(browser, url, child));
 } finally {

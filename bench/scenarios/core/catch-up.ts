@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type JoinedPeer, BenchCluster, STATE_TIMEOUT_MS } from '../../harness/cluster.js';
+import { type JoinedPeer, BenchCluster, STATE_TIMEOUT_MS } from '../../harness/bench-cluster.js';
 import type { KeyLoad } from '../../harness/peer-driver.js';
-import { runInterleaved, WARM_UP } from './scenario.js';
+import { CLUSTER_SIZE, runInterleaved, WARM_UP } from './scenario.js';
 
 /** How long to keep counting traffic that is still in flight after all keys have arrived. */
 const SETTLE_MS = 500;
@@ -19,7 +19,8 @@ export async function loadAndMeasureMemory(cluster: BenchCluster, keys: number):
   };
   const warm = Math.min(WARM_UP, Math.floor(keys / 2));
   const before = await loadUpTo(0, warm);
-  return ((await loadUpTo(warm, keys)) - before) / (keys - warm);
+  const after = await loadUpTo(warm, keys);
+  return (after - before) / (keys - warm);
 }
 
 /**
@@ -27,7 +28,7 @@ export async function loadAndMeasureMemory(cluster: BenchCluster, keys: number):
  * writes, and the time for an empty peer to join.
  */
 export const catchUp = runInterleaved('catch-up', (options, { keys, missed }) =>
-  BenchCluster.with(options, 3, async (cluster) => {
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const writer = cluster.at(0);
     const replica = cluster.at(1);
     const load = { prefix: 'w', from: 0, count: keys - missed - 1 };
@@ -67,7 +68,7 @@ export const joinManyWriters = runInterleaved('join-ten-writers', (options, { ke
       }),
     );
     await cluster.waitForKeys(total);
-    await cluster.shrinkTo(3);
+    await cluster.shrinkTo(CLUSTER_SIZE);
     await wait(SETTLE_MS);
     const lastLoad = { prefix: 'w', from: (MANY_WRITERS - 1) * count, count };
     // The default name would be that of a writer that has left, and the peer would reuse its data directory.

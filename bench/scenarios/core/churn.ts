@@ -1,6 +1,7 @@
 import { runChurn as measure } from './run-churn.js';
 import type { BenchMetrics, BenchRound, BenchScenario } from './scenario.js';
 
+const MAX_LASTING_KEYS = 10_000;
 /** The allowed growth of the live data after the warm-up, as a fraction. */
 const MAX_GROWTH = 0.1;
 const MEBIBYTE = 2 ** 20;
@@ -22,7 +23,7 @@ export const churn: BenchScenario = {
       rounds: sizes.churn,
       warmUp: sizes.churn / 10,
       keys: Math.min(1000, sizes.churn / 100),
-      lasting: Math.min(10_000, sizes.churn / 100),
+      lasting: Math.min(MAX_LASTING_KEYS, sizes.churn / 100),
       peers: 3,
       durableWatermarkIntervalMs: 1000,
       folder: await freshDir(),
@@ -50,16 +51,18 @@ export const churn: BenchScenario = {
       fileInTheEnd = Infinity,
       liveInTheEnd = 0,
     } = figures;
-    const passed = liveGrowth <= MAX_GROWTH && fileInTheEnd <= MAX_RATIO * liveInTheEnd + SLACK;
+    const isStable = liveGrowth <= MAX_GROWTH;
+    const isCompacted = fileInTheEnd <= MAX_RATIO * liveInTheEnd + SLACK;
+    const passed = isStable && isCompacted;
     const size = (name: string): string => `${((figures[name] ?? 0) / MEBIBYTE).toFixed(2)} MiB`;
     const lines = [
       `churn: ${rounds} rounds of set and delete in ${Math.round(seconds)} s; the largest of three stores:`,
       `  log size  ${size('fileAfterWarmUp')} after 10% of the rounds, ${size('fileInTheEnd')} at the end`,
       `  live data ${size('liveAfterWarmUp')} after 10% of the rounds, ${size('liveInTheEnd')} at the end`,
-      ...(passed
-        ? []
-        : [`  FAILED: live data grew by more than ${100 * MAX_GROWTH}%, or the log was not compacted`]),
     ];
+    if (!passed) {
+      lines.push(`  FAILED: live data grew by more than ${100 * MAX_GROWTH}%, or the log was not compacted`);
+    }
     return { lines, passed };
   },
 };

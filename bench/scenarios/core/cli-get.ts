@@ -4,8 +4,8 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildKey, now } from '../../harness/test-data.js';
-import { BenchCluster } from '../../harness/cluster.js';
-import type { BenchRound, BenchScenario } from './scenario.js';
+import { BenchCluster } from '../../harness/bench-cluster.js';
+import { type BenchRound, type BenchScenario, rotate } from './scenario.js';
 
 const CLI = fileURLToPath(new URL('../../../../cli.js', import.meta.url));
 
@@ -19,7 +19,8 @@ export const cliGet: BenchScenario = {
       if (peer === undefined) throw new Error('the cluster has no peers');
       await peer.call('load', { prefix: 'w', from: 0, count: 1 });
       const config = join(dataDir, 'peer.json');
-      await writeFile(config, JSON.stringify({ port: Number(new URL(cluster.urls[0] ?? '').port) }));
+      const { port } = new URL(cluster.urls[0] ?? '');
+      await writeFile(config, JSON.stringify({ port: Number(port) }));
       const get = [CLI, config, 'get', buildKey('w', 0)];
       const emptyScript = ['-e', '0'];
       progress(`cli-get, ${sizes.gets} pairs`);
@@ -28,10 +29,12 @@ export const cliGet: BenchScenario = {
       await wallTime(emptyScript);
       const rounds: BenchRound[] = [];
       for (let pair = 0; pair < sizes.gets; pair++) {
-        const first = await wallTime(pair % 2 === 0 ? get : emptyScript);
-        const second = await wallTime(pair % 2 === 0 ? emptyScript : get);
-        const [ours, plain] = pair % 2 === 0 ? [first, second] : [second, first];
-        rounds.push({ fsync: { wall: ours }, plain: { wall: plain } });
+        const round: Record<string, { wall: number }> = {};
+        for (const variant of rotate(['fsync', 'plain'], pair)) {
+          const argv = variant === 'fsync' ? get : emptyScript;
+          round[variant] = { wall: await wallTime(argv) };
+        }
+        rounds.push(round);
       }
       return rounds;
     });

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { median, formatNumber } from '../../harness/stats.js';
+import { median, formatNumber, formatSeries } from '../../harness/stats.js';
 import type { BenchRound, BenchScenario, BenchVerdict } from './scenario.js';
 
 const DURATION_MS = 100;
@@ -18,7 +18,7 @@ type Connect = (port: number) => Promise<LoadConnection>;
 
 /** A transport (HTTP or Socket.IO) to benchmark. */
 export interface Endpoint {
-  /** The scenario name. It also selects the bare framework server in `process/server-worker.ts`. */
+  /** The scenario name. It also selects the bare framework server in `server-worker.ts`. */
   readonly name: 'http' | 'events';
   /** The minimum throughput of the peer, as a fraction of the bare framework's. */
   readonly minRatio: number;
@@ -56,7 +56,7 @@ function buildVerdict(
     const least = baselines?.[figure]?.minRatio ?? minRatio;
     const ratios = rounds.map(({ memory, plain }) => (memory?.[figure] ?? 0) / (plain?.[figure] ?? 1));
     const rate = median(rounds.map(({ memory }) => memory?.[figure] ?? 0));
-    const share = `${formatNumber(median(ratios))} (${formatNumber(Math.min(...ratios))}-${formatNumber(Math.max(...ratios))})`;
+    const share = formatSeries(ratios);
     return {
       line: `${name}: ${formatNumber(rate)} ${figure}/s in memory, ${share} of the bare framework's throughput; the target is ${least}.`,
       passed: median(ratios) >= least,
@@ -74,22 +74,19 @@ async function compare({ name, clients, baselines }: Endpoint): Promise<BenchRou
     (kind) => new Worker(new URL('server-worker.js', import.meta.url), { workerData: kind }),
   );
   try {
-    const ports = await Promise.all(
-      servers.map(async (server) => ((await once(server, 'message')) as [number])[0]),
-    );
-    const counts = ports.map((): Record<string, number> => ({}));
-    for (let slice = -WARM_UP_SLICES; slice < SLICES; slice++) {
+    const [peerPort = 0, barePort = 0] = await Promise.all(servers.map(receivePort));
+    const memory: Record<string, number> = {};
+    const plain: Record<string, number> = {};
+    for (let slice = 0; slice < WARM_UP_SLICES + SLICES; slice++) {
       for (const [figure, connect] of Object.entries(clients)) {
-        for (const [i, port] of ports.entries()) {
-          const rate = await measureThroughput(
-            port,
-            i === 0 ? connect : (baselines?.[figure]?.connect ?? connect),
-          );
-          if (slice >= 0) add(counts[i], figure, rate / SLICES);
-        }
+        const connectToBare = baselines?.[figure]?.connect ?? connect;
+        const peerRate = await measureThroughput(peerPort, connect);
+        const bareRate = await measureThroughput(barePort, connectToBare);
+        if (slice < WARM_UP_SLICES) continue;
+        memory[figure] = (memory[figure] ?? 0) + peerRate / SLICES;
+        plain[figure] = (plain[figure] ?? 0) + bareRate / SLICES;
       }
     }
-    const [memory = {}, plain = {}] = counts;
     return { memory, plain };
   } finally {
     for (const server of servers) await server.terminate();
@@ -110,6 +107,7 @@ async function measureThroughput(port: number, connect: Connect): Promise<number
   return (1000 * count) / DURATION_MS;
 }
 
-function add(figures: Record<string, number> | undefined, name: string, more: number): void {
-  if (figures) figures[name] = (figures[name] ?? 0) + more;
+async function receivePort(server: Worker): Promise<number> {
+  const [port] = (await once(server, 'message')) as [number];
+  return port;
 }

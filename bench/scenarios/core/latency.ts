@@ -1,7 +1,14 @@
-import { BenchCluster, type BenchClusterOptions } from '../../harness/cluster.js';
+import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
 import type { ChangeArrival } from '../../harness/peer-driver.js';
 import { quantile } from '../../harness/stats.js';
-import { type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes, WARM_UP } from './scenario.js';
+import {
+  CLUSTER_SIZE,
+  type BenchMetrics,
+  IN_FLIGHT,
+  runInterleaved,
+  type BenchSizes,
+  WARM_UP,
+} from './scenario.js';
 
 /** The single writes between the cold and the warm samples, as a multiple of the sample count. */
 const WARM_UP_FACTOR = 6;
@@ -12,14 +19,14 @@ const MAX_WARM_UP_MS = 6000;
  * Measures replication latency in a cluster of three peers, with one write in flight. The latency is the time
  * from a `set` on the first peer to the change event on the third peer. The cold samples are the first single
  * writes of the processes.
- * @param isWarmToo also takes samples after the JIT compiler has optimised the path of a single write
+ * With `isWarmToo`, it also takes samples after the JIT compiler has optimised the path of a single write
  */
 export const measureLatency = (
   options: BenchClusterOptions,
   { latencies }: Pick<BenchSizes, 'latencies'>,
-  isWarmToo = false,
+  { isWarmToo = false } = {},
 ): Promise<BenchMetrics> =>
-  BenchCluster.with(options, 3, async (cluster) => {
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const writer = cluster.at(0);
     await writer.call('write', { prefix: 'u', from: 0, count: WARM_UP, inFlight: IN_FLIGHT });
     await cluster.waitForKeys(WARM_UP);
@@ -27,8 +34,11 @@ export const measureLatency = (
     const cold = await sampleDelays(cluster, 0, latencies);
     if (!isWarmToo) return cold;
     const { written } = await writer.call('write', {
-      ...{ prefix: 'l', from: latencies, count: WARM_UP_FACTOR * latencies },
-      ...{ inFlight: 1, maxMs: MAX_WARM_UP_MS },
+      prefix: 'l',
+      from: latencies,
+      count: WARM_UP_FACTOR * latencies,
+      inFlight: 1,
+      maxMs: MAX_WARM_UP_MS,
     });
     await cluster.waitForKeys(WARM_UP + latencies + written);
     const warm = await sampleDelays(cluster, latencies + written, latencies);
@@ -66,4 +76,6 @@ async function sampleDelays(
   };
 }
 
-export const latency = runInterleaved('latency', (options, sizes) => measureLatency(options, sizes, true));
+export const latency = runInterleaved('latency', (options, sizes) =>
+  measureLatency(options, sizes, { isWarmToo: true }),
+);

@@ -1,18 +1,19 @@
 import { startEtcd } from '../leader/etcd.js';
-import { fill, measure } from '../leader/load.js';
+import { CLIENT_COUNTS, fill, measure } from '../leader/load.js';
 import { startRumeur } from '../leader/rumeur.js';
 import { locateServer } from '../../systems/servers/rivals.js';
 import { runInterleaved } from './scenario.js';
 
 /** Compares the writes of a leader bucket with those of etcd. `npm run bench -- leader` adds the details. */
 export const leader = runInterleaved('leader', async ({ variant, dataDir, profileDir }, { durationMs }) => {
-  const system = await (variant === 'etcd'
-    ? startEtcd(locateServer('etcd'), dataDir)
-    : startRumeur({ default: { policy: 'leader' } }, dataDir, profileDir));
+  const system =
+    variant === 'etcd'
+      ? await startEtcd(locateServer('etcd'), dataDir)
+      : await startRumeur({ default: { policy: 'leader' } }, dataDir, profileDir);
   try {
     await fill(system, durationMs);
     const rates: Record<string, number> = {};
-    for (const clients of [1, 16, 256]) {
+    for (const clients of CLIENT_COUNTS) {
       const { perSecond } = await measure(system, { kind: 'writes', clients }, durationMs / 1000);
       rates[`writes${clients}`] = perSecond;
     }

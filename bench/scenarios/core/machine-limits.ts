@@ -25,8 +25,10 @@ export const limits: BenchScenario = {
     return results;
   },
   judge(rounds) {
-    const best = (figure: string): string =>
-      formatNumber(Math.max(...rounds.map(({ fsync }) => fsync?.[figure] ?? 0)));
+    const best = (figure: string): string => {
+      const rates = rounds.map(({ fsync }) => fsync?.[figure] ?? 0);
+      return formatNumber(Math.max(...rates));
+    };
     const text = `Machine limits: ${best('messages')} small messages/s over one Socket.IO connection, ${best('flushes')} file flushes/s.`;
     return { lines: [text], passed: true };
   },

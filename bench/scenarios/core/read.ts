@@ -1,8 +1,9 @@
-import { BenchCluster } from '../../harness/cluster.js';
+import { BenchCluster } from '../../harness/bench-cluster.js';
 import type { MixedLoad } from '../../harness/peer-driver.js';
 import { loadAndMeasureMemory } from './catch-up.js';
-import { runInterleaved } from './scenario.js';
+import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
 
+const WARM_UP_SHARE = 0.25;
 const CALLS_IN_FLIGHT = 64;
 /** The fraction of reads in each YCSB workload. Reads come first, before updates leave a backlog. */
 const YCSB_READ_SHARES = { c: 1, b: 0.95, a: 0.5 };
@@ -13,13 +14,13 @@ async function measureMix(
   load: Omit<MixedLoad, 'prefix' | 'from' | 'inFlight'>,
 ): Promise<number> {
   const mix = { ...load, prefix: 'w', from: 0, inFlight: CALLS_IN_FLIGHT };
-  await cluster.at(0).call('mix', { ...mix, durationMs: load.durationMs / 4 });
+  await cluster.at(0).call('mix', { ...mix, durationMs: load.durationMs * WARM_UP_SHARE });
   return cluster.at(0).call('mix', mix);
 }
 
 /** Measures uniformly random reads of a large data set, and the memory per key of that data set. */
 export const read = runInterleaved('read', (options, { readKeys: count, durationMs }) =>
-  BenchCluster.with(options, 3, async (cluster) => ({
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => ({
     memory: await loadAndMeasureMemory(cluster, count),
     gets: await measureMix(cluster, { count, durationMs, readShare: 1, distribution: 'uniform' }),
   })),
@@ -27,7 +28,7 @@ export const read = runInterleaved('read', (options, { readKeys: count, duration
 
 /** Runs the YCSB core workloads A, B and C. The benchmarks page lists the differences from the original. */
 export const ycsb = runInterleaved('ycsb', (options, { records: count, durationMs }) =>
-  BenchCluster.with(options, 3, async (cluster) => {
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     await cluster.at(0).call('load', { prefix: 'w', from: 0, count });
     await cluster.waitForKeys(count);
     const rates: Record<string, number> = {};

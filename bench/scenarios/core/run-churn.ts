@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { setTimeout as wait } from 'node:timers/promises';
 import { Peer } from '../../../src/index.js';
 import { newId } from '../../../src/runtime/new-id.js';
 import { openStore } from '../../../src/storage/open-store.js';
+import { eventually } from '../../../test/tools/eventually.js';
 
 export interface ChurnOptions {
   /** The total number of set-and-delete cycles, over all keys. */
@@ -69,11 +69,8 @@ async function runPhase(options: ChurnOptions, from: number, to: number): Promis
   const dirs = Array.from({ length: options.peers }, (_, i) => join(options.folder, `peer${i + 1}`));
   try {
     for (const dataDir of dirs) peers.push(await openPeer(dataDir, peers, options));
-    await waitUntil('all peers are linked', async () =>
-      (await Promise.all(peers.map(async (peer) => (await countLinks(peer)) === peers.length - 1))).every(
-        Boolean,
-      ),
-    );
+    const isLinked = async (peer: Peer): Promise<boolean> => (await countLinks(peer)) === peers.length - 1;
+    await waitForAll('all peers are linked', peers, isLinked);
     if (from === 0) await load(peers, options);
     let reportedAt = performance.now();
     for (let sweep = from; sweep < to; sweep++) {
@@ -82,9 +79,7 @@ async function runPhase(options: ChurnOptions, from: number, to: number): Promis
       reportedAt = performance.now();
       options.progress(`${sweep * options.keys} of ${options.rounds} rounds`);
     }
-    await waitUntil('all tombstones are collected', async () =>
-      (await Promise.all(peers.map((peer) => isCollected(peer, options)))).every(Boolean),
-    );
+    await waitForAll('all tombstones are collected', peers, (peer) => isCollected(peer, options));
   } finally {
     for (const peer of peers) await peer.close();
   }
@@ -123,13 +118,10 @@ async function sweepOnce(peers: readonly Peer[], sweep: number, options: ChurnOp
   const names = Array.from({ length: keys }, (_, i) => `key-${i}`);
   await writer.setMany(names.map((name) => [name, buildValue(sweep, options)]));
   await Promise.all(names.map((name) => writer.delete(name)));
-  const isBelowLimit = async (): Promise<boolean> =>
-    (
-      await Promise.all(
-        peers.map(async (peer) => (await getBucketStatus(peer)).tombstones < MAX_UNCOLLECTED_SWEEPS * keys),
-      )
-    ).every(Boolean);
-  await waitUntil('tombstones are below the limit', isBelowLimit);
+  await waitForAll('tombstones are below the limit', peers, async (peer) => {
+    const { tombstones } = await getBucketStatus(peer);
+    return tombstones < MAX_UNCOLLECTED_SWEEPS * keys;
+  });
 }
 
 const getBucketStatus = async (peer: Peer): Promise<{ keys: number; tombstones: number }> => {
@@ -145,14 +137,16 @@ async function isCollected(peer: Peer, { lasting }: ChurnOptions): Promise<boole
   return keys === lasting && tombstones === 0;
 }
 
-async function waitUntil(what: string, condition: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + TIMEOUT_MS;
-  while (!(await condition())) {
-    if (performance.now() > deadline) {
-      throw new Error(`churn: timed out after ${TIMEOUT_MS} ms waiting until ${what}`);
-    }
-    await wait(CHECK_MS);
-  }
+async function waitForAll(
+  what: string,
+  peers: readonly Peer[],
+  condition: (peer: Peer) => Promise<boolean>,
+): Promise<void> {
+  const holdsForAll = async (): Promise<boolean> => {
+    const results = await Promise.all(peers.map(condition));
+    return results.every(Boolean);
+  };
+  await eventually(what, holdsForAll, { withinMs: TIMEOUT_MS, everyMs: CHECK_MS });
 }
 
 const getLiveBytes = (usages: readonly DiskUsage[]): number =>

@@ -1,5 +1,5 @@
-import { BenchCluster } from '../../harness/cluster.js';
-import { type BenchRound, type BenchScenario, rotate } from './scenario.js';
+import { BenchCluster } from '../../harness/bench-cluster.js';
+import { CLUSTER_SIZE, type BenchRound, type BenchScenario, rotate } from './scenario.js';
 import { timeWrites } from './write.js';
 
 /** The number of keys between two progress reports. */
@@ -14,7 +14,7 @@ export const scale: BenchScenario = {
   isExtra: true,
   async run({ sizes, rounds, freshDir, profileDir, progress }) {
     const withCluster = async <T>(use: (cluster: BenchCluster) => Promise<T>): Promise<T> =>
-      BenchCluster.with({ variant: 'fsync', dataDir: await freshDir(), profileDir }, 3, use);
+      BenchCluster.with({ variant: 'fsync', dataDir: await freshDir(), profileDir }, CLUSTER_SIZE, use);
     const load = async (cluster: BenchCluster, keys: number): Promise<number> => {
       const warmUp = { prefix: 'u', count: Math.min(keys, sizes.writes) };
       const batched = keys - warmUp.count;
@@ -36,13 +36,17 @@ export const scale: BenchScenario = {
         const rates: Record<string, number> = {};
         for (const size of rotate(['large', 'small'], round)) {
           progress(`scale, round ${round + 1} of ${rounds}: ${size}`);
-          const { keys, replicated = NaN } = await (size === 'large'
-            ? timeWrites(large, { ...run, held })
-            : withCluster(async (small) =>
-                timeWrites(small, { ...run, held: await load(small, sizes.keys) }),
-              ));
-          if (size === 'large') held = keys;
-          rates[size] = replicated;
+          if (size === 'large') {
+            const { keys, replicated = NaN } = await timeWrites(large, { ...run, held });
+            held = keys;
+            rates[size] = replicated;
+          } else {
+            rates[size] = await withCluster(async (small) => {
+              const loaded = await load(small, sizes.keys);
+              const { replicated = NaN } = await timeWrites(small, { ...run, held: loaded });
+              return replicated;
+            });
+          }
         }
         results.push({ fsync: rates });
       }

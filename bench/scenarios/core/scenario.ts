@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
-import { SYSTEM_NAMES } from '../../systems/systems.js';
+import { SYSTEM_NAMES } from '../../systems/system-names.js';
 import type { Variant } from '../../systems/bench-peer.js';
-import type { BenchClusterOptions } from '../../harness/cluster.js';
+import type { BenchClusterOptions } from '../../harness/bench-cluster.js';
 
 /** The amount of work in one round. */
 export interface BenchSizes {
@@ -65,6 +65,8 @@ export interface BenchScenario {
   readonly judge?: (rounds: readonly BenchRound[]) => BenchVerdict;
 }
 
+/** The number of peers, unless a scenario states another. */
+export const CLUSTER_SIZE = 3;
 /** The number of `set` calls that warm up the JIT compiler before measuring starts. */
 export const WARM_UP = 2000;
 /** The maximum number of `set` calls that may be awaiting acknowledgement at the same time. */

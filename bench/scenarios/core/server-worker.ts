@@ -41,4 +41,5 @@ async function openPeer(): Promise<number> {
 }
 
 const SERVERS = { peer: openPeer, http: openEcho, events: openAcknowledger };
-parentPort?.postMessage(await SERVERS[workerData as keyof typeof SERVERS]());
+const openServer = SERVERS[workerData as keyof typeof SERVERS];
+parentPort?.postMessage(await openServer());

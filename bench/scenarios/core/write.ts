@@ -1,6 +1,14 @@
-import { BenchCluster, type BenchClusterOptions } from '../../harness/cluster.js';
+import { BenchCluster, type BenchClusterOptions } from '../../harness/bench-cluster.js';
 import type { ResourceUsage, WriteLoad } from '../../harness/peer-driver.js';
-import { type BenchMetrics, IN_FLIGHT, runInterleaved, type BenchSizes, WARM_UP } from './scenario.js';
+import {
+  CLUSTER_SIZE,
+  type BenchMetrics,
+  IN_FLIGHT,
+  runInterleaved,
+  type BenchSizes,
+  WARM_UP,
+} from './scenario.js';
+import { sum } from '../../harness/stats.js';
 
 /** The time after which a slow system stops writing. Its rate counts the writes that it has made. */
 const MAX_WRITE_MS = 4000;
@@ -47,9 +55,10 @@ export async function timeWrites(
     await Promise.all(cluster.peers.map((peer) => peer.call('verify', expected)));
   }
   const begin = Math.min(...spans.map((span) => span.begin));
+  const acknowledgedAt = Math.max(...spans.map((span) => span.end));
   return {
     keys,
-    acknowledged: (1000 * written) / (Math.max(...spans.map(({ end }) => end)) - begin),
+    acknowledged: (1000 * written) / (acknowledgedAt - begin),
     replicated: (1000 * written) / (last - begin),
     // Divide by two, because each byte is counted by both its sender and its receiver.
     bytes: sum(perSet('wireBytes')) / 2,
@@ -59,15 +68,13 @@ export async function timeWrites(
   };
 }
 
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
-
 /** Measures write throughput in a new cluster of three peers. */
 export const measureWrites = (
   options: BenchClusterOptions,
   { writes }: Pick<BenchSizes, 'writes'>,
   kind: Pick<WriteRun, 'ttlMs' | 'writers'> = {},
 ): Promise<BenchMetrics> =>
-  BenchCluster.with(options, 3, async (cluster) => {
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const { keys } = await timeWrites(cluster, { ...kind, prefix: 'u', count: WARM_UP, held: 0 });
     return timeWrites(cluster, { ...kind, prefix: 'w', count: writes, held: keys, maxMs: MAX_WRITE_MS });
   });
@@ -83,7 +90,7 @@ export const threeWriters = runInterleaved('three-writers', (options, sizes) =>
 );
 
 export const overwrite = runInterleaved('overwrite', (options, { writes }) =>
-  BenchCluster.with(options, 3, async (cluster) => {
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const { keys } = await timeWrites(cluster, { prefix: 'w', count: writes, held: 0 });
     return timeWrites(cluster, { prefix: 'w', count: writes, held: keys, isOverwrite: true });
   }),

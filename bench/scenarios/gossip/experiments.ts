@@ -1,6 +1,7 @@
 import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.js';
 import { buildLossRates } from '../../../simulator/experiment/cluster-setup.js';
 import { runCrash } from '../../../simulator/experiment/mass-crash.js';
+import { TREE_WARM_UP_WRITES } from '../../../simulator/experiment/measurement-window.js';
 import { runSteady, type SteadyOptions } from '../../../simulator/experiment/steady-state.js';
 import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.js';
 
@@ -24,21 +25,9 @@ const formatApproximate = (count: number): string => String(Number(count.toPreci
 const micros = (millis: number): string => `${(millis * 1000).toFixed(1)} us`;
 const seconds = (millis: number): string => `${(millis / 1000).toFixed(1)} s`;
 
-const meanMetric = (name: string, show: Metric['format']): Metric => ({
-  name,
-  aggregate: 'mean',
-  format: show,
-});
-const maxMetric = (name: string, show: Metric['format']): Metric => ({
-  name,
-  aggregate: 'max',
-  format: show,
-});
-const minMetric = (name: string, show: Metric['format']): Metric => ({
-  name,
-  aggregate: 'min',
-  format: show,
-});
+const meanMetric = (name: string, format: Metric['format']): Metric => ({ name, aggregate: 'mean', format });
+const maxMetric = (name: string, format: Metric['format']): Metric => ({ name, aggregate: 'max', format });
+const minMetric = (name: string, format: Metric['format']): Metric => ({ name, aggregate: 'min', format });
 
 /**
  * An anti-entropy interval so long that anti-entropy does not run during the writes. Jitter can halve the
@@ -46,8 +35,23 @@ const minMetric = (name: string, show: Metric['format']): Metric => ({
  */
 const NO_ROUND_MS = 60_000;
 
+/** The cluster sizes of the experiments. The notes of the tables describe the other parameters. */
+const FULL_SIZES = { smallMesh: 16, largeMesh: 51, graph: 200, speed: 1000, bursts: 20 };
+const QUICK_SIZES = { smallMesh: 16, largeMesh: 30, graph: 60, speed: 100, bursts: 2 };
+const MEDIUM_CLUSTER = 300;
+const HUGE_CLUSTER = 10_000;
+const HUGE_CLUSTER_WRITERS = 5;
+/** Mean numbers of links per peer. */
+const DEGREES = { sparse: 5, medium: 6, dense: 8 };
+const CRASH_SHARES = { half: 0.5, most: 0.8 };
+const LOSS_RATE = 0.02;
+const PRUNE_THRESHOLDS = [1, 2, 3];
+const PEERS_PER_WRITER = { prune: 4, speed: 5 };
+
+const getSizes = (quick: boolean): typeof FULL_SIZES => (quick ? QUICK_SIZES : FULL_SIZES);
+
 /** Flooding builds no trees, so it needs no warm-up. */
-const countWarmUpWrites = ({ kind }: BroadcastMode, writes: number): number => (kind === 'tree' ? writes : 0);
+const countWarmUpWrites = ({ kind }: BroadcastMode): number => (kind === 'tree' ? TREE_WARM_UP_WRITES : 0);
 
 /** @param quick Uses smaller clusters, so that all experiments finish within a minute. */
 export const buildExperiments = (quick: boolean): readonly ExperimentTable[] => [
@@ -60,12 +64,12 @@ export const buildExperiments = (quick: boolean): readonly ExperimentTable[] => 
 ];
 
 function redundancy(quick: boolean): ExperimentTable {
-  const [mesh, large, graph] = quick ? [16, 30, 60] : [16, 51, 200];
+  const { smallMesh, largeMesh, graph } = getSizes(quick);
   const row = (label: string, peers: number, degree: SteadyOptions['degree']): ExperimentRow => ({
     label,
     goal: '<= 0.1',
     run: (run) => {
-      const warmUp = countWarmUpWrites(run.strategy, 5);
+      const warmUp = countWarmUpWrites(run.strategy);
       const { steady } = runSteady({ ...run, peers, degree, writers: peers, warmUp, writes: 2 });
       const { window, traffic } = steady;
       return {
@@ -86,10 +90,10 @@ function redundancy(quick: boolean): ExperimentTable {
       meanMetric('total bytes / minimum', fixed(1)),
     ],
     rows: [
-      row(`mesh of ${mesh}`, mesh, 'mesh'),
-      row(`mesh of ${large}`, large, 'mesh'),
-      row(`${graph} at degree 5`, graph, 5),
-      row(`${graph} at degree 8`, graph, 8),
+      row(`mesh of ${smallMesh}`, smallMesh, 'mesh'),
+      row(`mesh of ${largeMesh}`, largeMesh, 'mesh'),
+      row(`${graph} at degree 5`, graph, DEGREES.sparse),
+      row(`${graph} at degree 8`, graph, DEGREES.dense),
     ],
   };
 }
@@ -100,16 +104,16 @@ function hops(quick: boolean): ExperimentTable {
     goal,
     once: peers > 1000,
     run: (run) => {
-      const writers = peers > 1000 ? 5 : 10;
-      const warmUp = countWarmUpWrites(run.strategy, 5);
+      const writers = peers > 1000 ? HUGE_CLUSTER_WRITERS : 10;
+      const warmUp = countWarmUpWrites(run.strategy);
       const { steady } = runSteady({ ...run, peers, degree, writers, warmUp, writes: 4 });
       const { last, max: longest, mean: average } = steady.window.hops;
       return { 'last delivery': last, 'max hops': longest, 'mean hops': average };
     },
   });
-  const rows = quick
-    ? [row(300, 5, 'none')]
-    : [...[5, 6, 8].map((degree) => row(1000, degree, '<= 12')), row(10_000, 5, '<= 15')];
+  const fullRows = Object.values(DEGREES).map((degree) => row(1000, degree, '<= 12'));
+  fullRows.push(row(HUGE_CLUSTER, DEGREES.sparse, '<= 15'));
+  const rows = quick ? [row(MEDIUM_CLUSTER, DEGREES.sparse, 'none')] : fullRows;
   return {
     name: 'hops',
     title: 'Hops',
@@ -126,12 +130,17 @@ function hops(quick: boolean): ExperimentTable {
 
 function crash(quick: boolean): ExperimentTable {
   const peers = quick ? 60 : 1000;
-  const row = (peers: number, share: number, silent: boolean, goal: string): ExperimentRow => ({
+  const row = (peers: number, share: number, goal: string, { silent = false } = {}): ExperimentRow => ({
     label: `${share * 100}% of ${peers}${silent ? ', silent' : ''}`,
     goal,
     once: true,
     run: (run) => measureCrash(run, peers, share, silent),
   });
+  const rows = [
+    row(peers, CRASH_SHARES.half, '100% after two rounds'),
+    row(peers, CRASH_SHARES.most, '99.9% after healing'),
+  ];
+  if (!quick) rows.push(row(MEDIUM_CLUSTER, CRASH_SHARES.half, '100%', { silent: true }));
   return {
     name: 'crash',
     title: 'Crashes',
@@ -146,21 +155,16 @@ function crash(quick: boolean): ExperimentTable {
       minMetric('after healing, by push', percent),
       minMetric('after healing, total', percent),
     ],
-    rows: [
-      row(peers, 0.5, false, '100% after two rounds'),
-      row(peers, 0.8, false, '99.9% after healing'),
-      ...(quick ? [] : [row(300, 0.5, true, '100%')]),
-    ],
+    rows,
   };
 }
 
 function measureCrash(run: ExperimentRun, peers: number, share: number, silent: boolean): RunMetrics {
   const result = runCrash({ ...run, peers, crash: share, silent });
-  const reachedAfter = (ms: number): number | null =>
-    result.reached.find(({ afterMs }) => afterMs === ms)?.share ?? null;
+  const [afterOneSecond, afterTwoSeconds] = result.reached;
   return {
-    'after 1 s': reachedAfter(1000),
-    'after 2 s': reachedAfter(2000),
+    'after 1 s': afterOneSecond?.share ?? null,
+    'after 2 s': afterTwoSeconds?.share ?? null,
     eventually: result.reachedInTheEnd,
     'time to reach all': result.allMs,
     'after healing, by push': result.healed.pushed,
@@ -169,7 +173,7 @@ function measureCrash(run: ExperimentRun, peers: number, share: number, silent: 
 }
 
 function loss(quick: boolean): ExperimentTable {
-  const graph = quick ? 60 : 200;
+  const { graph } = getSizes(quick);
   const row = (
     label: string,
     goal: string,
@@ -209,12 +213,12 @@ function loss(quick: boolean): ExperimentTable {
       row(`${graph} at degree 5, 2% lost`, '99.9%, then 100%', {
         peers: graph,
         degree: 5,
-        lost: buildLossRates(0.02),
+        lost: buildLossRates(LOSS_RATE),
       }),
       row('mesh of 16, 2% lost', '99.9%, then 100%', {
         peers: 16,
         degree: 'mesh',
-        lost: buildLossRates(0.02),
+        lost: buildLossRates(LOSS_RATE),
       }),
       row(`${graph} at degree 5, every have, graft and prune lost`, '100%', {
         peers: graph,
@@ -226,13 +230,22 @@ function loss(quick: boolean): ExperimentTable {
 }
 
 function prune(quick: boolean): ExperimentTable {
-  const [peers, degree] = quick ? [60, 6] : [200, 6];
+  const peers = getSizes(quick).graph;
+  const degree = DEGREES.medium;
+  const describeLoss = (lost?: number): string => (lost === undefined ? '' : `, ${lost * 100}% lost`);
   const row = (pruneAfter: number, size: number, lost?: number): ExperimentRow => ({
-    label: `${size} peers${lost === undefined ? '' : `, ${lost * 100}% lost`}: after ${pruneAfter}`,
+    label: `${size} peers${describeLoss(lost)}: after ${pruneAfter}`,
     goal: 'none',
     run: ({ seed, progress }) => {
       const strategy = { kind: 'tree', pruneAfter } as const;
-      const options = { seed, strategy, peers: size, degree, writers: size / 4, progress };
+      const options = {
+        seed,
+        strategy,
+        peers: size,
+        degree,
+        writers: size / PEERS_PER_WRITER.prune,
+        progress,
+      };
       const messages = lost === undefined ? {} : { lost: buildLossRates(lost) };
       const { warmUp, steady } = runSteady({ ...options, ...messages, warmUp: 6, writes: 12 });
       return {
@@ -260,12 +273,16 @@ function prune(quick: boolean): ExperimentTable {
       meanMetric('last delivery', fixed(1)),
       meanMetric('bytes / minimum', fixed(1)),
     ],
-    rows: [...[1, 2, 3].map((n) => row(n, peers)), ...[1, 2, 3].map((n) => row(n, 60, 0.02))],
+    rows: [
+      ...PRUNE_THRESHOLDS.map((threshold) => row(threshold, peers)),
+      ...PRUNE_THRESHOLDS.map((threshold) => row(threshold, 60, LOSS_RATE)),
+    ],
   };
 }
 
 function speed(quick: boolean): ExperimentTable {
-  const peers = quick ? 100 : 1000;
+  const { speed: peers, bursts } = getSizes(quick);
+  const writers = peers / PEERS_PER_WRITER.speed;
   const row = (
     label: string,
     goal: string,
@@ -293,8 +310,8 @@ function speed(quick: boolean): ExperimentTable {
     strategies: { trees: { kind: 'tree' } },
     metrics: [meanMetric('CPU time', seconds), meanMetric('per delivery', micros)],
     rows: [
-      row('20 peers write 25 keys at a time', '60 s', { writers: 20, writes: quick ? 2 : 20, burst: 25 }),
-      row(`${peers / 5} peers write one key at a time`, '60 s', { writers: peers / 5, writes: 50 }),
+      row('20 peers write 25 keys at a time', '60 s', { writers: 20, writes: bursts, burst: 25 }),
+      row(`${writers} peers write one key at a time`, '60 s', { writers, writes: 50 }),
     ],
   };
 }

@@ -39,10 +39,11 @@ function runTable({ quick, seeds, only, json }: GossipBenchOptions): void {
 }
 
 function measureRow({ name, strategies }: ExperimentTable, row: ExperimentRow, seeds: number): RowResults {
-  const figures = Object.entries(strategies).map(([strategy, how]) => {
-    const runs = Array.from({ length: row.once === true ? 1 : seeds }, (_, i) => {
+  const runCount = row.once ? 1 : seeds;
+  const figures = Object.entries(strategies).map(([strategy, mode]) => {
+    const runs = Array.from({ length: runCount }, (_, i) => {
       const progress = new RunProgress(`${name}, ${row.label}, ${strategy}, seed ${i + 1}`);
-      const result = row.run({ seed: i + 1, strategy: how, progress: (share) => progress.report(share) });
+      const result = row.run({ seed: i + 1, strategy: mode, progress: (share) => progress.report(share) });
       progress.end();
       return result;
     });

@@ -64,9 +64,9 @@ export function formatMarkdownTable(table: ExperimentTable, outcomes: readonly R
 
 /** Returns the header and the rows. */
 function formatCells(table: ExperimentTable, outcomes: readonly RowResults[]): string[][] {
-  const { strategies, layout: strategiesAre = 'columns', metrics } = table;
+  const { strategies, layout = 'columns', metrics } = table;
   const names = Object.keys(strategies);
-  if (strategiesAre === 'rows') {
+  if (layout === 'rows') {
     const rows = outcomes.flatMap(({ label, goal, figures }) =>
       names.map((name) => [
         `${label}: ${name}`,
@@ -88,12 +88,12 @@ function formatCells(table: ExperimentTable, outcomes: readonly RowResults[]): s
   return [['cluster', 'goal', ...titles], ...rows];
 }
 
-function formatCell({ name, aggregate: over, format: show }: Metric, figures: readonly RunMetrics[]): string {
+function formatCell({ name, aggregate, format }: Metric, figures: readonly RunMetrics[]): string {
   const values = figures.map((figure) => figure[name]);
   if (values.includes(null)) return 'never';
   const numbers = values.filter((value) => typeof value === 'number');
   if (numbers.length === 0) return '-';
-  if (over === 'max') return show(Math.max(...numbers));
-  if (over === 'min') return show(Math.min(...numbers));
-  return show(numbers.reduce((sum, value) => sum + value, 0) / numbers.length);
+  if (aggregate === 'max') return format(Math.max(...numbers));
+  if (aggregate === 'min') return format(Math.min(...numbers));
+  return format(numbers.reduce((sum, value) => sum + value, 0) / numbers.length);
 }

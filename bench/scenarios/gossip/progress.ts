@@ -4,6 +4,7 @@
  */
 const TERMINAL_MS = 200;
 const ELSEWHERE_MS = 10_000;
+const CLEAR_LINE = '\r\x1b[K';
 
 /**
  * Prints the progress of a run to stderr, starting after one second. It cannot use a timer, because a run
@@ -29,12 +30,15 @@ export class RunProgress {
   }
 
   end(): void {
-    if (this.#isShown) this.#write(`${((performance.now() - this.#startedAt) / 1000).toFixed(1)} s`, '\n');
+    if (!this.#isShown) return;
+    const seconds = (performance.now() - this.#startedAt) / 1000;
+    this.#write(`${seconds.toFixed(1)} s`);
+    if (process.stderr.isTTY) process.stderr.write('\n');
   }
 
-  #write(state: string, end = process.stderr.isTTY ? '' : '\n'): void {
-    process.stderr.write(
-      `${process.stderr.isTTY ? '\r\x1b[K' : ''}bench gossip: ${this.#label}: ${state}${end}`,
-    );
+  #write(state: string): void {
+    const line = `bench gossip: ${this.#label}: ${state}`;
+    if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE + line);
+    else process.stderr.write(`${line}\n`);
   }
 }

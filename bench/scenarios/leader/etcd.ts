@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { eventually } from '../../../test/tools/eventually.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
 import { ServerProcess } from '../../systems/servers/server-process.js';
-import { encodeField } from './protobuf.js';
-import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
-import { GrpcClient } from './grpc.js';
+import { encodeField } from '../../systems/protobuf.js';
+import { type SystemUnderTest, type LeaderConnection, VOTERS } from './system-under-test.js';
+import { GrpcClient } from '../../systems/grpc-client.js';
 
 const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
 
@@ -28,9 +28,12 @@ export function getEtcdVersion(program: string): string {
  */
 export async function startEtcd(program: string, parent: string): Promise<EtcdCluster> {
   const folder = mkdtempSync(join(parent, 'rumeur-etcd-'));
-  const ports = await findFreePorts(6);
-  const peerUrls = ports.splice(3).map((port) => buildUrl(port));
-  const members = peerUrls.map((url, i) => {
+  // Each server has one port for clients and one for the other servers.
+  const freePorts = await findFreePorts(2 * VOTERS);
+  const ports = freePorts.slice(0, VOTERS);
+  const peerUrls = freePorts.slice(VOTERS).map((port) => buildUrl(port));
+  const initialCluster = peerUrls.map((url, i) => `m${i}=${url}`).join();
+  const servers = peerUrls.map((url, i) => {
     const flags = [
       `--name=m${i}`,
       `--data-dir=${join(folder, `m${i}`)}`,
@@ -38,24 +41,26 @@ export async function startEtcd(program: string, parent: string): Promise<EtcdCl
       `--advertise-client-urls=${buildUrl(ports[i])}`,
       `--listen-peer-urls=${url}`,
       `--initial-advertise-peer-urls=${url}`,
-      `--initial-cluster=${peerUrls.map((other, j) => `m${j}=${other}`).join()}`,
+      `--initial-cluster=${initialCluster}`,
       '--logger=zap',
       '--log-level=error',
     ];
     return new ServerProcess(program, flags);
   });
   let leader: Promise<number> | undefined;
-  const waitForLeader = (): Promise<number> =>
-    (leader ??= eventually('etcd has a leader', () => findLeader(ports)));
+  const waitForLeader = (): Promise<number> => {
+    leader ??= eventually('etcd has a leader', () => findLeader(ports));
+    return leader;
+  };
   return {
-    pids: members.flatMap(({ pid }) => pid ?? []),
+    pids: servers.flatMap(({ pid }) => pid ?? []),
     connect: async () => connectTo(await waitForLeader()),
     async listPorts() {
       const first = await waitForLeader();
       return [first, ...ports.filter((port) => port !== first)];
     },
     async stop() {
-      await Promise.all(members.map((member) => member.kill()));
+      await Promise.all(servers.map((server) => server.kill()));
       rmSync(folder, { recursive: true });
     },
   };

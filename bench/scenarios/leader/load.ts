@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readCpuMicros } from '../../harness/cpu-time.js';
 import { buildKey, buildValue } from '../../harness/test-data.js';
 import { quantile } from '../../harness/stats.js';
 import type { SystemUnderTest, LeaderConnection } from './system-under-test.js';
@@ -9,8 +9,7 @@ const ROWS = Array.from(
   (_, i) => [buildKey('k', i), JSON.stringify(buildValue(i))] as const,
 );
 const MAX_CONNECTIONS = 16;
-/** The length of a Linux CPU time tick, in microseconds. */
-const TICK_US = 10_000;
+export const CLIENT_COUNTS = [1, 16, 256];
 
 export interface LeaderWorkload {
   readonly kind: 'writes' | 'reads';
@@ -45,8 +44,9 @@ export async function measure(
   load: LeaderWorkload,
   seconds: number,
 ): Promise<LoadMetrics> {
-  await drive(system, load, (_, ms) => ms < 500 * seconds);
-  return drive(system, load, (_, ms) => ms < 1000 * seconds);
+  const durationMs = 1000 * seconds;
+  await drive(system, load, (_, ms) => ms < durationMs / 2);
+  return drive(system, load, (_, ms) => ms < durationMs);
 }
 
 async function drive(
@@ -57,16 +57,20 @@ async function drive(
   const connections = await Promise.all(
     Array.from({ length: Math.min(clients, MAX_CONNECTIONS) }, () => system.connect()),
   );
-  const servers = cpuUs(system.pids);
-  const own = cpuUs([process.pid]);
+  const servers = readCpuMicros(system.pids);
+  const own = readCpuMicros([process.pid]);
   const begin = performance.now();
   const times: number[] = [];
   let calls = 0;
   const client = async (connection: LeaderConnection): Promise<void> => {
     for (let at = performance.now(); shouldContinue(calls, at - begin); at = performance.now()) {
       const [key, json] = ROWS[calls++ % KEYS] as (typeof ROWS)[number];
-      if (kind === 'writes') await connection.set(key, json);
-      else if (!(await connection.get(key)).includes(json)) throw new Error(`${key} has an unexpected value`);
+      if (kind === 'writes') {
+        await connection.set(key, json);
+      } else {
+        const response = await connection.get(key);
+        if (!response.includes(json)) throw new Error(`${key} has an unexpected value`);
+      }
       times.push(performance.now() - at);
     }
   };
@@ -78,24 +82,12 @@ async function drive(
     );
     return {
       perSecond: (1000 * calls) / (performance.now() - begin),
-      serversUs: (cpuUs(system.pids) - servers) / calls,
-      clientUs: (cpuUs([process.pid]) - own) / calls,
+      serversUs: (readCpuMicros(system.pids) - servers) / calls,
+      clientUs: (readCpuMicros([process.pid]) - own) / calls,
       p50Ms: quantile(times, 0.5),
       p99Ms: quantile(times, 0.99),
     };
   } finally {
     for (const connection of connections) connection.close();
   }
-}
-
-/** Returns the user and kernel CPU time of all threads of these processes. Works only on Linux. */
-function cpuUs(pids: readonly number[]): number {
-  if (process.platform !== 'linux') return NaN;
-  const ticks = pids.flatMap((pid) =>
-    readFileSync(`/proc/${pid}/stat`, 'utf8')
-      .replace(/^.*\) /, '')
-      .split(' ')
-      .slice(11, 13),
-  );
-  return TICK_US * ticks.reduce((sum, part) => sum + Number(part), 0);
 }

@@ -2,14 +2,14 @@ import { tmpdir } from 'node:os';
 import { Command } from 'commander';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { describeMachine, BackgroundLoad } from '../../harness/machine-info.js';
-import { median, formatNumber, formatSummary, summarize } from '../../harness/stats.js';
+import { median, formatNumber, formatSeries } from '../../harness/stats.js';
 import type { SystemUnderTest } from './system-under-test.js';
 import { getEtcdVersion, startEtcd } from './etcd.js';
-import { type LoadMetrics, fill, type LeaderWorkload, measure } from './load.js';
+import { CLIENT_COUNTS, type LoadMetrics, fill, type LeaderWorkload, measure } from './load.js';
 import { startRumeur } from './rumeur.js';
 
 const LOADS = (['writes', 'reads'] as const).flatMap((kind) =>
-  [1, 16, 256].map((clients) => ({ kind, clients })),
+  CLIENT_COUNTS.map((clients) => ({ kind, clients })),
 );
 const DETAILS = ['p50Ms', 'p99Ms', 'serversUs', 'clientUs'] as const;
 
@@ -30,17 +30,21 @@ type Result = LoadMetrics & { readonly name: string; readonly load: LeaderWorklo
 async function runAlternating(launchers: Launchers, loads: readonly LeaderWorkload[]): Promise<Result[]> {
   const results: Result[] = [];
   const order = Object.entries(launchers);
-  for (let round = 1; round <= rounds; round++, order.reverse()) {
+  for (let round = 1; round <= rounds; round++) {
     for (const [name, start] of order) {
       console.error(`round ${round} of ${rounds}: ${name}`);
       const system = await start();
       try {
         await fill(system);
-        for (const load of loads) results.push({ name, load, ...(await measure(system, load, seconds)) });
+        for (const load of loads) {
+          const metrics = await measure(system, load, seconds);
+          results.push({ name, load, ...metrics });
+        }
       } finally {
         await system.stop();
       }
     }
+    order.reverse();
   }
   return results;
 }
@@ -60,14 +64,9 @@ async function compare(launchers: Launchers, loads: readonly LeaderWorkload[]): 
   const rows = loads.flatMap((load) =>
     Object.keys(launchers).map((name) => {
       const own = results.filter((result) => result.name === name && result.load === load);
-      const details = DETAILS.map((detail) => formatNumber(median(own.map((result) => result[detail]))));
-      return [
-        load.kind,
-        load.clients,
-        name,
-        formatSummary(summarize(own.map(({ perSecond }) => perSecond))),
-        ...details,
-      ];
+      const list = (metric: keyof LoadMetrics): number[] => own.map((result) => result[metric]);
+      const details = DETAILS.map(list).map(median).map(formatNumber);
+      return [load.kind, load.clients, name, formatSeries(list('perSecond')), ...details];
     }),
   );
   return [header, header.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('');

@@ -4,13 +4,14 @@ import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../../test/tools/eventually.js';
-import { Cluster } from '../../../test/tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../test/tools/peer-process.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
 import {
   type SystemUnderTest,
   coalesceWrites,
   type LeaderConnection,
   type PendingCall,
+  VOTERS,
 } from './system-under-test.js';
 
 /** Socket.IO packet prefixes. */
@@ -41,7 +42,7 @@ export async function startRumeur(
   checkout?: string,
 ): Promise<RumeurSystem> {
   const cluster = new Cluster(parent);
-  const ports = await findFreePorts(3);
+  const ports = await findFreePorts(VOTERS);
   const peers = ports.map((port, i) =>
     cluster.configure(`p${i}`, { port, peers: ports.filter((other) => other !== port), buckets }),
   );
@@ -60,18 +61,19 @@ export async function startRumeur(
     await Promise.all(peers.map((peer) => peer.start()));
     await Promise.all(peers.map((peer) => peer.connected(2)));
     const port = await eventually('one peer leads all leader buckets', async () => {
-      const all = await Promise.all(peers.map(async (peer) => Object.values((await peer.status()).buckets)));
-      return (
-        ports.find((_, i) =>
-          all[i]?.every(({ leadership }) => !leadership || leadership.role === 'leader'),
-        ) ?? 0
-      );
+      const isLeader = await Promise.all(peers.map(leadsAllBuckets));
+      return ports.find((_, i) => isLeader[i]) ?? 0;
     });
     return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => connectTo(port), stop };
   } catch (error) {
     await stop();
     throw error;
   }
+}
+
+async function leadsAllBuckets(peer: TestPeer): Promise<boolean> {
+  const { buckets } = await peer.status();
+  return Object.values(buckets).every(({ leadership }) => !leadership || leadership.role === 'leader');
 }
 
 /** Connects over Socket.IO. Packets are encoded by hand, like the gRPC frames for etcd. */
@@ -88,8 +90,14 @@ async function connectTo(port: number): Promise<RumeurConnection> {
   socket.on('error', fail).on('close', () => fail(new Error('connection closed')));
   socket.on('message', (bytes: Buffer) => {
     const text = bytes.toString();
-    if (text === PING) return socket.send(PONG);
-    if (!text.includes('[{"ok":true')) return fail(new Error(text));
+    if (text === PING) {
+      socket.send(PONG);
+      return;
+    }
+    if (!text.includes('[{"ok":true')) {
+      fail(new Error(text));
+      return;
+    }
     const id = parseInt(text.slice(ACK.length));
     waiting.get(id)?.resolve(bytes);
     waiting.delete(id);
@@ -97,7 +105,8 @@ async function connectTo(port: number): Promise<RumeurConnection> {
   let calls = 0;
   const call = (args: string): Promise<Buffer> => {
     coalesceWrites(tcp);
-    socket.send(`${EVENT}${++calls}[${args}]`);
+    calls++;
+    socket.send(`${EVENT}${calls}[${args}]`);
     return new Promise((resolve, reject) => waiting.set(calls, { resolve, reject }));
   };
   return {

@@ -1,5 +1,7 @@
 import type { Socket } from 'node:net';
 
+export const VOTERS = 3;
+
 /** A connection to the leader that supports concurrent calls. A failed call rejects. */
 export interface LeaderConnection {
   set(key: string, json: string): Promise<unknown>;

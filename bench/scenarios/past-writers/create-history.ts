@@ -17,7 +17,8 @@ export async function createHistory(
   writes: number,
   isCompacted: boolean,
 ): Promise<void> {
-  const store = await (await openStore({ directory, newId: nanoid })).begin();
+  const opened = await openStore({ directory, newId: nanoid });
+  const store = await opened.begin();
   const writerIds = Array.from({ length: writers }, () => nanoid<WriterId>());
   const begunAt = Date.now() - writes;
   for (let n = 0; n < writes; n++) {

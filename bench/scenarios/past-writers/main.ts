@@ -32,7 +32,7 @@ await run(many, 2);
 const base = await run(few);
 const large = await run(many);
 const rows = Object.entries(base).map(([label, value]) => {
-  const other = large[label] ?? NaN;
-  return [label, formatNumber(value), formatNumber(other), (other / value).toFixed(2)];
+  const largeValue = large[label] ?? NaN;
+  return [label, formatNumber(value), formatNumber(largeValue), (largeValue / value).toFixed(2)];
 });
 process.stdout.write(`${formatAlignedTable(['', `${few} writers`, `${many} writers`, 'ratio'], rows)}\n`);

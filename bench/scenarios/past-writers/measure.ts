@@ -7,6 +7,7 @@ import { promisify } from 'node:util';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Peer } from '../../../src/index.js';
 import { Proxy } from '../../../test/tools/proxy.js';
+import { readOwnCpuMs } from '../../harness/cpu-time.js';
 import { median } from '../../harness/stats.js';
 import { createHistory } from './create-history.js';
 
@@ -17,10 +18,13 @@ const COMMON = {
   log: { level: 'fatal' },
   gossip: { discovery: false, durableWatermarkIntervalMs: 200 },
 } as const;
-const cpuMs = ({ user, system } = process.cpuUsage()): number => (user + system) / 1000;
+const POLL_MS = 20;
+/** Longer than the interval of the announcements that follow a handshake. */
+const ANNOUNCEMENT_WAIT_MS = 300;
+const STATUS_SAMPLES = 9;
 
 async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isDone())) await sleep(20);
+  while (!(await isDone())) await sleep(POLL_MS);
 }
 
 /**
@@ -28,10 +32,10 @@ async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void
  * through the proxy.
  */
 async function measure(proxy: Proxy, run: () => Promise<unknown>): Promise<[cpu: number, bytes: number]> {
-  const cpu = cpuMs();
+  const cpu = readOwnCpuMs();
   const bytes = proxy.bytes;
   await run();
-  return [cpuMs() - cpu, proxy.bytes - bytes];
+  return [readOwnCpuMs() - cpu, proxy.bytes - bytes];
 }
 
 async function readCursor(peer: Peer, since: string): Promise<string[]> {
@@ -63,11 +67,15 @@ async function measureReconnects(
       await waitUntil(
         async () => (await peer.get('there')) === round && (await server.get('here')) === round,
       );
-      await sleep(300);
+      await sleep(ANNOUNCEMENT_WAIT_MS);
     });
     // Skip the first round, which is the initial sync.
-    if (round > 0) samples.push(sample);
-    else await readCursor(peer, (await readCursor(server, 'now')).at(-1) ?? '');
+    if (round > 0) {
+      samples.push(sample);
+    } else {
+      const cursors = await readCursor(server, 'now');
+      await readCursor(peer, cursors.at(-1) ?? '');
+    }
     await peer.removePeer(url);
     await peer.close();
   }
@@ -92,10 +100,10 @@ async function measureNewcomer(proxy: Proxy): Promise<HistoryMetrics> {
 
 async function measureStatus(peer: Peer): Promise<HistoryMetrics> {
   const samples: number[] = [];
-  while (samples.length < 9) {
-    const before = cpuMs();
+  while (samples.length < STATUS_SAMPLES) {
+    const before = readOwnCpuMs();
     for (let i = 0; i < 1000; i++) JSON.stringify(await peer.status());
-    samples.push(cpuMs() - before);
+    samples.push(readOwnCpuMs() - before);
   }
   return { 'status, CPU us': median(samples), 'status, bytes': JSON.stringify(await peer.status()).length };
 }

@@ -2,10 +2,9 @@
 // alone.
 import process from 'node:process';
 import { Peer } from '../../../src/index.js';
+import { readOwnCpuMs } from '../../harness/cpu-time.js';
 
-const cpuMs = ({ user, system } = process.cpuUsage()): number => (user + system) / 1000;
-
-const loaded = cpuMs();
+const loaded = readOwnCpuMs();
 const peer = await Peer.open({ port: 0, dataDir: process.argv[2] ?? '', log: { level: 'fatal' } });
-process.stdout.write(JSON.stringify([cpuMs(), cpuMs() - loaded]));
+process.stdout.write(JSON.stringify([readOwnCpuMs(), readOwnCpuMs() - loaded]));
 await peer.close();

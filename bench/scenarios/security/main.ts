@@ -9,7 +9,7 @@ import { formatAlignedTable } from '../../report/result-table.js';
 import { measureLatency } from '../core/latency.js';
 import type { BenchMetrics } from '../core/scenario.js';
 import { measureWrites } from '../core/write.js';
-import { median, formatSummary, summarize } from '../../harness/stats.js';
+import { median, formatSeries, formatVerdict } from '../../harness/stats.js';
 import { measureMesh, measureStar } from './reconnect.js';
 
 const SCENARIOS = { write: measureWrites, latency: measureLatency, star: measureStar, mesh: measureMesh };
@@ -34,18 +34,35 @@ const { only, data, rounds, profile, ...sizes } = new Command('npm run bench -- 
     >
   >();
 
-type Goal = readonly [text: string, isMet: (medians: { secure: number; ratio: number }) => boolean];
+interface Goal {
+  readonly text: string;
+  readonly isMet: (medians: { secure: number; ratio: number }) => boolean;
+}
 type Row = readonly [figure: string, label: string, goal?: Goal | undefined];
 type Round = Record<'secure' | 'off', BenchMetrics>;
 
-const UNDER_2_SECONDS: Goal = ['under 2000', ({ secure }) => secure < 2000];
+const SECRET_BYTES = 32;
+/** The star and the mesh are slow, so they run fewer rounds. */
+const SLOW_ROUND_DIVISOR = 3;
+
+const under = (limit: number): Goal => ({ text: `under ${limit}`, isMet: ({ secure }) => secure < limit });
+const atLeast = (limit: number): Goal => ({
+  text: `at least ${limit} x`,
+  isMet: ({ ratio }) => ratio >= limit,
+});
+const atMost = (limit: number): Goal => ({
+  text: `at most ${limit} x`,
+  isMet: ({ ratio }) => ratio <= limit,
+});
+
+const UNDER_2_SECONDS = under(2000);
 const ROWS: Readonly<Record<Name, readonly Row[]>> = {
   write: [
-    ['replicated', 'replicated sets/s', ['at least 0.9 x', ({ ratio }) => ratio >= 0.9]],
+    ['replicated', 'replicated sets/s', atLeast(0.9)],
     ['cpu', 'CPU us per set, three peers together'],
   ],
   latency: [
-    ['p50', 'replication delay, p50 ms', ['at most 1.2 x', ({ ratio }) => ratio <= 1.2]],
+    ['p50', 'replication delay, p50 ms', atMost(1.2)],
     ['p99', 'replication delay, p99 ms'],
   ],
   star: [
@@ -63,12 +80,13 @@ const ROWS: Readonly<Record<Name, readonly Row[]>> = {
 /** Runs one cluster at a time. Each round restarts the clusters and reverses their order. */
 async function runAlternating(name: Name, folder: string): Promise<Round[]> {
   const secretFile = join(folder, 'secret');
-  await writeFile(secretFile, randomBytes(32).toString('base64'));
+  await writeFile(secretFile, randomBytes(SECRET_BYTES).toString('base64'));
   const configs = { off: {}, secure: { cluster: { secretFile } } };
   const order: (keyof Round)[] = ['off', 'secure'];
-  const count = name === 'star' || name === 'mesh' ? Math.ceil(rounds / 3) : rounds;
+  const isSlow = name === 'star' || name === 'mesh';
+  const count = isSlow ? Math.ceil(rounds / SLOW_ROUND_DIVISOR) : rounds;
   const results: Round[] = [];
-  for (let round = 1; round <= count; round++, order.reverse()) {
+  for (let round = 1; round <= count; round++) {
     const figures: Round = { off: {}, secure: {} };
     for (const kind of order) {
       console.error(`${name}, round ${round} of ${count}: ${kind}`);
@@ -80,6 +98,7 @@ async function runAlternating(name: Name, folder: string): Promise<Round[]> {
       );
     }
     results.push(figures);
+    order.reverse();
   }
   return results;
 }
@@ -89,13 +108,10 @@ function formatCells([figure, label, goal]: Row, results: readonly Round[]): str
   const secure = results.map((round) => getValue(round.secure));
   const off = results.map((round) => getValue(round.off));
   const ratios = results.map((round) => getValue(round.secure) / getValue(round.off));
-  const [text, isMet] = goal ?? [];
-  const verdict = isMet?.({ secure: median(secure), ratio: median(ratios) }) ? 'met' : 'MISSED';
-  return [
-    label,
-    ...[secure, off, ratios].map(summarize).map(formatSummary),
-    text ? `${text}: ${verdict}` : '',
-  ];
+  const cells = [label, formatSeries(secure), formatSeries(off), formatSeries(ratios)];
+  if (!goal) return [...cells, ''];
+  const isMet = goal.isMet({ secure: median(secure), ratio: median(ratios) });
+  return [...cells, `${goal.text}: ${formatVerdict(isMet)}`];
 }
 
 const folder = await mkdtemp(join(data, 'rumeur-bench-'));

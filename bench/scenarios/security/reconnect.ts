@@ -5,7 +5,7 @@ import {
   BenchCluster,
   type BenchClusterOptions,
   STATE_TIMEOUT_MS as withinMs,
-} from '../../harness/cluster.js';
+} from '../../harness/bench-cluster.js';
 import type { BenchMetrics } from '../core/scenario.js';
 
 /** The cluster is idle when all processes together use less than half a core. */
@@ -77,14 +77,17 @@ async function measureCost(
   await act();
   const ms = now() - begin;
   await waitUntilIdle(cluster);
-  return { ms, cpuMs: (await cluster.getUsage()).cpuMs - before.cpuMs };
+  const after = await cluster.getUsage();
+  return { ms, cpuMs: after.cpuMs - before.cpuMs };
 }
 
 async function waitUntilIdle(cluster: BenchCluster): Promise<void> {
-  for (const until = now() + withinMs; now() < until;) {
+  const until = now() + withinMs;
+  while (now() < until) {
     const before = await cluster.getUsage();
     await wait(IDLE.ms);
-    if ((await cluster.getUsage()).cpuMs - before.cpuMs < IDLE.cpuMs) return;
+    const after = await cluster.getUsage();
+    if (after.cpuMs - before.cpuMs < IDLE.cpuMs) return;
   }
   throw new Error(`the peers are still busy after ${withinMs} ms`);
 }

@@ -4,22 +4,23 @@ import { Kvm } from '@nats-io/kv';
 import { connect } from '@nats-io/transport-node';
 import { eventually } from '../../../test/tools/eventually.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
-import { NATS_BUCKET } from '../nats.js';
+import { NATS_BUCKET } from '../nats-peer.js';
 import { ServerProcess, type ServerGroup } from './server-process.js';
 
 const SERVERS = 3;
+const PORTS_PER_SERVER = 3;
 /** A cluster without a leader does not answer, so the benchmark repeats the request after this time. */
 const CREATE_TIMEOUT_MS = 1000;
 
 /** Starts three NATS servers with JetStream, and creates a bucket with file storage and three replicas. */
 export async function startNatsGroup(program: string, folder: string): Promise<ServerGroup> {
-  const ports = await findFreePorts(3 * SERVERS);
-  const members = Array.from({ length: SERVERS }, (_, i) => {
-    const [port = 0, monitorPort = 0, routePort = 0] = ports.slice(3 * i);
+  const ports = await findFreePorts(PORTS_PER_SERVER * SERVERS);
+  const addresses = Array.from({ length: SERVERS }, (_, i) => {
+    const [port = 0, monitorPort = 0, routePort = 0] = ports.slice(PORTS_PER_SERVER * i);
     return { name: `nats${i}`, port, monitorPort, route: `nats://127.0.0.1:${routePort}` };
   });
-  const routes = members.map(({ route }) => route).join();
-  const servers = members.map(
+  const routes = addresses.map(({ route }) => route).join();
+  const servers = addresses.map(
     ({ name, port, monitorPort, route }) =>
       new ServerProcess(program, [
         ...['--name', name, '--addr', '127.0.0.1', '--port', `${port}`, '--http_port', `${monitorPort}`],
@@ -35,12 +36,14 @@ export async function startNatsGroup(program: string, folder: string): Promise<S
       withinMs: 60_000,
       everyMs: 100,
     });
-    members.sort((a, b) => Number(b.name === leader) - Number(a.name === leader));
+    const leaders = addresses.filter(({ name }) => name === leader);
+    const followers = addresses.filter(({ name }) => name !== leader);
+    const byPosition = [...leaders, ...followers];
+    return { start: (position) => Promise.resolve(byPosition[position] ?? { port: 0 }), close };
   } catch (error) {
     await close();
     throw error;
   }
-  return { start: (position) => Promise.resolve(members[position] ?? { port: 0 }), close };
 }
 
 /** Returns the name of the server that leads the bucket. */

@@ -34,7 +34,8 @@ export const locateServer = (rival: Rival): string =>
 /** Returns `undefined` if the server is not installed. */
 export function getServerVersion(rival: Rival): string | undefined {
   const { status, stdout } = spawnSync(locateServer(rival), ['--version'], { encoding: 'utf8' });
-  return status === 0 ? (/\d+\.\d+\.\d+/.exec(stdout)?.[0] ?? 'unknown') : undefined;
+  if (status !== 0) return undefined;
+  return /\d+\.\d+\.\d+/.exec(stdout)?.[0] ?? 'unknown';
 }
 
 /** Returns `undefined` for a variant that runs inside the peer processes. */
@@ -44,7 +45,10 @@ export const startServers = async (variant: Variant, folder: string): Promise<Se
 async function startEtcdGroup(program: string, folder: string): Promise<ServerGroup> {
   const cluster = await startEtcd(program, folder);
   return {
-    start: async (position) => ({ port: (await cluster.listPorts())[position] ?? 0 }),
+    async start(position) {
+      const ports = await cluster.listPorts();
+      return { port: ports[position] ?? 0 };
+    },
     close: () => cluster.stop(),
   };
 }

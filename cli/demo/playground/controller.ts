@@ -3,11 +3,11 @@ import type { NodeSummary, DemoTopology, DemoLink } from '../../../src/contract/
 import type { Fault } from '../../../src/contract/demo-fault.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import { type ControllerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
 import { isSameLink, type LinkEnds, type PlaygroundPlan, LEADER_BUCKET } from './topology.js';
 import { ManagedPeer } from './managed-peer.js';
-import type { LinkDelays } from './faulty-transport.js';
+import type { LinkDelays } from './link-faults.js';
 
 /**
  * If a peer receives a request to stop itself, it gets this much time to send the response before it is

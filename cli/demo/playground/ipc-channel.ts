@@ -3,7 +3,7 @@ import { type ErrorBody, RumeurError, toRumeurError } from '../../../src/model/b
 import type { FaultInjector } from '../../../src/services/diagnostics/fault-injector.js';
 import type { ConfigInput } from '../../../src/config/config.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
-import type { LinkDelays } from './faulty-transport.js';
+import type { LinkDelays } from './link-faults.js';
 
 /** The start-up timeout. It is long enough to start twelve peers at once on a small machine. */
 export const START_TIMEOUT_MS = 60_000;

@@ -3,11 +3,11 @@ import type { DemoPeer } from '../../../src/contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
 import type { TracedWrite } from '../../../src/protocol/messages.js';
 import { printDiagnostic } from '../../output.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import { formatLogLine, type DemoProcess } from '../demo-process.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
 import type { PeerPlan } from './topology.js';
-import type { LinkDelays } from './faulty-transport.js';
+import type { LinkDelays } from './link-faults.js';
 
 const CALL_TIMEOUT_MS = 1000;
 

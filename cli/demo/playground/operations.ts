@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openConnection } from '../../connection.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import { START_TIMEOUT_MS } from './ipc-channel.js';
 import type { PeerPlan, PlaygroundPlan } from './topology.js';
 

@@ -4,7 +4,7 @@ import { PeerNode } from '../../../src/node/peer-node.js';
 import { parseConfig } from '../../../src/config/config.js';
 import { waitForShutdown } from '../../shutdown.js';
 import { type ControllerCalls, IpcChannel, type PeerCalls, START_TIMEOUT_MS } from './ipc-channel.js';
-import { LinkFaults } from './faulty-transport.js';
+import { LinkFaults } from './link-faults.js';
 
 const faults = new LinkFaults();
 let node: PeerNode | undefined;

@@ -2,7 +2,7 @@ import { RumeurError } from '../../../src/model/base/errors.js';
 import { pc } from '../../format/colors.js';
 import { print } from '../../output.js';
 import { PROGRAM_NAME } from '../../program-name.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import { PlaygroundController } from './controller.js';
 import { addOperations, writeEvents } from './operations.js';
 import { buildPlan } from './topology.js';

@@ -9,7 +9,7 @@ import { createImportPipeline, ImportWriter } from '../../import-export/import-w
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { formatError } from '../../output.js';
 import { FORCED_EXIT_CODE } from '../../shutdown.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import type { DemoProcess } from '../demo-process.js';
 import { type DataSet, loadCities } from './cities-dataset.js';
 import { formatCount, ProgressDisplay } from './progress-display.js';

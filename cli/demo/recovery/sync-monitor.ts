@@ -1,7 +1,7 @@
 import type { Status } from '../../../src/contract/schemas/status.js';
 import type { Connection } from '../../../src/client/connection.js';
 import { formatTable } from '../../format/table.js';
-import type { DemoCluster } from '../cluster.js';
+import type { DemoCluster } from '../demo-cluster.js';
 import type { DemoProcess } from '../demo-process.js';
 import { formatCount, type ProgressDisplay } from './progress-display.js';
 

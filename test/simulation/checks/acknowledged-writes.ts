@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
-import type { DiskCorruption } from '../../../simulator/disk/disk.js';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
 import { flushedVector } from './tombstones.js';

@@ -2,7 +2,7 @@ import type { BucketName } from '../../../src/model/base/ids.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { DiskCorruption } from '../../../simulator/disk/disk.js';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import type { BucketLog, OpLog } from './op-log.js';

@@ -1,6 +1,6 @@
 import { decodeMessage } from '../../../src/protocol/codec.js';
 import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import { getMessageType } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 

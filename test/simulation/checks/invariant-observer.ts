@@ -8,7 +8,7 @@ import { has, type Intervals, subtract } from '../../../src/model/base/intervals
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { CellChange, VectorRow } from '../../../src/replica/state/store-interface.js';
 import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and-effects.js';
-import type { DiskCorruption } from '../../../simulator/disk/disk.js';
+import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { AcknowledgedWrite } from '../../../simulator/sim-peer-options.js';
 import { YEAR_2100 } from '../../../simulator/state-dump.js';

@@ -10,7 +10,7 @@ import { isEvicted, type MemberRecord } from '../../../src/protocol/member-recor
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
-import { getMessageType } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 
 /** Returns the entries that a change removed from a key, except those that a remaining entry supersedes. */
 export function listRemoved({ before, after }: CellChange, log: BucketLog): Entry[] {

@@ -5,7 +5,7 @@ import { type Entry, isSameWrite } from '../../../src/model/entry.js';
 import { has, type Intervals } from '../../../src/model/base/intervals.js';
 import type { CellChange } from '../../../src/replica/state/store-interface.js';
 import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
-import { getMessageType } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { isSameDot } from './op-log.js';

@@ -1,4 +1,4 @@
-import type { NetworkOptions } from '../../../simulator/network.js';
+import type { NetworkOptions } from '../../../simulator/sim-network.js';
 import type { SimPeerOptions } from '../../../simulator/sim-peer-options.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { BUCKET, buildPeerUrl, World } from '../../../simulator/world.js';

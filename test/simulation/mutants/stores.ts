@@ -2,7 +2,7 @@ import type { Policy } from '../../../src/model/policies/policy.js';
 import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import type { StoreBatch } from '../../../src/replica/state/store-interface.js';
 import type { Replica } from '../../../src/replica/replica.js';
-import { getMessageType } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 import {
   override,
   intercept,

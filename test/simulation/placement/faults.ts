@@ -1,4 +1,4 @@
-import { getMessageType, PARTITION_MODES } from '../../../simulator/network.js';
+import { getMessageType, PARTITION_MODES } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Random } from '../../../src/model/base/random.js';
 import { formatPeer, type PlacementCluster } from './cluster.js';

@@ -1,5 +1,5 @@
 /** Scripted starts that reach states which random faults rarely reach. The seed varies their timing. */
-import { getMessageType } from '../../../simulator/network.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { findLink } from '../../../src/replica/core/replica-core.js';

@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/model/base/random.js';
-import { PARTITION_MODES } from '../../../simulator/network.js';
+import { PARTITION_MODES } from '../../../simulator/sim-network.js';
 import type { NetworkFault, PeerFault, PlannedPeer, Setup } from './plan.js';
 import type { WorkloadGenerator } from './workload.js';
 

@@ -1,4 +1,4 @@
-import { PARTITION_MODES } from '../../../simulator/network.js';
+import { PARTITION_MODES } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Random } from '../../../src/model/base/random.js';

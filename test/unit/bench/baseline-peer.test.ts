@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { buildKey, buildValue } from '../../../bench/harness/test-data.js';
-import { BaselinePeer } from '../../../bench/systems/baseline.js';
+import { BaselinePeer } from '../../../bench/systems/baseline-peer.js';
 import { eventually } from '../../tools/eventually.js';
 
 describe('BaselinePeer', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { DelayLine } from '../../../cli/demo/playground/faulty-transport.js';
+import { DelayLine } from '../../../cli/demo/playground/link-faults.js';
 import { buildLinks } from '../../../cli/demo/playground/topology.js';
 
 test.each([1, 2, 3, 4, 5])('links %i peers as a full mesh', (count) => {

@@ -6,7 +6,7 @@ import { collectEntries } from '../src/protocol/frame/frame-builder.js';
 import { listFrames } from '../src/protocol/push-message-codec.js';
 import { FRAME_KIND } from '../src/protocol/frame/layout.js';
 import type { PeerMessage } from '../src/protocol/messages.js';
-import { type LinkEnd, LinkTable, type SimLink } from './links.js';
+import { type LinkEnd, LinkTable, type SimLink } from './link-table.js';
 import type { ReplicaInput } from '../src/replica/core/inputs-and-effects.js';
 import type { PeerIdentity } from '../src/protocol/authenticated-peer-identity.js';
 

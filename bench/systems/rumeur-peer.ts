@@ -16,8 +16,10 @@ export function findLibraryEntry(checkout: string): string {
 }
 
 /** Imports the library as an application does, so that two builds are loaded in the same way. */
-export const importLibrary = (checkout = THIS_CHECKOUT): Promise<{ Peer: typeof Peer }> =>
-  import(pathToFileURL(findLibraryEntry(checkout)).href) as Promise<{ Peer: typeof Peer }>;
+export function importLibrary(checkout = THIS_CHECKOUT): Promise<{ Peer: typeof Peer }> {
+  const entry = pathToFileURL(findLibraryEntry(checkout));
+  return import(entry.href) as Promise<{ Peer: typeof Peer }>;
+}
 
 /** Drives Rumeur through its public library API. */
 export class RumeurPeer implements BenchPeer {

@@ -64,7 +64,8 @@ export class RedisPeer implements BenchPeer {
   }
 
   async links(): Promise<number> {
-    return (await this.#client.info('replication')).match(/state=online/g)?.length ?? 0;
+    const info = await this.#client.info('replication');
+    return info.match(/state=online/g)?.length ?? 0;
   }
 
   /** A keyspace notification has no value, so the client fetches the value from the same server. */
@@ -83,7 +84,9 @@ export class RedisPeer implements BenchPeer {
   }
 
   async residentBytes(): Promise<number> {
-    return Number(/used_memory_rss:(\d+)/.exec(await this.#client.info('memory'))?.[1]);
+    const info = await this.#client.info('memory');
+    const bytes = /used_memory_rss:(\d+)/.exec(info)?.[1];
+    return Number(bytes);
   }
 
   close(): Promise<void> {

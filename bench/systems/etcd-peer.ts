@@ -1,5 +1,5 @@
-import { GrpcClient } from '../scenarios/leader/grpc.js';
-import { encodeField, encodeFlag, readFields, readNested } from '../scenarios/leader/protobuf.js';
+import { GrpcClient } from './grpc-client.js';
+import { encodeField, encodeFlag, readFields, readNested } from './protobuf.js';
 import type { BenchValue } from '../harness/test-data.js';
 import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer.js';
 
@@ -38,10 +38,8 @@ export class EtcdPeer implements BenchPeer {
 
   async keys(): Promise<number> {
     const allKeys = encodeField(REQUEST.key, '\0') + encodeField(REQUEST.rangeEnd, '\0');
-    const [count = 0] = readFields(
-      await this.#range(allKeys + encodeFlag(REQUEST.countOnly)),
-      RESPONSE.count,
-    );
+    const response = await this.#range(allKeys + encodeFlag(REQUEST.countOnly));
+    const [count = 0] = readFields(response, RESPONSE.count);
     return Number(count);
   }
 

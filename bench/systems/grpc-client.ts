@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net';
-import { coalesceWrites, type PendingCall } from './system-under-test.js';
+import { coalesceWrites, type PendingCall } from '../scenarios/leader/system-under-test.js';
 
 /** HTTP/2 constants (RFC 9113). */
 const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
@@ -14,6 +14,10 @@ const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const FRAME_HEADER_BYTES = 9;
+const LENGTH_BYTES = 3;
+const TYPE_OFFSET = 3;
+const FLAGS_OFFSET = 4;
+const STREAM_OFFSET = 5;
 const WIDE_WINDOW = Buffer.from([0x7f, 0, 0, 0]);
 /** The SETTINGS_INITIAL_WINDOW_SIZE parameter, so that a response stream never fills its window. */
 const WIDE_STREAM_WINDOWS = Buffer.concat([Buffer.from([0, 4]), WIDE_WINDOW]);
@@ -58,7 +62,8 @@ export class GrpcClient {
   /** Sends one message on a bidirectional stream, and passes each response message to `listener`. */
   subscribe(path: string, message: Buffer, listener: (message: Buffer) => void): void {
     let rest: Buffer = Buffer.alloc(0);
-    this.#streams.set(this.#request(path, message, 0), (bytes) => {
+    const stream = this.#request(path, message, 0);
+    this.#streams.set(stream, (bytes) => {
       rest = Buffer.concat([rest, bytes]);
       while (rest.length >= PREFIX_BYTES) {
         const end = PREFIX_BYTES + rest.readUInt32BE(1);
@@ -74,7 +79,9 @@ export class GrpcClient {
   }
 
   #request(path: string, message: Buffer, flags: number): number {
-    const stream = (this.#stream += 2);
+    // The streams that a client opens have odd ids.
+    this.#stream += 2;
+    const stream = this.#stream;
     const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
     prefix.writeUIntBE(message.length, 0, PREFIX_BYTES);
     this.#send(HEADERS, END_HEADERS, stream, this.#cachedHeaders.get(path) ?? this.#encodeHeaders(path));
@@ -109,10 +116,10 @@ export class GrpcClient {
 
   #send(type: number, flags: number, stream: number, ...parts: Buffer[]): void {
     const frame = Buffer.concat([Buffer.allocUnsafe(FRAME_HEADER_BYTES), ...parts]);
-    frame.writeUIntBE(frame.length - FRAME_HEADER_BYTES, 0, 3);
-    frame[3] = type;
-    frame[4] = flags;
-    frame.writeUInt32BE(stream, 5);
+    frame.writeUIntBE(frame.length - FRAME_HEADER_BYTES, 0, LENGTH_BYTES);
+    frame[TYPE_OFFSET] = type;
+    frame[FLAGS_OFFSET] = flags;
+    frame.writeUInt32BE(stream, STREAM_OFFSET);
     coalesceWrites(this.#socket);
     this.#socket.write(frame);
   }
@@ -120,12 +127,12 @@ export class GrpcClient {
   #read(more: Buffer): void {
     let bytes = this.#unparsed.length === 0 ? more : Buffer.concat([this.#unparsed, more]);
     while (bytes.length >= FRAME_HEADER_BYTES) {
-      const end = FRAME_HEADER_BYTES + bytes.readUIntBE(0, 3);
+      const end = FRAME_HEADER_BYTES + bytes.readUIntBE(0, LENGTH_BYTES);
       if (end > bytes.length) break;
       this.#onFrame(
-        bytes.readUInt8(3),
-        bytes.readUInt8(4),
-        bytes.readUInt32BE(5),
+        bytes.readUInt8(TYPE_OFFSET),
+        bytes.readUInt8(FLAGS_OFFSET),
+        bytes.readUInt32BE(STREAM_OFFSET),
         bytes.subarray(FRAME_HEADER_BYTES, end),
       );
       bytes = bytes.subarray(end);
@@ -135,6 +142,7 @@ export class GrpcClient {
 
   #onFrame(type: number, flags: number, stream: number, payload: Buffer): void {
     const call = this.#waiting.get(stream);
+    const endsStream = type === RST_STREAM || (flags & END_STREAM) !== 0;
     if (type === SETTINGS && flags !== ACK) {
       this.#send(SETTINGS, ACK, 0);
     } else if (type === PING) {
@@ -145,7 +153,7 @@ export class GrpcClient {
       call.answer = payload.subarray(PREFIX_BYTES);
     } else if (type === DATA) {
       this.#streams.get(stream)?.(payload);
-    } else if (call && (type === RST_STREAM || flags & END_STREAM)) {
+    } else if (call && endsStream) {
       this.#waiting.delete(stream);
       // A response without a message means that the unary call failed, so there is no need to decode the gRPC
       // status.

@@ -95,11 +95,11 @@ export class BenchCluster {
   async add({
     name = `peer${this.#members.length + 1}`,
     peers = this.urls,
-    sharedProcess: beside,
+    sharedProcess,
   }: NewPeerOptions = {}): Promise<JoinedPeer> {
     const forked = now();
-    const peer = beside ?? new ChildPeer(this.#options.profileDir);
-    if (!beside) this.#started.push(peer);
+    const peer = sharedProcess ?? new ChildPeer(this.#options.profileDir);
+    if (!sharedProcess) this.#started.push(peer);
     const { variant, config, beforeDir, dataDir } = this.#options;
     const settings = { variant, name, peers, config, beforeDir, dataDir: join(dataDir, name) };
     await peer.call('prepare', settings);
@@ -112,7 +112,8 @@ export class BenchCluster {
 
   /** Closes all peers except the first `count`. */
   async shrinkTo(count: number): Promise<void> {
-    await Promise.all(this.#members.splice(count).map(({ peer }) => peer.close()));
+    const removed = this.#members.splice(count);
+    await Promise.all(removed.map(({ peer }) => peer.close()));
   }
 
   /**

@@ -40,7 +40,9 @@ export class NatsPeer implements BenchPeer {
 
   /** Counts the messages on this server. The bucket keeps one message per key. */
   async keys(): Promise<number> {
-    return ((await (await fetch(this.#monitorUrl)).json()) as { messages: number }).messages;
+    const response = await fetch(this.#monitorUrl);
+    const { messages } = (await response.json()) as { messages: number };
+    return messages;
   }
 
   async links(): Promise<number> {

@@ -17,11 +17,16 @@ import { requireProgram } from '../../test/tools/programs.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';
 import { createRedisGroup } from '../systems/servers/redis.js';
-import { formatSummary, summarize } from '../harness/stats.js';
+import { formatSummary, formatVerdict, summarize } from '../harness/stats.js';
 
 const SYSTEMS = ['embedded', 'remote', 'redis'] as const;
 type System = (typeof SYSTEMS)[number];
-const IN_FLIGHT = [1, 64];
+const MAX_IN_FLIGHT = 64;
+const IN_FLIGHT = [1, MAX_IN_FLIGHT];
+/** As in express-session. */
+const ID_BYTES = 24;
+const MAX_AGE_MS = 3_600_000;
+const FILL_BATCH = 200;
 /** The goal for embedded reads, as a multiple of connect-redis. */
 const MIN_RATIO = 5;
 
@@ -34,24 +39,23 @@ const { rounds, durationMs, sessions, json } = new Command('npm run bench -- ses
   .parse()
   .opts<Record<'rounds' | 'durationMs' | 'sessions', number> & { json?: true }>();
 
-const IDS = Array.from({ length: sessions }, () => randomBytes(24).toString('base64url'));
+const IDS = Array.from({ length: sessions }, () => randomBytes(ID_BYTES).toString('base64url'));
 
 async function fill(store: Store): Promise<void> {
   const set = promisify(store.set.bind(store));
-  const createSession = (id: string) => ({
+  const createWebSession = (id: string) => ({
     cookie: {
-      originalMaxAge: 3_600_000,
-      expires: new Date(Date.now() + 3_600_000),
+      originalMaxAge: MAX_AGE_MS,
+      expires: new Date(Date.now() + MAX_AGE_MS),
       httpOnly: true,
       path: '/',
     },
     user: { id: 7, name: 'Ada Lovelace', roles: ['editor'] },
     csrfToken: id,
   });
-  for (let i = 0; i < IDS.length; i += 200) {
-    await Promise.all(
-      IDS.slice(i, i + 200).map((id) => set(id, createSession(id) as unknown as SessionData)),
-    );
+  for (let i = 0; i < IDS.length; i += FILL_BATCH) {
+    const batch = IDS.slice(i, i + FILL_BATCH);
+    await Promise.all(batch.map((id) => set(id, createWebSession(id) as unknown as SessionData)));
   }
 }
 
@@ -60,12 +64,15 @@ async function measure(store: Store, inFlight: number): Promise<number> {
   const start = performance.now();
   let reads = 0;
   const readUntilEnd = (resolve: () => void, reject: (error: unknown) => void): void => {
-    const read = (): void =>
-      store.get(IDS[reads++ % IDS.length] as string, (error, session) => {
-        if (!session) reject(error ?? new Error('a session is missing'));
+    const read = (): void => {
+      const id = IDS[reads % IDS.length] as string;
+      reads++;
+      store.get(id, (error, webSession) => {
+        if (!webSession) reject(error ?? new Error('a session is missing'));
         else if (performance.now() - start < durationMs) read();
         else resolve();
       });
+    };
     read();
   };
   await Promise.all(Array.from({ length: inFlight }, () => new Promise<void>(readUntilEnd)));
@@ -77,16 +84,17 @@ async function compare(stores: Record<System, Store>) {
   for (const system of order) {
     await fill(stores[system]);
     // Warm up the compiler and the caches.
-    await measure(stores[system], 64);
+    await measure(stores[system], MAX_IN_FLIGHT);
   }
   const series = IN_FLIGHT.map((inFlight) => {
     const rates: Record<System, number[]> = { embedded: [], remote: [], redis: [] };
     return { inFlight, rates };
   });
-  for (let round = 0; round < rounds; round++, order.reverse()) {
+  for (let round = 0; round < rounds; round++) {
     for (const { inFlight, rates } of series) {
       for (const system of order) rates[system].push(await measure(stores[system], inFlight));
     }
+    order.reverse();
   }
   return series.flatMap(({ inFlight, rates }) =>
     SYSTEMS.map((system) => ({
@@ -110,7 +118,8 @@ async function run(folder: string) {
     const config = { port: 0, log: { level: 'silent' } } as const;
     const { port } = await redisServers.start(0);
     const redis = track(await createClient({ url: `redis://127.0.0.1:${port}` }).connect());
-    const remote = track(await connect((await cluster.start('remote', config)).url));
+    const { url } = await cluster.start('remote', config);
+    const remote = track(await connect(url));
     const embedded = track(await Peer.open({ ...config, dataDir: join(folder, 'embedded') }));
     return await compare({
       embedded: new RumeurStore(embedded),
@@ -135,7 +144,7 @@ if (json) {
     String(inFlight),
     formatSummary(readsPerSecond),
     formatSummary(ratio),
-    system === 'embedded' ? `at least ${MIN_RATIO} x: ${ratio.median >= MIN_RATIO ? 'met' : 'MISSED'}` : '',
+    system === 'embedded' ? `at least ${MIN_RATIO} x: ${formatVerdict(ratio.median >= MIN_RATIO)}` : '',
   ]);
   console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}\n`);
   console.log(formatAlignedTable(['store', 'in flight', 'reads/s', 'x connect-redis', 'goal'], cells));
