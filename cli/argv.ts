@@ -76,7 +76,8 @@ function splitWords(argv: readonly string[]): Words {
     if (!word.startsWith('-') || word === '-') {
       positions.push(at);
     } else {
-      options.add(word.split('=', 1)[0] ?? word);
+      const [name = word] = word.split('=');
+      options.add(name);
       if (OPTIONS_WITH_VALUE.has(word)) at++;
     }
   }
@@ -85,6 +86,7 @@ function splitWords(argv: readonly string[]): Words {
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 
+/** An invitation is a `rumeur://` or `rumeurs://` URL with a secret after `#`. */
 export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*#/.test(word);
 
 /**
@@ -95,9 +97,11 @@ export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*
 function checkInvitation(argv: readonly string[], positions: readonly number[]): void {
   const at = argv.findIndex(containsInvitation);
   if (at < 0) return;
-  const before = (words: number): CommandName | undefined =>
-    resolveCommand(argv[positions[positions.indexOf(at) - words] ?? -1] ?? '');
-  if (before(1) === 'join' || before(2) === 'set' || before(2) === 'publish') return;
+  const commands = positions.map((position) => resolveCommand(argv[position] ?? ''));
+  const index = positions.indexOf(at);
+  if (commands[index - 1] === 'join') return;
+  // A key or a topic stands between these commands and their value.
+  if (commands[index - 2] === 'set' || commands[index - 2] === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation can only be passed to the "join" command', {
     hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join <invitation>`,
   });
@@ -123,24 +127,31 @@ export function parseArgv(
   const wantsHelp = options.has('--help') || options.has('-h');
   if (first === undefined) {
     if (wantsHelp) return { kind: 'help', command: undefined };
-    return { kind: options.has('--version') || options.has('-V') ? 'version' : 'usage' };
+    const wantsVersion = options.has('--version') || options.has('-V');
+    return { kind: wantsVersion ? 'version' : 'usage' };
   }
   if (first === 'help') return resolveHelp(second);
   const command = resolveCommand(first);
   const commandAfterConfig = second === undefined ? undefined : resolveCommand(second);
-  if (command !== undefined && wantsHelp) return { kind: 'help', command };
-  const needsNoPeer = command === 'backup' && (second === 'verify' || second === 'list');
-  if (command !== undefined && (needsNoPeer || STANDALONE.has(command))) {
-    return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
-  }
-  const hasTarget =
-    options.has('--url') || ((defaultUrl !== undefined || hasDefaultPeer) && command !== 'start');
-  if (command !== undefined && (hasTarget || commandAfterConfig === undefined)) {
-    // Two commands work without a config: `start` can read all its settings from the environment, and `join`
-    // creates a config.
-    const isConfigOptional = command === 'join' || (command === 'start' && second === undefined);
-    if (!hasTarget && !isConfigOptional) throw missingConfigError(command);
-    return { kind: 'run', config: undefined, command, rest: omitPositions(argv, [firstAt]) };
+  if (command !== undefined) {
+    if (wantsHelp) return { kind: 'help', command };
+    const withoutConfig: Invocation = {
+      kind: 'run',
+      config: undefined,
+      command,
+      rest: omitPositions(argv, [firstAt]),
+    };
+    if (!needsPeer(command, second) || options.has('--url')) return withoutConfig;
+    const hasDefaultTarget = defaultUrl !== undefined || hasDefaultPeer;
+    if (hasDefaultTarget && command !== 'start') return withoutConfig;
+    // If a second command follows, the first word is a config that has the name of a command.
+    if (commandAfterConfig === undefined) {
+      // `join` creates a config.
+      if (command === 'join') return withoutConfig;
+      // `start` can read all its settings from the environment.
+      if (command === 'start' && second === undefined) return withoutConfig;
+      throw missingConfigError(command);
+    }
   }
   if (second === undefined) {
     if (wantsHelp) return { kind: 'help', command: undefined };
@@ -165,6 +176,11 @@ export function parseArgv(
     command: commandAfterConfig,
     rest: omitPositions(argv, [firstAt, secondAt]),
   };
+}
+
+function needsPeer(command: CommandName, action: string | undefined): boolean {
+  if (command === 'backup') return action !== 'verify' && action !== 'list';
+  return !STANDALONE.has(command);
 }
 
 const omitPositions = (argv: readonly string[], positions: readonly number[]): string[] =>

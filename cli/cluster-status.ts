@@ -29,7 +29,9 @@ export async function fetchClusterStatus(
   const isUnclear = listRespondingPeers(first).some(
     (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),
   );
-  return isUnclear ? sleep(LAG_THRESHOLD_MS).then(query) : first;
+  if (!isUnclear) return first;
+  await sleep(LAG_THRESHOLD_MS);
+  return query();
 }
 
 /** Formats the cluster's problems, most severe first, followed by a row for each peer. */

@@ -62,7 +62,8 @@ const LOCAL: ReadonlySet<CommandName> = new Set(['start', 'fingerprint']);
 /** Whether the command accepts this global option. */
 function acceptsOption(name: CommandName, flags: string): boolean {
   if (LOCAL.has(name) || STANDALONE.has(name)) return flags === '--json';
-  return !flags.startsWith('--bucket') || !WITHOUT_BUCKET.has(name);
+  if (flags.startsWith('--bucket')) return !WITHOUT_BUCKET.has(name);
+  return true;
 }
 
 interface HelpTexts {
@@ -80,23 +81,39 @@ async function loadTexts(): Promise<HelpTexts> {
   const quoted = (text = ''): string => text.replaceAll('`', '"');
   const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(listCommands());
   return {
-    getSummary: (name) =>
-      own.get(name)?.summary ?? quoted(OPERATIONS.find((operation) => operation.name === name)?.summary),
-    describeOption: (flags, text) =>
-      text ?? quoted(options.find(([name]) => flags.split(' ')[0] === `--${name}`)?.[1].description),
+    getSummary(name) {
+      const operation = OPERATIONS.find((candidate) => candidate.name === name);
+      return own.get(name)?.summary ?? quoted(operation?.summary);
+    },
+    describeOption(flags, text) {
+      if (text !== undefined) return text;
+      const [flag] = flags.split(' ');
+      for (const [name, { description }] of options) {
+        if (flag === `--${name}`) return quoted(description);
+      }
+      return '';
+    },
   };
+}
+
+/** Returns what precedes the command in its usage line. */
+function getTargetPlaceholder(name: CommandName): string {
+  if (LOCAL.has(name) || name === 'join') return '[config] ';
+  if (STANDALONE.has(name)) return '';
+  return '<config>|--url <peer> ';
 }
 
 /** Builds the parser of one command. If `texts` is given, the parser can also print the command's help. */
 function buildParser(name: CommandName, { usage }: CommandModule, texts?: HelpTexts): Command {
-  const placeholder =
-    LOCAL.has(name) || name === 'join' ? '[config] ' : STANDALONE.has(name) ? '' : '<config>|--url <peer> ';
+  const placeholder = getTargetPlaceholder(name);
   const command = silence(new Command(`${PROGRAM_NAME} ${placeholder}${name}`));
-  command.description([texts?.getSummary(name), usage.details.replaceAll(/\n */g, ' ')].join('\n\n'));
+  const unwrappedDetails = usage.details.replaceAll(/\n */g, ' ');
+  command.description([texts?.getSummary(name), unwrappedDetails].join('\n\n'));
   const aliases: readonly string[] = COMMANDS[name].aliases;
   for (const [argument, text] of usage.arguments) command.argument(argument, text);
   const shared = GLOBAL_OPTIONS.filter(([flags]) => acceptsOption(name, flags));
-  for (const [flags, text, kind] of [...(usage.options ?? []), ...shared]) {
+  const own = usage.options ?? [];
+  for (const [flags, text, kind] of [...own, ...shared]) {
     const option = command.createOption(flags, texts?.describeOption(flags, text));
     if (kind === 'repeated') {
       option.argParser((value, before: string[] | undefined) => [...(before ?? []), value]);
@@ -188,9 +205,10 @@ export function parseCommand(
  * empty value could silently select a default or match every key.
  */
 function rejectEmptyOptions(name: CommandName, command: Command): void {
-  const empty = command.options.find((option) =>
-    [command.getOptionValue(option.attributeName())].flat().includes(''),
-  );
+  const empty = command.options.find((option) => {
+    const value: unknown = command.getOptionValue(option.attributeName());
+    return Array.isArray(value) ? value.includes('') : value === '';
+  });
   if (empty === undefined) return;
   throw new RumeurError('ARGUMENT_INVALID', `${name}: --${empty.name()} must not be empty`, {
     hint: 'check for an unset shell variable, or omit the option',
@@ -218,10 +236,14 @@ const WITHOUT_DATA_ARGUMENTS: ReadonlySet<CommandName> = new Set([
   'simulate',
 ]);
 
+/** Matches `=value` in the text `'--option=value'`. */
+const OPTION_VALUE = /(?<='--[\w-]+)=.*(?=')/g;
+
 function toUsageError(name: CommandName, error: CommanderError): RumeurError {
   // Do not echo the value of an unknown option, which could be a secret (--token=...).
-  const [first = '', suggestion] = error.message.replace(/^error: |(?<='--[\w-]+)=.*(?=')/g, '').split('\n');
-  const suggested = /^\(Did you mean (.*)\?\)$/.exec(suggestion ?? '')?.[1];
+  const redacted = error.message.replace(OPTION_VALUE, '');
+  const [first = '', suggestion = ''] = redacted.replace(/^error: /, '').split('\n');
+  const suggested = /^\(Did you mean (.*)\?\)$/.exec(suggestion)?.[1];
   const hint = first.endsWith("'--token'")
     ? 'other users of this machine can see command-line arguments; save the token in a file and pass --token-file'
     : buildHint(name, error.code);
@@ -233,10 +255,11 @@ function toUsageError(name: CommandName, error: CommanderError): RumeurError {
 
 function buildHint(name: CommandName, code: string): string {
   const help = `run ${PROGRAM_NAME} help ${name} for usage`;
-  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.unknownOption') {
+  if (WITHOUT_DATA_ARGUMENTS.has(name)) return help;
+  if (code === 'commander.unknownOption') {
     return `put -- before a key, value or id that starts with a dash; ${help}`;
   }
-  if (!WITHOUT_DATA_ARGUMENTS.has(name) && code === 'commander.excessArguments') {
+  if (code === 'commander.excessArguments') {
     return `quote a key or value that contains spaces; ${help}`;
   }
   return help;
@@ -267,8 +290,6 @@ function parseGlobalOptions(options: Readonly<Record<string, unknown>>): GlobalO
     fingerprint: asString(fingerprint),
     caFile: asString(caFile),
     timeoutMs,
-    ...(typeof consistency === 'string'
-      ? { consistency: consistency as OptionsOf<'get'>['consistency'] }
-      : {}),
+    consistency: asString(consistency) as OptionsOf<'get'>['consistency'],
   };
 }

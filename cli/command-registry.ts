@@ -26,12 +26,19 @@ interface CommandEntry {
   readonly load: () => Promise<{ readonly command: CommandModule }>;
 }
 
-const loadBasic =
-  (name: keyof typeof BasicCommands): CommandEntry['load'] =>
-  async () => ({ command: (await import('./command-helpers/basic-commands.js'))[name] });
-const loadTabular =
-  (name: keyof typeof TabularCommands): CommandEntry['load'] =>
-  async () => ({ command: (await import('./command-helpers/tabular-commands.js'))[name] });
+function loadBasic(name: keyof typeof BasicCommands): CommandEntry['load'] {
+  return async () => {
+    const commands = await import('./command-helpers/basic-commands.js');
+    return { command: commands[name] };
+  };
+}
+
+function loadTabular(name: keyof typeof TabularCommands): CommandEntry['load'] {
+  return async () => {
+    const commands = await import('./command-helpers/tabular-commands.js');
+    return { command: commands[name] };
+  };
+}
 
 /** All commands. Within each group, the help lists them in this order. */
 export const COMMANDS = {
@@ -278,5 +285,8 @@ export const COMMAND_NAMES: readonly string[] = [
 ];
 
 export function resolveCommand(word: string): CommandName | undefined {
-  return listCommands().find(([name, { aliases }]) => name === word || aliases.includes(word))?.[0];
+  for (const [name, { aliases }] of listCommands()) {
+    if (name === word || aliases.includes(word)) return name;
+  }
+  return undefined;
 }

@@ -61,7 +61,8 @@ export const usageError = (command: string, message: string): RumeurError =>
  * @throws RumeurError `ARGUMENT_INVALID`
  */
 export function parseInteger(command: string, name: string, text: unknown, min: number, max: number): number {
-  const number = typeof text === 'string' && /^\d{1,16}$/.test(text) ? Number(text) : NaN;
+  const isDigits = typeof text === 'string' && /^\d{1,16}$/.test(text);
+  const number = isDigits ? Number(text) : NaN;
   if (number >= min && number <= max) return number;
   throw usageError(command, `${name} must be an integer from ${min} to ${max}, got ${JSON.stringify(text)}`);
 }
@@ -75,17 +76,20 @@ export const COMMIT_FLAGS = [
   ['--idempotency-key <key>', 'a retry with the same key within ten minutes returns the original result'],
 ] as const;
 
+/** The peer waits for only this part of the command's timeout, so that its reply arrives in time. */
+const PEER_TIMEOUT_FRACTION = 0.9;
+
 /** Converts `COMMIT_FLAGS` to the options of an operation. */
 export function parseCommitFlags(context: CommandContext): object {
   const acks = getTextOption(context, 'acks');
   const idempotencyKey = getTextOption(context, 'idempotencyKey');
-  if (acks === undefined) return idempotencyKey === undefined ? {} : { idempotencyKey };
+  const retryOptions = idempotencyKey === undefined ? {} : { idempotencyKey };
+  if (acks === undefined) return retryOptions;
+  const isCount = /^\d{1,4}$/.test(acks);
   return {
-    ...(idempotencyKey !== undefined && { idempotencyKey }),
-    acks: /^\d{1,4}$/.test(acks) ? Number(acks) : acks,
-    // Give the peer only 90% of the command's timeout, so that the peer's reply arrives before the command
-    // times out.
-    timeoutMs: Math.ceil(0.9 * context.session.options.timeoutMs),
+    ...retryOptions,
+    acks: isCount ? Number(acks) : acks,
+    timeoutMs: Math.ceil(PEER_TIMEOUT_FRACTION * context.session.options.timeoutMs),
   };
 }
 

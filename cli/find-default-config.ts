@@ -23,7 +23,8 @@ export const hasDefaultPeer = (): boolean =>
 export function findDefaultConfig(): string | undefined {
   const owner = lstatSync(DEFAULT_CONFIG_FILE, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) return undefined;
-  if (owner === 0 || owner === process.getuid?.()) return DEFAULT_CONFIG_FILE;
+  const isOwnedByRoot = owner === 0;
+  if (isOwnedByRoot || owner === process.getuid?.()) return DEFAULT_CONFIG_FILE;
   throw new RumeurError('FORBIDDEN', `${DEFAULT_CONFIG_FILE} in this directory belongs to another user`, {
     hint: `run this as that user, or pass the file explicitly if you trust it: ${PROGRAM_NAME} ${DEFAULT_CONFIG_FILE} ...`,
   });

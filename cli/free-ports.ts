@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { toRumeurError } from '../src/model/base/errors.js';
 import { listenError } from '../src/net/http/listen-error.js';
+import { MAX_PORT } from '../src/model/base/addresses.js';
 
 /**
  * Keeps the OS from choosing a port for another process before its peer listens. The server closes this
@@ -43,7 +44,7 @@ export async function findNextFreePort(first: number, host: string): Promise<num
       await findFreePorts(1, port, host);
       return port;
     } catch (error) {
-      if (toRumeurError(error).code !== 'IN_USE' || port === 65_535) throw error;
+      if (toRumeurError(error).code !== 'IN_USE' || port === MAX_PORT) throw error;
     }
   }
 }

@@ -26,7 +26,8 @@ export async function main(argv: readonly string[]): Promise<void> {
 async function runCommandLine(argv: readonly string[]): Promise<number> {
   const defaultUrl = process.env['RUMEUR_URL'] === '' ? undefined : process.env['RUMEUR_URL'];
   try {
-    return await runInvocation(parseArgv(argv, defaultUrl, hasDefaultPeer()), defaultUrl);
+    const invocation = parseArgv(argv, defaultUrl, hasDefaultPeer());
+    return await runInvocation(invocation, defaultUrl);
   } catch (thrown) {
     const error = toRumeurError(thrown);
     printDiagnostic(formatError(error));
@@ -42,7 +43,8 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
     return EXIT.done;
   }
   if (invocation.kind === 'usage') {
-    printDiagnostic((await buildHelp(undefined)).trimEnd());
+    const help = await buildHelp(undefined);
+    printDiagnostic(help.trimEnd());
     return EXIT.usage;
   }
   if (invocation.kind === 'help') {
@@ -67,7 +69,8 @@ function incompleteCommandError(word: string): RumeurError {
   try {
     findConfig(word);
   } catch (error) {
-    return /[./\\]/.test(word) && error instanceof RumeurError ? error : unknownCommandError(word);
+    const looksLikePath = /[./\\]/.test(word);
+    return looksLikePath && error instanceof RumeurError ? error : unknownCommandError(word);
   }
   return new RumeurError('ARGUMENT_INVALID', `missing command after the config ${JSON.stringify(word)}`, {
     hint: `add a command, for example \`${PROGRAM_NAME} ${word} start\` or \`${PROGRAM_NAME} ${word} get <key>\``,

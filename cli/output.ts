@@ -1,8 +1,10 @@
 import { RumeurError } from '../src/model/base/errors.js';
+import { EXIT } from './exit-codes.js';
 
 /** Writes a result to stdout. Resolves when stdout can accept more. */
 export async function print(text: string | Uint8Array): Promise<void> {
-  if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
+  const hasRoom = process.stdout.write(text);
+  if (!hasRoom) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
 /** Prints `value` as one line of JSON if the command has `--json`, and otherwise prints `text`. */
@@ -21,18 +23,23 @@ export function printDiagnostic(text: string): void {
 
 /** Warns if a prefix looks like a glob pattern, which users of other stores may expect to work. */
 export function warnIfPattern(prefix: string | undefined): void {
-  if (prefix === undefined || !/[*?]/.test(prefix)) return;
-  const plain = prefix.replace(/[*?].*$/s, '');
-  printDiagnostic(
-    `${JSON.stringify(prefix)} is treated as a key prefix, not as a pattern: ${plain === '' ? 'omit it' : `use ${plain}`}`,
-  );
+  if (prefix === undefined) return;
+  const wildcardAt = prefix.search(/[*?]/);
+  if (wildcardAt < 0) return;
+  const advice = wildcardAt === 0 ? 'omit it' : `use ${prefix.slice(0, wildcardAt)}`;
+  printDiagnostic(`${JSON.stringify(prefix)} is treated as a key prefix, not as a pattern: ${advice}`);
 }
 
 /**
  * Escapes all control characters except line feeds. Use it for any text that may contain data from a peer.
  */
 export const escapeControlCharacters = (text: string): string =>
-  text.replace(/(?!\n)\p{Cc}/gu, (found) => `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  text.replace(/(?!\n)\p{Cc}/gu, toUnicodeEscape);
+
+function toUnicodeEscape(character: string): string {
+  const hex = character.charCodeAt(0).toString(16);
+  return `\\u${hex.padStart(4, '0')}`;
+}
 
 /**
  * Formats an error's message, code and hint on one line. If the message has several lines, only its first
@@ -40,7 +47,8 @@ export const escapeControlCharacters = (text: string): string =>
  */
 export function formatError({ message, code, hint }: RumeurError): string {
   const [first = '', ...more] = message.split('\n');
-  const line = `rumeur: ${first} (${code})${hint === undefined ? '' : `; ${hint}`}`;
+  let line = `rumeur: ${first} (${code})`;
+  if (hint !== undefined) line += `; ${hint}`;
   return escapeControlCharacters([line, ...more].join('\n'));
 }
 
@@ -49,22 +57,21 @@ export function formatError({ message, code, hint }: RumeurError): string {
  * as a JSON string.
  */
 export function formatName(name: string): string {
-  return /[\p{Cc}\u2028\u2029]/u.test(name) || name.startsWith('"')
-    ? escapeControlCharacters(JSON.stringify(name))
-    : name;
+  const hasControlOrLineBreak = /[\p{Cc}\u2028\u2029]/u.test(name);
+  const needsQuotes = hasControlOrLineBreak || name.startsWith('"');
+  return needsQuotes ? escapeControlCharacters(JSON.stringify(name)) : name;
 }
 
 /** Exits cleanly when the reader closes stdout, as `| head` does. */
 export function exitOnClosedOutput(): void {
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit(0);
-    printDiagnostic(
-      formatError(new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error })),
-    );
-    process.exit(4);
+    const failure = new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error });
+    printDiagnostic(formatError(failure));
+    process.exit(EXIT.refused);
   });
   // If stderr fails, the error cannot be reported.
-  process.stderr.on('error', () => process.exit(4));
+  process.stderr.on('error', () => process.exit(EXIT.refused));
 }
 
 /** Resolves when stdout and stderr are flushed. */

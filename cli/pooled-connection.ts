@@ -60,8 +60,9 @@ export class PooledConnection {
     endpoint.probe();
     await this.#pool.whenChanged();
     if (endpoint.error) throw endpoint.error;
-    if (!this.#first.isOpen)
+    if (!this.#first.isOpen) {
       throw new RumeurError('PEER_UNREACHABLE', `lost the connection to ${endpoint.url}`);
+    }
     this.#pool.startProbing();
     void this.#keepConnected(endpoint, this.#first, listener);
   }

@@ -6,5 +6,6 @@ export const PROGRAM_NAME = detectProgramName(process.argv[1] ?? '');
 
 function detectProgramName(path: string): string {
   if (basename(path) === 'cli.js') return `node ${relative('', path)}`;
-  return /node_modules[\\/]\.bin/.test(path) ? 'npx rumeur' : 'rumeur';
+  const isLocalInstall = /node_modules[\\/]\.bin/.test(path);
+  return isLocalInstall ? 'npx rumeur' : 'rumeur';
 }

@@ -2,7 +2,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { isLoopbackHost } from '../src/model/base/address-checks.js';
-import { parsePeerUrl } from '../src/model/base/addresses.js';
+import { parsePeerUrl, MAX_PORT } from '../src/model/base/addresses.js';
 import type { Config } from '../src/config/config.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { ValueLimits } from '../src/contract/key-value-validation.js';
@@ -26,9 +26,13 @@ export interface TargetPeer {
  * The directory that contains `cli.js`. It is one level up when this code runs from `cli/`, and two levels up
  * when it runs from `dist/cli/` or `dist/bin/`.
  */
-export const PACKAGE_ROOT: string = [1, 2]
-  .map((levels) => resolve(dirname(fileURLToPath(import.meta.url)), ...Array<string>(levels).fill('..')))
-  .reduce((near, far) => (existsSync(join(near, 'cli.js')) ? near : far));
+export const PACKAGE_ROOT: string = findPackageRoot();
+
+function findPackageRoot(): string {
+  const folder = dirname(fileURLToPath(import.meta.url));
+  const parent = dirname(folder);
+  return existsSync(join(parent, 'cli.js')) ? parent : dirname(parent);
+}
 
 /**
  * Finds a config by path, or by file name in `configs/` under the working directory or beside `cli.js`. The
@@ -37,7 +41,7 @@ export const PACKAGE_ROOT: string = [1, 2]
  */
 export function findConfig(name: string, cwd: string = process.cwd(), root: string = PACKAGE_ROOT): string {
   const tried = listCandidatePaths(name, cwd, root);
-  const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
+  const found = tried.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   if (found !== undefined) return found;
   const paths = tried.map((path) => (isAbsolute(name) ? path : shortenPath(path, cwd))).join(', ');
   throw new RumeurError('CONFIG_INVALID', `no config ${JSON.stringify(name)}; looked for ${paths}`, {
@@ -46,16 +50,20 @@ export function findConfig(name: string, cwd: string = process.cwd(), root: stri
 }
 
 function listCandidatePaths(name: string, cwd: string, root: string): string[] {
-  const isPath = /[/\\]|^\.{1,2}$/.test(name);
+  const segments = name.split(/[/\\]/);
+  const isPath = segments.length > 1 || name === '.' || name === '..';
   const folders = isPath ? [cwd] : [cwd, join(cwd, 'configs'), join(root, 'configs')];
-  // Do not append an extension to a directory path.
-  const names = /\.json$|(^|[/\\])\.{0,2}$/i.test(name) ? [name] : [name, `${name}.json`];
-  return [...new Set(folders.flatMap((folder) => names.map((one) => resolve(folder, one))))];
+  const isDirectory = ['', '.', '..'].includes(segments.at(-1) ?? '');
+  const hasExtension = name.toLowerCase().endsWith('.json');
+  const files = isDirectory || hasExtension ? [name] : [name, `${name}.json`];
+  const paths = folders.flatMap((folder) => files.map((file) => resolve(folder, file)));
+  return [...new Set(paths)];
 }
 
 function shortenPath(path: string, cwd: string): string {
   const below = relative(cwd, path);
-  return below.startsWith('..') ? path : below || '.';
+  if (below.startsWith('..')) return path;
+  return below || '.';
 }
 
 const MAX_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 8_388_608, valueDepth: 1024 };
@@ -80,7 +88,8 @@ export function resolveUrlTarget(url: string): TargetPeer {
  */
 export async function resolveConfigTarget(configPath: string): Promise<TargetPeer> {
   const quick = readListenConfig(configPath);
-  return quick ? buildTarget(quick, configPath) : toTarget(await loadFullConfig(configPath), configPath);
+  if (quick) return buildTarget(quick, configPath);
+  return toTarget(await loadFullConfig(configPath), configPath);
 }
 
 /**
@@ -113,24 +122,29 @@ const OVERRIDING_VARIABLES = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_
 function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): boolean {
   const { security, trustedProxies, tls, cluster } = fields;
   if ([trustedProxies, tls].some(Boolean) || typeof cluster === 'object') return true;
-  return security === undefined ? !isLoopbackHost(host) : JSON.stringify(security) !== '{"mode":"off"}';
+  if (security === undefined) return !isLoopbackHost(host);
+  return JSON.stringify(security) !== '{"mode":"off"}';
 }
 
 function readListenConfig(path: string): ListenConfig | undefined {
   if (Object.keys(process.env).some((name) => OVERRIDING_VARIABLES.test(name))) return undefined;
   let config: unknown;
   try {
-    config = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
+    const text = readFileSync(path, 'utf8');
+    const withoutByteOrderMark = text.replace(/^\uFEFF/, '');
+    config = JSON.parse(withoutByteOrderMark);
   } catch {
     return undefined;
   }
   if (typeof config !== 'object' || config === null) return undefined;
   const { host = '127.0.0.1', port, limits = {} } = config as Record<string, unknown>;
-  if (typeof host !== 'string' || typeof port !== 'number' || !Number.isInteger(port)) return undefined;
-  if (port < 0 || port > 65_535 || typeof limits !== 'object' || limits === null) return undefined;
+  if (typeof host !== 'string') return undefined;
+  if (typeof port !== 'number' || !Number.isInteger(port)) return undefined;
+  if (port < 0 || port > MAX_PORT) return undefined;
+  if (typeof limits !== 'object' || limits === null) return undefined;
   if (mayBeSecure(host, config as Record<string, unknown>)) return undefined;
-  const known = { ...DEFAULT_LIMITS, ...(limits as Partial<ValueLimits>) };
-  return Object.values(known).every(Number.isInteger) ? { host, port, limits: known } : undefined;
+  const allLimits = { ...DEFAULT_LIMITS, ...(limits as Partial<ValueLimits>) };
+  return Object.values(allLimits).every(Number.isInteger) ? { host, port, limits: allLimits } : undefined;
 }
 
 async function loadFullConfig(path: string): Promise<Config> {
@@ -142,5 +156,6 @@ async function loadFullConfig(path: string): Promise<Config> {
 export function buildLocalUrl(host: string, port: number): string {
   if (host === '0.0.0.0') return `http://127.0.0.1:${port}`;
   if (host === '::') return `http://[::1]:${port}`;
-  return `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const isIpv6 = host.includes(':');
+  return isIpv6 ? `http://[${host}]:${port}` : `http://${host}:${port}`;
 }

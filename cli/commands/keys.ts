@@ -1,5 +1,6 @@
 import { CONSISTENCY, type CommandModule } from '../command.js';
 import { printNames, warnIfPattern } from '../output.js';
+import { listPages } from '../list-pages.js';
 
 export const command: CommandModule = {
   usage: {
@@ -13,7 +14,7 @@ export const command: CommandModule = {
   async run({ arguments: [prefix], session }) {
     const client = await session.connect();
     const options = session.eventOptions({ prefix: prefix ?? '' });
-    const count = await printNames(client.pages('keys', [], options), session.json);
+    const count = await printNames(listPages(client, 'keys', [], options), session.json);
     if (count === 0) warnIfPattern(prefix);
     return undefined;
   },

@@ -1,5 +1,6 @@
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { printNames } from '../output.js';
+import { listPages } from '../list-pages.js';
 
 export const command: CommandModule = {
   usage: {
@@ -15,7 +16,7 @@ export const command: CommandModule = {
     const { session } = context;
     const key = getArgument(context, 0);
     const client = await session.connect();
-    await printNames(client.pages('smembers', [key], session.eventOptions()), session.json);
+    await printNames(listPages(client, 'smembers', [key], session.eventOptions()), session.json);
     return undefined;
   },
 };

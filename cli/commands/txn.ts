@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { isRecord } from '../../src/client/connection-errors.js';
 import { type CommandModule, COMMIT_FLAGS, getArgument, parseCommitFlags, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
-import { getMemberText, splitJson, validateAndCompact } from '../../src/contract/json-text.js';
+import { getPropertyText, splitJson, validateAndCompact } from '../../src/contract/json-text.js';
 import { formatName, print, printDiagnostic } from '../output.js';
 import type { TransactionItem } from '../../src/contract/types/transactions.js';
 
@@ -51,7 +51,7 @@ async function readItems(file: string): Promise<unknown[]> {
   return splitJson(json).map((text) => {
     const item: unknown = JSON.parse(text);
     if (!isRecord(item)) return item;
-    const value = getMemberText(text, 'value');
+    const value = getPropertyText(text, 'value');
     return value === undefined ? item : { ...item, value };
   });
 }

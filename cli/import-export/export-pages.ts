@@ -4,6 +4,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { formatHeader, formatTrailer, type BucketPolicies } from './manifest.js';
 import { formatRecord, removeLineBreaks } from './record-format.js';
 import type { EntriesRow, OptionsOf } from '../../src/contract/operations/operation-map.js';
+import { listPages } from '../list-pages.js';
 
 /** Selects the buckets and keys of an export. */
 export interface ExportSelection {
@@ -57,7 +58,7 @@ type Records = AsyncGenerator<{ readonly keys: number; readonly lines: readonly 
 
 async function* readValues(source: Source, prefix: string): Records {
   const options = { ...source.options, raw: true, prefix } as const;
-  for await (const page of source.client.pages('entries', [], options)) {
+  for await (const page of listPages(source.client, 'entries', [], options)) {
     const rows = page.filter(isExported);
     const linesByKey = await Promise.all(rows.map((row) => formatRow(source, row)));
     const keys = linesByKey.filter((lines) => lines.length > 0).length;
@@ -70,10 +71,10 @@ async function* readValues(source: Source, prefix: string): Records {
  * becomes one line.
  */
 async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
-  for await (const keys of client.pages('keys', [], { ...options, prefix })) {
+  for await (const keys of listPages(client, 'keys', [], { ...options, prefix })) {
     for (const key of keys) {
       let continued: true | undefined;
-      for await (const members of client.pages('smembers', [key], options)) {
+      for await (const members of listPages(client, 'smembers', [key], options)) {
         if (members.length === 0) continue;
         const line = formatRecord({ bucket, key, continued, value: JSON.stringify(members) });
         yield { keys: continued ? 0 : 1, lines: [line] };
@@ -123,7 +124,7 @@ export async function* readJsonPages(
   const options = { bucket, ...readOptions(bucket), raw: true, prefix } as const;
   let isEmpty = true;
   yield { keys: 0, text: '{' };
-  for await (const page of client.pages('entries', [], options)) {
+  for await (const page of listPages(client, 'entries', [], options)) {
     const rows = page.filter(isExported);
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {

@@ -6,7 +6,7 @@ import { toRumeurError } from '../../src/model/base/errors.js';
 import {
   compactJson,
   findDuplicateName,
-  listMembers,
+  listProperties,
   stringifiesTo,
   validateAndCompact,
 } from '../../src/contract/json-text.js';
@@ -124,7 +124,7 @@ function extractValue(text: string, fields: object, parsedValue: unknown): strin
   }
   const duplicate = findDuplicateName(text);
   if (duplicate !== undefined) throw new Error(`the field ${JSON.stringify(duplicate)} occurs twice`);
-  const members = new Map(listMembers(compactJson(text)));
+  const members = new Map(listProperties(compactJson(text)));
   const base64 = members.get('base64');
   return base64 === undefined ? (members.get('value') as string) : decodeBytes(base64);
 }
@@ -143,7 +143,7 @@ export function parseObject(text: string, limits: ValueLimits): ParsedRecord[] {
   const json = validateAndCompact(text);
   if (!json.startsWith('{')) throw new Error('the top-level value must be an object');
   const seen = new Set<string>();
-  return listMembers(json).map(([key, value], index) => {
+  return listProperties(json).map(([key, value], index) => {
     const number = index + 1;
     if (seen.has(key)) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
     seen.add(key);

@@ -10,6 +10,8 @@ export interface ProcessInfo {
   readonly startedAt: string;
 }
 
+/** The position of `starttime` among the fields of `/proc/<pid>/stat` that follow the command name. */
+const START_TIME_FIELD = 19;
 const HAS_PROC = existsSync('/proc/self/stat');
 
 /** Lists the running processes. Returns `undefined` on a system with neither `/proc` nor `ps` (Windows). */
@@ -27,8 +29,9 @@ function listFromProc(): ProcessInfo[] {
     // proc(5).
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     const [state, parent, group] = fields;
-    if (stat === '' || state === 'Z' || state === 'X') return [];
-    return { pid, parent: Number(parent), group: Number(group), startedAt: fields[19] ?? '' };
+    const isZombieOrDead = state === 'Z' || state === 'X';
+    if (stat === '' || isZombieOrDead) return [];
+    return { pid, parent: Number(parent), group: Number(group), startedAt: fields[START_TIME_FIELD] ?? '' };
   });
 }
 

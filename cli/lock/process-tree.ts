@@ -26,7 +26,7 @@ const SCAN_PAUSE_FACTOR = 100;
 export class ProcessTree {
   readonly #marker: string;
   /** The processes in the tree, as a map from process id to start time. */
-  #members = new Map<number, string>();
+  #processes = new Map<number, string>();
   #root: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
@@ -45,12 +45,13 @@ export class ProcessTree {
   track(root: number): void {
     this.#root = root;
     const found = listProcesses()?.find(({ pid }) => pid === root);
-    if (found) this.#members.set(root, found.startedAt);
+    if (found) this.#processes.set(root, found.startedAt);
     const scanLater = (pauseMs: number): void => {
       this.#timer = setTimeout(() => {
         const began = performance.now();
-        this.#scan(false);
-        scanLater(Math.max(MIN_SCAN_INTERVAL_MS, SCAN_PAUSE_FACTOR * (performance.now() - began)));
+        this.#scan({ readEnvironments: false });
+        const scanMs = performance.now() - began;
+        scanLater(Math.max(MIN_SCAN_INTERVAL_MS, SCAN_PAUSE_FACTOR * scanMs));
       }, pauseMs).unref();
     };
     scanLater(MIN_SCAN_INTERVAL_MS);
@@ -63,7 +64,7 @@ export class ProcessTree {
    */
   async terminate(remainingMs: () => number): Promise<{ found: number; survivors: number[] }> {
     clearTimeout(this.#timer);
-    let running = this.#scan(true);
+    let running = this.#scan();
     const found = running.length;
     const graceEnd = performance.now() + MAX_GRACE_MS;
     const graceLeft = (): number => Math.min(graceEnd - performance.now(), remainingMs());
@@ -72,35 +73,40 @@ export class ProcessTree {
     }
     while (running.length > 0 && graceLeft() > 0) {
       await sleep(Math.min(EXIT_POLL_MS, graceLeft()));
-      if (graceLeft() > 0) running = this.#scan(true);
+      if (graceLeft() > 0) running = this.#scan();
     }
     // A process can fork between the scan and the signal, so repeat until a scan finds no processes.
     const killEnd = performance.now() + MAX_KILL_WAIT_MS;
     for (let round = 0; running.length > 0 && performance.now() < killEnd; round++) {
       if (round > 1) await sleep(EXIT_POLL_MS);
       for (const pid of running) sendSignal(pid, 'SIGKILL');
-      running = this.#scan(true);
+      running = this.#scan();
     }
     return { found, survivors: running };
   }
 
   /** Returns the ids of the running processes in the tree. */
-  #scan(readEnvironments: boolean): number[] {
+  #scan({ readEnvironments = true } = {}): number[] {
     const all = listProcesses();
-    if (!all) return this.#root !== undefined && sendSignal(this.#root, 0) ? [this.#root] : [];
-    const isMember = ({ pid, group, startedAt }: ProcessInfo): boolean =>
-      this.#members.get(pid) === startedAt ||
-      group === this.#root ||
-      (readEnvironments && environmentContains(pid, this.#marker));
-    const members = new Map(all.filter(isMember).map(({ pid, startedAt }) => [pid, startedAt]));
+    if (!all) {
+      if (this.#root === undefined) return [];
+      // Signal 0 only tests whether the process exists.
+      return sendSignal(this.#root, 0) ? [this.#root] : [];
+    }
+    const isInTree = ({ pid, group, startedAt }: ProcessInfo): boolean => {
+      if (this.#processes.get(pid) === startedAt) return true;
+      if (group === this.#root) return true;
+      return readEnvironments && environmentContains(pid, this.#marker);
+    };
+    const processes = new Map(all.filter(isInTree).map(({ pid, startedAt }) => [pid, startedAt]));
     // Map iteration also visits entries added during the loop, so this finds descendants at every depth.
-    for (const member of members.keys()) {
+    for (const ancestor of processes.keys()) {
       for (const { pid, parent, startedAt } of all) {
-        if (parent === member) members.set(pid, startedAt);
+        if (parent === ancestor) processes.set(pid, startedAt);
       }
     }
-    this.#members = members;
-    return [...members.keys()];
+    this.#processes = processes;
+    return [...processes.keys()];
   }
 }
 

@@ -11,8 +11,14 @@ import { printDiagnostic } from '../output.js';
 
 export const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const;
 
+const SIGNAL_EXIT_CODE_BASE = 128;
+/** The watchdog learns the lock's deadline this many times per TTL, and at least once per second. */
+const UPDATES_PER_TTL = 10;
+const MAX_UPDATE_INTERVAL_MS = 1_000;
+
 /** Returns the exit code that a shell reports for a process killed by this signal. */
-export const getSignalExitCode = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
+export const getSignalExitCode = (signal: NodeJS.Signals): number =>
+  SIGNAL_EXIT_CODE_BASE + constants.signals[signal];
 
 /** The lease of a held lock. */
 export interface LeaseClock {
@@ -37,7 +43,7 @@ export async function runWithLock(
   const marker = randomUUID();
   const watchdog = await startWatchdog(marker);
   const extend = (): void => watchdog.extend(lease.remainingMs);
-  const timer = setInterval(extend, Math.min(1_000, lease.ttlMs / 10));
+  const timer = setInterval(extend, Math.min(MAX_UPDATE_INTERVAL_MS, lease.ttlMs / UPDATES_PER_TTL));
   const tree = new ProcessTree(marker);
   try {
     interrupted.throwIfAborted();
@@ -49,16 +55,17 @@ export async function runWithLock(
       RUMEUR_LOCK_MARKERS: `${process.env['RUMEUR_LOCK_MARKERS'] ?? ''} ${marker}`.trim(),
     });
     if (pid !== undefined) {
-      for (const tracker of [watchdog, tree]) tracker.track(pid);
+      watchdog.track(pid);
+      tree.track(pid);
     }
-    const code = await Promise.race([exited, once(lock.signal, 'abort').then(() => undefined)]);
+    const lost = once(lock.signal, 'abort').then(() => undefined);
+    const code = await Promise.race([exited, lost]);
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
     if (survivors.length > 0) {
       printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
     } else if (code !== undefined && found > 0) {
-      printDiagnostic(
-        `rumeur: terminated ${found} process${found === 1 ? '' : 'es'} that ${program} left running`,
-      );
+      const noun = found === 1 ? 'process' : 'processes';
+      printDiagnostic(`rumeur: terminated ${found} ${noun} that ${program} left running`);
     }
     if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
     return code;

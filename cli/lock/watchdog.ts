@@ -70,9 +70,12 @@ export async function runWatchdog(marker: string): Promise<void> {
         deadline = update.deadline ?? deadline;
       })
       .on('close', resolve);
+    const checkDeadline = (): void => {
+      if (remainingMs() <= 0) resolve();
+    };
     // Check the deadline in `setImmediate`, which runs after pending input has been read. That input may
     // extend the deadline.
-    setInterval(() => setImmediate(() => remainingMs() <= 0 && resolve()), DEADLINE_POLL_MS);
+    setInterval(() => setImmediate(checkDeadline), DEADLINE_POLL_MS);
   });
   await tree.terminate(remainingMs);
 }

@@ -34,8 +34,10 @@ export function createStream<S, T>(
   const stream: AsyncStream<T> = {
     async next() {
       try {
-        const result = await (signal ? unlessAborted(signal, () => source.next()) : source.next());
-        return result.done === true ? await end() : { done: false, value: await toItem(result.value) };
+        const pending = signal ? unlessAborted(signal, () => source.next()) : source.next();
+        const result = await pending;
+        if (result.done) return await end();
+        return { done: false, value: await toItem(result.value) };
       } catch (error) {
         void end();
         throw error;
@@ -52,6 +54,6 @@ export function createStream<S, T>(
       await end();
     },
   };
-  if (signal?.aborted === true) void end();
+  if (signal?.aborted) void end();
   return stream;
 }

@@ -1,10 +1,8 @@
 import { RumeurError } from '../model/base/errors.js';
-import { describeType, formatMemberPath } from '../contract/json-validation.js';
+import { describeType, formatPropertyPath } from '../contract/json-validation.js';
 import { andThen } from '../contract/maybe-promise.js';
 import type { SchemaIssue, StandardSchema } from '../contract/types/standard-schema.js';
-
-/** The maximum number of issues in an error message. A long array could produce one issue per item. */
-const MAX_LISTED_ISSUES = 5;
+import { MAX_LISTED_ISSUES, MAX_QUOTED_KEY_LENGTH } from './client-limits.js';
 
 /** @throws `ARGUMENT_INVALID` */
 export function checkSchema(schema: unknown): void {
@@ -22,20 +20,21 @@ export function checkSchema(schema: unknown): void {
 export function applySchema(schema: StandardSchema, key: unknown, value: unknown, hint?: string): unknown {
   return andThen(schema['~standard'].validate(value), (result) => {
     if (!result.issues) return result.value;
-    const message = `the value of ${JSON.stringify(String(key).slice(0, 64))} does not match the schema`;
-    throw new RumeurError(
-      'VALUE_INVALID',
-      `${message}: ${formatIssues(result.issues)}`,
-      hint === undefined ? {} : { hint },
-    );
+    const shortKey = String(key).slice(0, MAX_QUOTED_KEY_LENGTH);
+    const message = `the value of ${JSON.stringify(shortKey)} does not match the schema`;
+    throw new RumeurError('VALUE_INVALID', `${message}: ${formatIssues(result.issues)}`, { hint });
   });
 }
 
 function formatIssues(issues: readonly SchemaIssue[]): string {
   const texts = issues.slice(0, MAX_LISTED_ISSUES).map(({ path = [], message }) => {
-    const steps = path.map((step) => (typeof step === 'object' ? step.key : step));
-    return `$${steps.map((step) => (typeof step === 'number' ? `[${step}]` : formatMemberPath(String(step)))).join('')}: ${message}`;
+    const steps = path.map((step) => {
+      const key = typeof step === 'object' ? step.key : step;
+      return typeof key === 'number' ? `[${key}]` : formatPropertyPath(String(key));
+    });
+    return `$${steps.join('')}: ${message}`;
   });
   const more = issues.length - texts.length;
-  return [...texts, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
+  if (more > 0) texts.push(`and ${more} more`);
+  return texts.join('; ');
 }

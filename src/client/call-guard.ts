@@ -78,8 +78,10 @@ export class Lifetime {
 
   /** @throws `CLOSED` */
   check(): void {
-    if (this.#isOpen) return this.#parent?.check();
-    throw new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
+    if (!this.#isOpen) {
+      throw new RumeurError('CLOSED', 'the database has been closed', { hint: 'open or connect again' });
+    }
+    this.#parent?.check();
   }
 
   /**
@@ -210,7 +212,8 @@ export class CallGuard {
         next: () => source.next(),
         return: async () => {
           removeListener();
-          return (await source.return?.()) ?? { done: true, value: undefined };
+          await source.return?.();
+          return { done: true, value: undefined };
         },
       };
     };
@@ -222,12 +225,12 @@ export class CallGuard {
    * Returns the options to send with the operation, without `signal` and without undefined fields. Input that
    * is not an object is passed through unchanged, because the dispatcher will reject it during validation.
    */
-  prepareOptions(given: unknown, own?: object): unknown {
-    if (given === undefined) return own ? { ...this.#scope, ...own } : this.#scope;
-    if (!isRecord(given)) return given;
+  prepareOptions(userOptions: unknown, own?: object): unknown {
+    if (userOptions === undefined) return own ? { ...this.#scope, ...own } : this.#scope;
+    if (!isRecord(userOptions)) return userOptions;
     const options: Record<string, unknown> = { ...this.#scope };
-    for (const name in given) {
-      if (given[name] === undefined || name === 'signal') continue;
+    for (const name in userOptions) {
+      if (userOptions[name] === undefined || name === 'signal') continue;
       if (RESERVED_OPTIONS.has(name) || name === '__proto__') {
         throw new RumeurError('ARGUMENT_INVALID', `option "${name}" is not available in the library`);
       }
@@ -237,7 +240,7 @@ export class CallGuard {
           `option "bucket" is not allowed here: this object is bound to bucket '${this.#scope.bucket}'`,
         );
       }
-      options[name] = given[name];
+      options[name] = userOptions[name];
     }
     return own ? Object.assign(options, own) : options;
   }

@@ -79,11 +79,11 @@ const METHOD_KINDS: Readonly<Record<string, 'scan' | 'factory' | 'untraced'>> = 
  * @param bucket the bucket of the key-value calls whose options name none
  */
 export function traceCalls<T extends object>(target: T, bucket: string = DEFAULT_BUCKET): T {
-  const members = target as Record<string, unknown>;
-  for (const name in members) {
-    const member = members[name];
-    if (typeof member === 'function') members[name] = traceMethod(name, member as Method, bucket);
-    else if (name === 'locks') traceLocks(member as Record<string, Method>);
+  const properties = target as Record<string, unknown>;
+  for (const name in properties) {
+    const property = properties[name];
+    if (typeof property === 'function') properties[name] = traceMethod(name, property as Method, bucket);
+    else if (name === 'locks') traceLocks(property as Record<string, Method>);
   }
   return target;
 }

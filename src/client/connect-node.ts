@@ -4,5 +4,10 @@ import { connect as connectUntraced } from './connect.js';
 
 export * from './connect.js';
 
-export const connect = (async (...args: Parameters<typeof connectUntraced>) =>
-  traceCalls(await connectUntraced(...args))) as unknown as typeof connectUntraced;
+async function connectTraced(...args: Parameters<typeof connectUntraced>): Promise<unknown> {
+  const database = await connectUntraced(...args);
+  return traceCalls(database);
+}
+
+// The cast keeps both overloads. `Parameters` sees only the last one.
+export const connect = connectTraced as unknown as typeof connectUntraced;

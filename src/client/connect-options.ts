@@ -2,9 +2,11 @@
 import { parsePeerUrl } from '../contract/client-handshake.js';
 import { checkString } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
+import { MAX_TIMER_MS } from '../contract/limits.js';
+import { DEFAULT_TIMEOUT_MS } from './client-limits.js';
 
-const DEFAULT_TIMEOUT_MS = 10_000;
 const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
+/** Matches an unencrypted URL of this machine. */
 const LOOPBACK = /^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
 
 /** The options of `connect`. */
@@ -59,14 +61,15 @@ export function checkOptions(
   { token, tls, timeoutMs = DEFAULT_TIMEOUT_MS, waitForReady = true, onWarning, ...unknown }: ConnectOptions,
   others = '',
 ): number {
-  const name = Object.keys(unknown)[0] ?? Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
+  const unknownTlsField = Object.keys(tls ?? {}).find((field) => !TLS_FIELDS.includes(field));
+  const name = Object.keys(unknown)[0] ?? unknownTlsField;
   if (name !== undefined) {
     throw invalid(
       `unknown option "${name}"`,
       `valid options: ${others}token, tls, timeoutMs, waitForReady, onWarning`,
     );
   }
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs >= 2 ** 31) {
+  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMER_MS) {
     throw invalid('option "timeoutMs" must be a positive integer', 'specify it in milliseconds');
   }
   if (typeof waitForReady !== 'boolean') {
@@ -79,14 +82,15 @@ export function checkOptions(
   return timeoutMs;
 }
 
-export function resolveUrl(given: string, { token, tls }: ConnectOptions): string {
-  checkString(given, 'the URL of a peer');
+export function resolveUrl(address: string, { token, tls }: ConnectOptions): string {
+  checkString(address, 'the URL of a peer');
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often include it in the URL.
-  const url = parsePeerUrl(given.replace(/(?<=[^/])\/rumeur\/?$/, ''));
-  const needsTls = tls !== undefined || (token !== undefined && !LOOPBACK.test(url));
+  const url = parsePeerUrl(address.replace(/(?<=[^/])\/rumeur\/?$/, ''));
+  const tokenLeavesMachine = token !== undefined && !LOOPBACK.test(url);
+  const needsTls = tls !== undefined || tokenLeavesMachine;
   if (!needsTls || url.startsWith('https:')) return url;
-  if (!given.includes('://')) return url.replace('http:', 'https:');
+  if (!address.includes('://')) return url.replace('http:', 'https:');
   throw invalid(
     `${url} is not encrypted, but the "token" or "tls" option was given`,
     'use https:// on the same port',

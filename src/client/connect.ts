@@ -22,11 +22,18 @@ export type * from '../contract/types/transactions.js';
 export type * from '../contract/types/buckets.js';
 
 let loaded: typeof OnDemand | undefined;
-const loadOnDemand = async (): Promise<typeof OnDemand> => (loaded = await import('./on-demand.js'));
+async function loadOnDemand(): Promise<typeof OnDemand> {
+  loaded = await import('./on-demand.js');
+  return loaded;
+}
 
 const LAZY_FEATURES: LazyFeatures = {
   runTransaction: async (...args) => (await loadOnDemand()).runTransaction(...args),
-  requestLock: async (...args) => (loaded ?? (await loadOnDemand())).requestLock(...args),
+  async requestLock(...args) {
+    // Once the code is loaded, a request starts synchronously, and so keeps its order among other calls.
+    const features = loaded ?? (await loadOnDemand());
+    return features.requestLock(...args);
+  },
 };
 
 /**
@@ -64,10 +71,10 @@ export function connect(url: string, options?: ConnectOptions): Promise<Database
 export function connect(options: EndpointOptions & ConnectOptions): Promise<ClusterDatabase>;
 export async function connect(
   target: string | (EndpointOptions & ConnectOptions),
-  given: ConnectOptions = {},
+  options: ConnectOptions = {},
 ): Promise<Database> {
   if (typeof target === 'string' || !isRecord(target)) {
-    return connectPeer(target as string, given, LAZY_FEATURES);
+    return connectPeer(target as string, options, LAZY_FEATURES);
   }
-  return (await loadOnDemand()).connectCluster({ ...given, ...target });
+  return (await loadOnDemand()).connectCluster({ ...options, ...target });
 }

@@ -40,11 +40,13 @@ export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
   if (!isRecord(body)) {
     return new RumeurError('PEER_REFUSED', 'the peer refused the request without giving a reason');
   }
-  const { code, message, details } = body;
-  const hint = (code === 'UNAUTHENTICATED' ? hints.token : undefined) ?? body['hint'];
-  return new RumeurError(ERROR_CODES.find((known) => known === code) ?? 'INTERNAL', String(message), {
-    ...(typeof hint === 'string' && { hint }),
-    ...(isRecord(details) && { details }),
+  const { message, details } = body;
+  const code = ERROR_CODES.find((candidate) => candidate === body['code']) ?? 'INTERNAL';
+  let { hint } = body;
+  if (code === 'UNAUTHENTICATED') hint = hints.token ?? hint;
+  return new RumeurError(code, String(message), {
+    hint: typeof hint === 'string' ? hint : undefined,
+    details: isRecord(details) ? details : undefined,
   });
 }
 
@@ -59,8 +61,10 @@ export async function toConnectError(
   platform: ClientPlatform | undefined,
 ): Promise<RumeurError> {
   if (failure.data !== undefined) return parseErrorBody(failure.data, hints);
-  const { description, context: { status = 0, responseText = '', statusText } = {} } = failure;
-  const cause = (typeof description === 'object' ? description.error : undefined) ?? statusText;
+  const { description, context = {} } = failure;
+  const { status = 0, responseText = '', statusText: pollingError } = context;
+  const webSocketError = typeof description === 'object' ? description.error : undefined;
+  const cause = webSocketError ?? pollingError;
   // If a custom HTTP agent fails to verify the peer's identity, its error is already a `RumeurError`.
   if (cause instanceof RumeurError) return cause;
   const attempt = { url, code: cause?.code, status, body: responseText, tlsHint: hints.tls };
@@ -72,19 +76,17 @@ export async function toConnectError(
   return createUnreachableError(url, 'the connection failed');
 }
 
-const createUnreachableError = (
-  url: string,
-  reason: string,
-  more?: ConstructorParameters<typeof RumeurError>[2],
-) => new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: ${reason}`, more);
+const createUnreachableError = (url: string, reason: string, hint?: string) =>
+  new RumeurError('PEER_UNREACHABLE', `cannot reach ${url}: ${reason}`, { hint });
 
 /**
  * Creates the error for a connection attempt that timed out. The host neither accepted nor refused the
  * connection, so the peer may still be running.
  */
 export const createNoResponseError = (url: string, timeoutMs: number, hints: Hints): RumeurError =>
-  createUnreachableError(url, `no response within ${timeoutMs} ms`, {
-    hint:
-      hints.connectTimeout ??
+  createUnreachableError(
+    url,
+    `no response within ${timeoutMs} ms`,
+    hints.connectTimeout ??
       'the peer may be stopped, overloaded or behind a firewall. To wait longer, raise the "timeoutMs" option',
-  });
+  );

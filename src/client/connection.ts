@@ -16,25 +16,18 @@ import {
   toConnectError,
   createNoResponseError,
 } from './connection-errors.js';
-import { readPages } from './pagination.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import type {
-  ArgsOf,
   Encoding,
   EventArgs,
   EventName,
-  ListingName,
   LookupName,
-  OptionsOf,
   RawEventArgs,
   ReplyOf,
   SiblingsEventArgs,
   SiblingsReplyOf,
-  ValueOf,
 } from '../contract/operations/operation-map.js';
-
-/** The maximum timer delay. If a delay is longer, Node.js fires the timer immediately. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
+import { MAX_TIMER_MS } from '../contract/limits.js';
 
 export interface ConnectionOptions {
   /** Time limit for connecting, and default time limit for each reply, in milliseconds. */
@@ -52,8 +45,6 @@ export class Connection {
   readonly url: string;
   /** The underlying socket. Use it to listen for events that the peer sends without a request. */
   readonly socket: Socket;
-  /** Called by `close`. */
-  onClose: (() => void) | undefined;
   readonly #options: ConnectionOptions;
   #opening: Promise<void> | undefined;
   #cancelOpen: (() => void) | undefined;
@@ -86,25 +77,22 @@ export class Connection {
     return this.socket.connected && !this.#opening;
   }
 
-  /** Whether `close` was called. */
-  get isClosed(): boolean {
-    return this.#isClosed;
-  }
-
   /**
    * Connects, unless the connection is open. Concurrent callers share one attempt.
    * @throws `PEER_UNREACHABLE`; `UNAUTHENTICATED`, `FORBIDDEN` or `RATE_LIMITED` if the peer refuses the
    *   client
    */
   open(timeoutMs = this.#options.timeoutMs): Promise<void> {
-    return this.isOpen ? Promise.resolve() : (this.#opening ??= this.#dial(timeoutMs));
+    if (this.isOpen) return Promise.resolve();
+    this.#opening ??= this.#dial(timeoutMs);
+    return this.#opening;
   }
 
   async #dial(timeoutMs: number): Promise<void> {
     const { socket, url } = this;
     const { hints = {}, readyEvent = 'connect' } = this.#options;
     const platform = await this.#options.platform;
-    if (this.#isClosed) throw this.#buildDisconnectError('the handshake', false);
+    if (this.#isClosed) throw this.#buildDisconnectError('the handshake');
     const sockets = platform?.trackSockets?.(url, this.#options.socket?.agent);
     if (sockets) {
       // The typings describe only the browser form of `agent`.
@@ -117,15 +105,19 @@ export class Connection {
         if (this.#cancelOpen !== onDisconnect) return;
         clearTimeout(timer);
         socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);
-        this.#opening = this.#cancelOpen = undefined;
-        if (!error) return resolve();
-        socket.disconnect();
-        reject(error);
+        this.#opening = undefined;
+        this.#cancelOpen = undefined;
+        if (error) {
+          socket.disconnect();
+          reject(error);
+        } else {
+          resolve();
+        }
       };
       const onReady = (): void => settle();
       const onError = (failure: Error): void =>
         void toConnectError(url, failure, hints, platform).then(settle);
-      const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake', false));
+      const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake'));
       const timer = setTimeout(() => settle(createNoResponseError(url, timeoutMs, hints)), timeoutMs);
       this.#cancelOpen = onDisconnect;
       socket.on(readyEvent, onReady).on('connect_error', onError).on('disconnect', onDisconnect).connect();
@@ -153,12 +145,12 @@ export class Connection {
     event: N,
     ...args: EventArgs<N>
   ): Promise<ReplyOf<N, E>> {
-    if (!this.isOpen) throw this.#buildDisconnectError(event, false);
+    if (!this.isOpen) throw this.#buildDisconnectError(event);
     const reply: unknown = await this.socket
       .timeout(Math.min(timeoutMs, MAX_TIMER_MS))
       .emitWithAck<string>(event, ...args)
       .catch((cause: unknown) => {
-        if (!this.isOpen) throw this.#buildDisconnectError(event, true);
+        if (!this.isOpen) throw this.#buildDisconnectError(event, { sent: true });
         throw new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
           cause,
           hint:
@@ -174,17 +166,6 @@ export class Connection {
     });
   }
 
-  /** Requests every page of a listing operation such as `keys`, and yields the rows of each page. */
-  pages<N extends ListingName>(
-    event: N,
-    args: ArgsOf<N>,
-    options: OptionsOf<N> & { raw: true },
-  ): AsyncGenerator<ValueOf<N, 'raw'>>;
-  pages<N extends ListingName>(event: N, args: ArgsOf<N>, options: OptionsOf<N>): AsyncGenerator<ValueOf<N>>;
-  pages<N extends ListingName>(event: N, args: ArgsOf<N>, options: OptionsOf<N>): AsyncGenerator {
-    return readPages<unknown>((after) => this.call<N>(event, ...args, { ...options, after }));
-  }
-
   /** Converts the `error` of a reply or of a `failed` event. */
   parseError(body: unknown): RumeurError {
     return parseErrorBody(body, this.#options.hints ?? {});
@@ -194,19 +175,15 @@ export class Connection {
   close(): void {
     this.#isClosed = true;
     this.#cancelOpen?.();
-    this.onClose?.();
     this.socket.disconnect();
   }
 
-  #buildDisconnectError(event: string, sent: boolean): RumeurError {
+  #buildDisconnectError(event: string, details?: { sent: true }): RumeurError {
     const message = `${this.url} closed the connection before responding to ${event}`;
-    if (!sent) {
-      return new RumeurError('PEER_UNREACHABLE', message, { hint: 'check that the peer is running' });
-    }
-    return new RumeurError('PEER_UNREACHABLE', message, {
-      hint: 'the request may still have been executed. Either the peer stopped or the message was too large',
-      details: { sent },
-    });
+    const hint = details?.sent
+      ? 'the request may still have been executed. Either the peer stopped or the message was too large'
+      : 'check that the peer is running';
+    return new RumeurError('PEER_UNREACHABLE', message, { hint, details });
   }
 }
 

@@ -41,10 +41,8 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
     bucket<T>(name: string, { schema }: { readonly schema?: StandardSchema } = {}): Bucket<T> {
       checkString(name, 'the name of a bucket');
       if (schema !== undefined) checkSchema(schema);
-      return {
-        name,
-        ...createKeyValueStore(new CallGuard(invoker, lifetime, name), requestLock, schema),
-      } as Bucket<T>;
+      const bucketGuard = new CallGuard(invoker, lifetime, name);
+      return { name, ...createKeyValueStore(bucketGuard, requestLock, schema) } as Bucket<T>;
     },
     buckets: (options) => guard.call(READ, 'buckets', [], options),
     publish: (topic, message) =>
@@ -64,7 +62,8 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
     sessionToken: () => (session ? toToken(session.state) : ''),
     session(token) {
       const child = new SessionInvoker(invoker, token);
-      return createDatabase(new CallGuard(child, new Lifetime(lifetime, child)), features);
+      const childLifetime = new Lifetime(lifetime, child);
+      return createDatabase(new CallGuard(child, childLifetime), features);
     },
     resetSession: () => session?.reset(),
     close,

@@ -1,9 +1,9 @@
 /**
  * Keeps the ephemeral keys of a remote client across reconnects. A peer releases these keys when the
- * connection ends, so the client remembers each write and restores it over the next pinned connection.
+ * connection ends, so the client remembers each write and recreates the key over the next pinned connection.
  *
  * The client forgets a key when it deletes or overwrites the key, when the peer reports the key as lost, and
- * when the peer rejects a restore. It reports the rejection, so that the application can set the key again.
+ * when the peer refuses to recreate it. It reports the refusal, so that the application can set the key again.
  */
 import type { CallKind, CallSession, Invoker } from '../contract/invoker.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
@@ -12,14 +12,13 @@ import { READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf } from '../contract/operations/operation-map.js';
 import { getItemKey } from '../model/base/sessions/session-state.js';
+import { EPHEMERAL_SYNC_MS } from './client-limits.js';
 
 const PINNED_READ: CallKind = { ...READ, isPinned: true };
 const PINNED_WRITE: CallKind = { ...WRITE, isPinned: true };
-/** The interval at which the client asks for lost keys, and repeats failed restores. */
-const SYNC_MS = 1_000;
-/** The errors after which a restore is not repeated. */
+/** The errors after which the client stops trying to recreate a key. */
 const FINAL_CODES: readonly string[] = ['PRECONDITION_FAILED', 'FORBIDDEN'];
-/** The errors of a delete or an overwrite after which the key is not restored. */
+/** The errors of a delete or an overwrite after which the key is not recreated. */
 const OUTAGE_CODES: readonly string[] = ['OUTCOME_UNKNOWN', 'PEER_UNREACHABLE'];
 
 type CallOptions = Readonly<Record<string, unknown>>;
@@ -63,23 +62,24 @@ export class EphemeralKeys implements Invoker {
   call<N extends OperationName>(
     name: N,
     args: ArgsOf<N>,
-    given: unknown,
+    userOptions: unknown,
     kind: CallKind,
     signal?: AbortSignal,
     session?: CallSession,
   ): MaybePromise<ReplyOf<N, 'stored'>> {
-    const isEphemeral = name === 'set' && isRecord(given) && given['ephemeral'] === true;
-    if (!isEphemeral && (this.#keys.size === 0 || !kind.isWrite)) {
-      return this.#inner.call(name, args, given, kind, signal, session);
+    const isEphemeral = name === 'set' && isRecord(userOptions) && userOptions['ephemeral'] === true;
+    const mayAffectOwnedKey = kind.isWrite && this.#keys.size > 0;
+    if (!isEphemeral && !mayAffectOwnedKey) {
+      return this.#inner.call(name, args, userOptions, kind, signal, session);
     }
-    const options = isRecord(given) ? given : {};
-    const { bucket } = options;
+    const options = isRecord(userOptions) ? userOptions : {};
+    const bucket = typeof options['bucket'] === 'string' ? options['bucket'] : 'default';
     const ids = listWrittenKeys(name, args[0])
-      .map((key) => `${typeof bucket === 'string' ? bucket : 'default'}/${String(key)}`)
+      .map((key) => `${bucket}/${String(key)}`)
       .filter((id) => isEphemeral || this.#keys.has(id));
     const [id] = ids;
-    if (id === undefined) return this.#inner.call(name, args, given, kind, signal, session);
-    const send = () => this.#inner.call(name, args, given, PINNED_WRITE, signal, session);
+    if (id === undefined) return this.#inner.call(name, args, userOptions, kind, signal, session);
+    const send = () => this.#inner.call(name, args, userOptions, PINNED_WRITE, signal, session);
     // The compiler does not narrow `N` from a test of `name`.
     if (isEphemeral) return this.#set(id, args as ArgsOf<'set'>, options, send as Send<N & 'set'>);
     if (name === 'touch') return this.#touch(id, options, send as Send<N & 'touch'>);
@@ -101,9 +101,9 @@ export class EphemeralKeys implements Invoker {
     try {
       const reply = await send();
       const { bucket, tags } = options;
-      // A restore must not wait for the client's writes, which may be lost with the former host.
-      const restore = { bucket, tags, session: 'new', ephemeral: true, restores: reply.value.restoreToken };
-      owned.written = { args, options: structuredClone(restore), expiresAt, connection };
+      // Recreating the key must not wait for the client's writes, which may be lost with the former host.
+      const resent = { bucket, tags, session: 'new', ephemeral: true, restores: reply.value.restoreToken };
+      owned.written = { args, options: structuredClone(resent), expiresAt, connection };
       return reply;
     } finally {
       owned.pending--;
@@ -123,7 +123,7 @@ export class EphemeralKeys implements Invoker {
   }
 
   /**
-   * Forgets keys before a write replaces them, so that no restore can follow that write. If the peer rejects
+   * Forgets keys before a write replaces them, so that none is recreated after that write. If the peer rejects
    * the write, the client remembers the keys again.
    */
   async #replace<R>(ids: readonly string[], send: () => MaybePromise<R>): Promise<R> {
@@ -143,7 +143,7 @@ export class EphemeralKeys implements Invoker {
 
   #startSync(): void {
     if (this.#stopSync || this.#isClosed) return;
-    const timer = setInterval(() => void this.#sync(), SYNC_MS);
+    const timer = setInterval(() => void this.#sync(), EPHEMERAL_SYNC_MS);
     const removeListener = this.#inner.onPinnedReconnect?.(() => {
       this.#connection++;
       void this.#sync();
@@ -160,8 +160,11 @@ export class EphemeralKeys implements Invoker {
     this.#isSyncing = true;
     try {
       const { value: lost } = await this.#inner.call('lostKeys', [], undefined, PINNED_READ);
-      for (const id of lost) Object.assign(this.#keys.get(id) ?? {}, { written: undefined });
-      await Promise.all([...this.#keys].map(([id, owned]) => this.#restore(id, owned)));
+      for (const id of lost) {
+        const owned = this.#keys.get(id);
+        if (owned) owned.written = undefined;
+      }
+      await Promise.all([...this.#keys].map(([id, owned]) => this.#recreate(id, owned)));
     } catch {
       // No peer is reachable. The next interval tries again.
     }
@@ -169,12 +172,15 @@ export class EphemeralKeys implements Invoker {
     if (this.#keys.size === 0) this.#stopSync?.();
   }
 
-  async #restore(id: string, owned: OwnedKey): Promise<void> {
+  async #recreate(id: string, owned: OwnedKey): Promise<void> {
     if (owned.pending > 0) return;
     const { written } = owned;
     const connection = this.#connection;
-    const ttlMs = Math.ceil((written?.expiresAt ?? 0) - Date.now());
-    if (!written || ttlMs <= 0) return void this.#keys.delete(id);
+    const ttlMs = written ? Math.ceil(written.expiresAt - Date.now()) : 0;
+    if (!written || ttlMs <= 0) {
+      this.#keys.delete(id);
+      return;
+    }
     if (written.connection === connection) return;
     try {
       const options = ttlMs < Infinity ? { ...written.options, ttlMs } : written.options;
@@ -183,7 +189,9 @@ export class EphemeralKeys implements Invoker {
       written.connection = connection;
     } catch (thrown) {
       const error = toRumeurError(thrown);
-      if (!FINAL_CODES.includes(error.code) || owned.written !== written) return;
+      if (!FINAL_CODES.includes(error.code)) return;
+      // The refusal concerns a write that the client no longer tracks.
+      if (owned.written !== written) return;
       owned.written = undefined;
       this.#onLost?.(error);
     }
@@ -207,6 +215,6 @@ const computeExpiry = ({ ttlMs }: CallOptions): number =>
 /** Returns the keys that an operation names in its first argument. The input is not validated yet. */
 function listWrittenKeys(name: OperationName, first: unknown): unknown[] {
   if (name === 'set' || name === 'delete' || name === 'touch') return [first];
-  if ((name !== 'batch' && name !== 'setMany') || !Array.isArray(first)) return [];
-  return first.map(getItemKey);
+  const isBatch = name === 'batch' || name === 'setMany';
+  return isBatch && Array.isArray(first) ? first.map(getItemKey) : [];
 }

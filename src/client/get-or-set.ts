@@ -13,7 +13,7 @@ import { DEFAULT_BUCKET } from '../model/base/ids.js';
 import { hashText } from '../model/base/session-token.js';
 import { selectRows } from '../model/base/sessions/session-state.js';
 import { CallGuard, type DatabaseSession, type Lifetime, READ, WRITE } from './call-guard.js';
-import { createLocks, type LockRequester } from './locks/locks.js';
+import type { LockRequester } from './locks/locks.js';
 import type { KeyValueStore } from '../contract/database.js';
 import type { ReplyOf } from '../contract/operations/operation-map.js';
 
@@ -27,6 +27,8 @@ interface Load {
   /** The session in which the load reads and writes. */
   readonly session: DatabaseSession | undefined;
 }
+
+type Encode = (key: string, value: unknown) => MaybePromise<string>;
 
 type JoinLoad = (
   key: string,
@@ -47,10 +49,24 @@ const toText = ({ found, value }: ReplyOf<'get', 'stored'>) => (found ? value : 
 export function createGetOrSet(
   guard: CallGuard,
   requestLock: LockRequester,
-  encode: (key: string, value: unknown) => MaybePromise<string>,
+  encode: Encode,
   decode: (key: string, text: string) => unknown,
 ): KeyValueStore['getOrSet'] {
-  /** Waits for the running load of a key, and starts one if there is none. */
+  const joinLoad = createJoinLoad(guard, requestLock, encode);
+  return async <T>(key: string, loader: Loader<T>, options: GetOrSetOptions = {}): Promise<T> => {
+    if (typeof loader !== 'function') {
+      throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
+    }
+    // This read also validates the key and rejects unknown options.
+    const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
+    const cached = await guard.call(READ, 'get', [key], readOptions, toText);
+    const text = cached ?? (await joinLoad(key, loader, options));
+    return (text && decode(key, text)) as T;
+  };
+}
+
+/** Returns a function that waits for the running load of a key, and starts one if there is none. */
+function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: Encode): JoinLoad {
   const joinLoad: JoinLoad = async (key, loader, options, hasWaited) => {
     const { signal, ttlMs, tags, lockBucket, bucket = guard.bucket ?? DEFAULT_BUCKET } = options;
     const id = `${bucket}/${key}`;
@@ -58,12 +74,15 @@ export function createGetOrSet(
     const loads = LOADS.get(lifetime) ?? new Map<string, Load>();
     const { session } = guard.lifetime;
     const load = loads.get(id) ?? { tags, session, controller: new AbortController(), waiters: 0 };
-    LOADS.set(lifetime, loads.set(id, load));
+    loads.set(id, load);
+    LOADS.set(lifetime, loads);
 
     // The load must continue if the session that started it is closed.
     const shared = new CallGuard(guard.invoker, lifetime);
     const isCurrent = (): boolean => loads.get(id) === load;
-    const forget = (): unknown => isCurrent() && loads.delete(id);
+    const forget = (): void => {
+      if (isCurrent()) loads.delete(id);
+    };
     const consistency = lockBucket === bucket ? 'linearizable' : undefined;
     const read = () =>
       shared.call(READ, 'get', [key], { bucket, consistency, signal: load.controller.signal }, toText);
@@ -75,7 +94,8 @@ export function createGetOrSet(
       const text = value === undefined ? value : await encode(key, value);
       try {
         if (text && isCurrent()) {
-          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...(await lease) });
+          const granted = await lease;
+          await shared.call(WRITE, 'set', [key, text], { bucket, ttlMs, tags, ...granted });
         }
         return text;
       } catch (error) {
@@ -85,17 +105,17 @@ export function createGetOrSet(
     };
     // Read again, because another load may have finished since the caller's read.
     const fill = async () => (await read()) ?? loadAndStore();
-    // A key can be too long for a lock name, so use its hash. Keys with the same hash load in turn.
-    const start = () =>
-      (load.text ??= (
-        lockBucket === undefined
-          ? fill()
-          : createLocks(shared, requestLock).request(
-              `getOrSet:${hashText(id)}`,
-              { bucket: lockBucket, signal: load.controller.signal },
-              fill,
-            )
-      ).finally(forget));
+    const fillUnderLock = () => {
+      // A key can be too long for a lock name, so use its hash. Keys with the same hash load in turn.
+      const name = `getOrSet:${hashText(id)}`;
+      const lockOptions = { bucket: lockBucket, signal: load.controller.signal };
+      return requestLock(shared, name, lockOptions, fill) as ReturnType<typeof fill>;
+    };
+    const run = lockBucket === undefined ? fill : fillUnderLock;
+    const start = () => {
+      load.text ??= run().finally(forget);
+      return load.text;
+    };
 
     // A running load may predate a delete that this call must see. The next load cannot, and it reads first.
     const startedAfterCall = hasWaited ?? !load.text;
@@ -105,7 +125,8 @@ export function createGetOrSet(
       await extendSession(guard, load, key, bucket);
       if (startedAfterCall) return text;
     } finally {
-      if (--load.waiters === 0 && signal?.aborted) {
+      load.waiters--;
+      if (load.waiters === 0 && signal?.aborted) {
         forget();
         load.controller.abort(signal.reason);
       }
@@ -113,16 +134,7 @@ export function createGetOrSet(
     return joinLoad(key, loader, options, true);
   };
 
-  return async <T>(key: string, loader: Loader<T>, options: GetOrSetOptions = {}): Promise<T> => {
-    if (typeof loader !== 'function') {
-      throw new RumeurError('ARGUMENT_INVALID', 'the loader must be a function');
-    }
-    // This read also validates the key and rejects unknown options.
-    const readOptions = { ...options, ttlMs: undefined, tags: undefined, lockBucket: undefined };
-    const text =
-      (await guard.call(READ, 'get', [key], readOptions, toText)) ?? (await joinLoad(key, loader, options));
-    return (text && decode(key, text)) as T;
-  };
+  return joinLoad;
 }
 
 /** Makes a session depend on the result of a load that it has only joined. */
@@ -131,13 +143,10 @@ async function extendSession({ invoker, lifetime }: CallGuard, load: Load, key: 
   if (!session || session === load.session) return;
   const source = load.session?.state;
   if (source) {
-    session.state.add(
-      source,
-      selectRows(source.rows.values(), { name: 'get', args: [key], options: { bucket } }),
-    );
-  }
-  // An embedded peer has no session, but a read reaches the copy that its load has used.
-  else {
+    const rows = selectRows(source.rows.values(), { name: 'get', args: [key], options: { bucket } });
+    session.state.add(source, rows);
+  } else {
+    // An embedded peer has no session, but a read reaches the copy that its load has used.
     await invoker.call('get', [key], { bucket }, READ);
   }
 }
@@ -156,9 +165,14 @@ export function discardLoads(guard: CallGuard, options: unknown, key?: unknown):
     prefix,
     pattern,
   } = Object(options) as BucketOption & InvalidateFilter;
-  if (typeof key === 'string') return void loads.delete(`${bucket}/${key}`);
-  const start = `${bucket}/${prefix ?? pattern ?? ''}`.split('*')[0] as string;
+  if (typeof key === 'string') {
+    loads.delete(`${bucket}/${key}`);
+    return;
+  }
+  const keyPattern = prefix ?? pattern ?? '';
+  const start = `${bucket}/${keyPattern}`.split('*')[0] as string;
   for (const [id, { tags }] of loads) {
-    if (id.startsWith(start) && (!tag || tags?.includes(tag))) loads.delete(id);
+    const matchesTag = !tag || tags?.includes(tag);
+    if (matchesTag && id.startsWith(start)) loads.delete(id);
   }
 }

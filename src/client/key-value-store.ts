@@ -96,8 +96,10 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
       ),
     has: (key, options) => guard.call(READ, 'entry', [key], options, ({ found }) => found),
     getMany<T>(keys: Iterable<string>, options?: ReadOptions) {
-      const decodeAll = ({ value: rows }: ReplyOf<'getMany', 'stored'>) =>
-        waitForAll(rows.map(({ key, value }) => (value ? decode<T>(schema, key, value) : undefined)));
+      const decodeAll = ({ value: rows }: ReplyOf<'getMany', 'stored'>) => {
+        const values = rows.map(({ key, value }) => (value ? decode<T>(schema, key, value) : undefined));
+        return waitForAll(values);
+      };
       return guard.call(READ, 'getMany', () => [parseList(keys, 'keys')], options, decodeAll);
     },
     smembers: (key, options) => list('smembers', [key], options, (member) => member),
@@ -157,17 +159,18 @@ function createWriter(
 ): Writer {
   const validate = (key: unknown, value: unknown): unknown =>
     schema ? applySchema(schema, key, value) : value;
-  const encode = (value: unknown): string =>
-    (schema?.['~stored'] ?? encodeValue)(value, guard.invoker.limits);
+  const toStoredText = schema?.['~stored'] ?? encodeValue;
+  const encode = (value: unknown): string => toStoredText(value, guard.invoker.limits);
   const encodeSet = (key: string, value: unknown): MaybePromise<Pair> =>
     schema ? andThen(validate(key, value), (valid) => [key, encode(valid)]) : [key, encode(value)];
   // These two encoders pass malformed items through unchanged, and the operation rejects them.
   const encodePair = (pair: Pair, i: number): MaybePromise<Pair> => {
     if (!isPair(pair)) return pair;
-    return andThen(validate(pair[0], pair[1]), (valid): Pair => [
-      pair[0],
-      checkItem('pair', i, () => encode(valid)),
-    ]);
+    const [key, value] = pair;
+    return andThen(validate(key, value), (valid): Pair => {
+      const text = checkItem('pair', i, () => encode(valid));
+      return [key, text];
+    });
   };
   const encodeChange =
     (options: unknown) =>
@@ -180,20 +183,13 @@ function createWriter(
         value: checkItem('change', i, () => encode(valid)),
       }));
     };
-  const encodeList =
-    <T>(items: Iterable<T>, what: string, encodeItem: (item: T, i: number) => MaybePromise<T>) =>
-    () =>
-      andThen(waitForAll(parseList(items, what).map(encodeItem)), (list) => [list] as const);
-  const toMemberArgs = (key: string, members: string | Iterable<string>) => (): ArgsOf<'sadd'> => [
-    key,
-    typeof members === 'object' ? parseList(members, 'members') : members,
-  ];
-  const toDeleteArgs =
-    <A extends [key?: string]>(options: unknown, ...args: A) =>
-    () => {
+  const toDeleteArgs = <A extends [key?: string]>(options: unknown, ...args: A) => {
+    // The guard calls this function only if the call starts.
+    return () => {
       discardLoads(guard, options, args[0]);
       return args;
     };
+  };
   return {
     getOrSet: createGetOrSet(
       guard,
@@ -212,13 +208,33 @@ function createWriter(
     invalidate: (filter) => guard.call(LONG_WRITE, 'invalidate', toDeleteArgs(filter), filter, getCount),
     incr: (key, by = 1, options) => guard.call(WRITE, 'incr', [key, by], options),
     sadd: (key, members, options) =>
-      guard.call(WRITE, 'sadd', toMemberArgs(key, members), options, ({ value }) => value.added),
+      guard.call(WRITE, 'sadd', toSetMemberArgs(key, members), options, ({ value }) => value.added),
     srem: (key, members, options) =>
-      guard.call(WRITE, 'srem', toMemberArgs(key, members), options, ({ value }) => value.removed),
+      guard.call(WRITE, 'srem', toSetMemberArgs(key, members), options, ({ value }) => value.removed),
   };
 }
 
-const isPair = (given: unknown): boolean => Array.isArray(given) && given.length === 2;
+/** Returns a function that builds the arguments, so that the guard turns its errors into a rejection. */
+function encodeList<T>(
+  items: Iterable<T>,
+  what: string,
+  encodeItem: (item: T, i: number) => MaybePromise<T>,
+) {
+  return () => {
+    const encoded = parseList(items, what).map(encodeItem);
+    return andThen(waitForAll(encoded), (list) => [list] as const);
+  };
+}
+
+/** Like `encodeList`, for one set member or several. */
+function toSetMemberArgs(key: string, members: string | Iterable<string>): () => ArgsOf<'sadd'> {
+  return () => {
+    const parsed = typeof members === 'object' ? parseList(members, 'members') : members;
+    return [key, parsed];
+  };
+}
+
+const isPair = (item: unknown): boolean => Array.isArray(item) && item.length === 2;
 
 const getCount = ({ value }: Reply<{ count: number }>): number => value.count;
 

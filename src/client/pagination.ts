@@ -12,7 +12,7 @@ export async function* readPages<T>(
   do {
     const reply = await request(after);
     yield reply.value;
-    ({ after } = reply);
+    after = reply.after;
     // Yield to the event loop between pages. An embedded peer replies synchronously, so without this pause a
     // long listing would block the event loop.
     if (after !== undefined && typeof setImmediate === 'function') await new Promise(setImmediate);
@@ -28,18 +28,21 @@ export async function* readRows<T>(
   request: (page: { readonly limit: number; readonly after?: string }) => Promise<Reply<readonly T[]>>,
   limit: unknown = Infinity,
 ): AsyncGenerator<T> {
-  if (typeof limit !== 'number' || limit < 1 || !(Number.isInteger(limit) || limit === Infinity)) {
+  const isWhole = Number.isInteger(limit) || limit === Infinity;
+  if (typeof limit !== 'number' || limit < 1 || !isWhole) {
     const found = typeof limit === 'number' ? limit : describeType(limit);
     throw new RumeurError('ARGUMENT_INVALID', `limit must be a positive integer, not ${found}`);
   }
   let remaining = limit;
-  const pages = readPages<T>((after) =>
-    request({ limit: Math.min(DEFAULT_PAGE_ROWS, remaining), ...(after !== undefined && { after }) }),
-  );
+  const pages = readPages<T>((after) => {
+    const page = { limit: Math.min(DEFAULT_PAGE_ROWS, remaining) };
+    return request(after === undefined ? page : { ...page, after });
+  });
   for await (const rows of pages) {
     for (const row of rows) {
       yield row;
-      if (--remaining <= 0) return;
+      remaining--;
+      if (remaining <= 0) return;
     }
   }
 }

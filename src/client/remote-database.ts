@@ -15,11 +15,11 @@ import type { ClientPlatform } from './platform/client-platform.js';
 import { RemoteInvoker } from './remote-invoker.js';
 import { PlainSession } from './sessions/plain-session.js';
 
-export const toDatabase = (invoker: Invoker, session: PlainSession, features: LazyFeatures): Database =>
-  createDatabase(
-    new CallGuard(new EphemeralKeys(invoker, session.onWarning), new Lifetime(undefined, session)),
-    features,
-  );
+export function toDatabase(invoker: Invoker, session: PlainSession, features: LazyFeatures): Database {
+  const withEphemeralKeys = new EphemeralKeys(invoker, session.onWarning);
+  const lifetime = new Lifetime(undefined, session);
+  return createDatabase(new CallGuard(withEphemeralKeys, lifetime), features);
+}
 
 const BROWSER_PLATFORM: ClientPlatform = {
   explainFailure: async (attempt) => (await import('./platform/on-demand.js')).explainBrowserFailure(attempt),
@@ -60,6 +60,7 @@ export async function connectPeer(
   const session = new PlainSession(timeoutMs, options.onWarning);
   const connection = createConnection(url, { ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
   const invoker = new RemoteInvoker(connection, timeoutMs, session);
-  await (options.waitForReady === false ? invoker.open() : invoker.openWhenReady());
+  if (options.waitForReady === false) await invoker.open();
+  else await invoker.openWhenReady();
   return toDatabase(invoker, session, features);
 }

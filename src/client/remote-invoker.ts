@@ -16,11 +16,7 @@ import { checkRequestSize } from './request-size.js';
 import type { PlainSession } from './sessions/plain-session.js';
 import { waitAtMost, sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
-
-/** Minimum time between two attempts to connect, in milliseconds. */
-const REDIAL_INTERVAL_MS = 250;
-/** How long `close` waits for the replies to calls in flight, in milliseconds. */
-const CLOSE_GRACE_MS = 1_000;
+import { REDIAL_INTERVAL_MS, CLOSE_GRACE_MS } from './client-limits.js';
 
 export class RemoteInvoker implements Invoker {
   /** The peer's limits on keys, values and messages. The peer sends them whenever the connection opens. */
@@ -53,7 +49,10 @@ export class RemoteInvoker implements Invoker {
 
   /** Connects. Concurrent callers share one attempt, and continue in the order of their calls. */
   open(timeoutMs?: number): Promise<void> {
-    return (this.#opening ??= this.#dial(timeoutMs).finally(() => (this.#opening = undefined)));
+    this.#opening ??= this.#dial(timeoutMs).finally(() => {
+      this.#opening = undefined;
+    });
+    return this.#opening;
   }
 
   /** Connects, and retries within the client's time limit while the peer is not ready. */
@@ -77,7 +76,8 @@ export class RemoteInvoker implements Invoker {
     this.#dialledAt = performance.now();
     await this.#connection.open(timeoutMs);
     try {
-      this.#session.cluster.admit(this.#connection.url, this.#identity, true);
+      const isOnlyChoice = true;
+      this.#session.cluster.admit(this.#connection.url, this.#identity, isOnlyChoice);
     } catch (error) {
       this.#connection.socket.disconnect();
       throw error;
@@ -99,11 +99,11 @@ export class RemoteInvoker implements Invoker {
   call<N extends OperationName>(
     name: N,
     args: ArgsOf<N>,
-    options: unknown,
+    options: unknown = {},
     kind: CallKind,
     signal?: AbortSignal,
   ): Promise<ReplyOf<N, 'stored'>> {
-    const reply = this.#send(name, args, options === undefined ? {} : options, kind, signal);
+    const reply = this.#send(name, args, options, kind, signal);
     const remove = (): void => void this.#inFlight.delete(reply);
     this.#inFlight.add(reply);
     reply.then(remove, remove);

@@ -22,11 +22,6 @@ export class RemoteStreams {
   readonly #connection: Connection;
   readonly #call: Call;
   readonly #buffers = new Set<StreamBuffer<StreamItem>>();
-  /**
-   * The cursor at which each watch started. If the watch's buffer overflows, the caller can resume from that
-   * cursor.
-   */
-  readonly #startCursors = new WeakMap<object, string | undefined>();
   readonly #receivers = new Map<string, (item: StreamItem) => void>();
   /**
    * Events for streams whose id is not known yet. An event can arrive before the reply that announces the id.
@@ -57,33 +52,34 @@ export class RemoteStreams {
   open(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
     const isFeed = isRecord(options) && options['since'] !== undefined;
     let pausedAt: unknown;
-    let push: (item: StreamItem, bytes: number) => void;
+    /** If the buffer of a watch overflows, the caller can resume from this cursor. */
+    let startCursor: string | undefined;
     const onEnd = (): void => {
       this.#buffers.delete(buffer);
       stop();
     };
-    const buffer = new StreamBuffer<StreamItem>(
-      (given) => {
-        push = given;
-        return onEnd;
-      },
-      {
-        getCursor: (): string | undefined => this.#startCursors.get(buffer),
-      },
-    );
+    const buffer = new StreamBuffer<StreamItem>(() => onEnd, { getCursor: () => startCursor });
     const receive = (item: StreamItem): void => {
-      if ('error' in item) return buffer.fail(this.#connection.parseError(item['error']));
-      push(item, measureItem(item));
+      if ('error' in item) {
+        buffer.fail(this.#connection.parseError(item['error']));
+        return;
+      }
+      buffer.push(item, measureItem(item));
       if (!isFeed || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
       pausedAt = item['cursor'] ?? item['partialCursor'];
       if (pausedAt) stop();
     };
-    const start = (given: unknown): (() => void) => this.#start(name, args, given, buffer, receive);
+    const setStartCursor = (cursor: string | undefined): void => {
+      startCursor = cursor;
+    };
+    const start = (startOptions: unknown): (() => void) =>
+      this.#start(name, args, startOptions, buffer, receive, setStartCursor);
     let stop = start(options);
     this.#buffers.add(buffer);
     return {
       next: () => {
-        if (pausedAt !== undefined && buffer.bytes === 0 && this.#buffers.has(buffer)) {
+        const hasCaughtUp = pausedAt !== undefined && buffer.bytes === 0;
+        if (hasCaughtUp && this.#buffers.has(buffer)) {
           stop = start({ ...(options as object), since: pausedAt });
           pausedAt = undefined;
         }
@@ -101,36 +97,44 @@ export class RemoteStreams {
     options: unknown,
     buffer: StreamBuffer<StreamItem>,
     receive: (item: StreamItem) => void,
+    setStartCursor: (cursor: string | undefined) => void,
   ): () => void {
     let id: string | undefined;
     let isStopped = false;
     const stop = (): void => {
       isStopped = true;
-      if (id === undefined || !this.#receivers.delete(id)) return;
+      if (id === undefined) return;
+      const wasRunning = this.#receivers.delete(id);
+      if (!wasRunning) return;
       // Ignore errors. The call fails only if the peer has already ended the stream, or the connection is
       // down.
       this.#connection.call(`un${name}`, id).catch(() => undefined);
     };
     const onStarted = ({ value: started }: ReplyOf<StreamName>): void => {
-      this.#receivers.set((id = started.id), receive);
-      this.#startCursors.set(buffer, started.cursor);
-      if (isStopped) return stop();
-      for (const event of this.#early.filter((one) => one.id === id)) {
-        if (this.#receivers.has(id)) this.#receive(event);
+      id = started.id;
+      this.#receivers.set(id, receive);
+      setStartCursor(started.cursor);
+      if (isStopped) stop();
+      for (const event of this.#early) {
+        // Any event may stop the stream, which removes its receiver.
+        if (event.id === id && this.#receivers.has(id)) this.#receive(event);
       }
     };
     this.#starting++;
     void this.#call(name, args, options)
       .then(onStarted, (thrown: unknown) => buffer.fail(toRumeurError(thrown)))
-      .finally(() => --this.#starting === 0 && (this.#early = []));
+      .finally(() => {
+        this.#starting--;
+        if (this.#starting === 0) this.#early = [];
+      });
     return stop;
   }
 }
 
 export function measureItem(item: StreamItem): number {
   let size = 0;
-  for (const member of Object.values(item)) {
-    if (typeof member === 'string') size += member.length;
+  for (const field of Object.values(item)) {
+    if (typeof field === 'string') size += field.length;
   }
   return size;
 }

@@ -11,8 +11,8 @@ export function getAbortSignal(options: unknown): AbortSignal | undefined {
   );
 }
 
-const isSignal = (given: unknown): given is AbortSignal =>
-  typeof given === 'object' && given !== null && 'aborted' in given && 'addEventListener' in given;
+const isSignal = (value: unknown): value is AbortSignal =>
+  typeof value === 'object' && value !== null && 'aborted' in value && 'addEventListener' in value;
 
 interface AbortCallbacks {
   readonly all: Set<() => void>;
@@ -34,9 +34,10 @@ export function whenAborted(signal: AbortSignal, onAbort: () => void): () => voi
   const { all, listener } = callbacks;
   all.add(onAbort);
   return () => {
+    const wasRegistered = all.delete(onAbort);
+    if (!wasRegistered || all.size > 0) return;
     // Remove the shared listener once no callbacks remain. While it has a listener, a signal that is derived
     // from other signals cannot be garbage-collected.
-    if (!all.delete(onAbort) || all.size > 0) return;
     ABORT_CALLBACKS.delete(signal);
     signal.removeEventListener('abort', listener);
   };
@@ -57,12 +58,13 @@ export function unlessAborted<T>(signal: AbortSignal, start: () => Promise<T>): 
 /** For code that also runs in browsers, which lack `node:timers/promises`. */
 export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Waits at most `ms` milliseconds for `work`, which must not reject. */
-export async function waitAtMost(work: Promise<unknown>, ms: number): Promise<void> {
+/** Returns the result of `work`, which must not reject, or `undefined` after `ms` milliseconds. */
+export async function waitAtMost<T>(work: Promise<T>, ms: number): Promise<T | undefined> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const timeUp = new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, Math.max(0, ms));
+  const timeUp = new Promise<undefined>((resolve) => {
+    timer = setTimeout(resolve, Math.max(0, ms), undefined);
   });
-  await Promise.race([work, timeUp]);
+  const result = await Promise.race([work, timeUp]);
   clearTimeout(timer);
+  return result;
 }

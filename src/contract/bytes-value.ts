@@ -4,6 +4,17 @@
  * trimmed from all other values before they are stored.
  */
 const BYTES_PREFIX = ' "';
+/** The prefix and the closing quote. */
+const FRAME_LENGTH = 3;
+/** Base64 writes each group of three bytes as four characters, and pads the last group with `=`. */
+const GROUP_BYTES = 3;
+const GROUP_LENGTH = 4;
+
+/** Returns how many bytes fit in a stored text of this length. */
+export function getByteCapacity(textLength: number): number {
+  const groups = Math.floor((textLength - FRAME_LENGTH) / GROUP_LENGTH);
+  return Math.max(0, groups * GROUP_BYTES);
+}
 
 /** Returns whether a stored value is binary. */
 export const isStoredBytes = (json: string): boolean => json.startsWith(BYTES_PREFIX);
@@ -27,9 +38,12 @@ export function bytesFromJson(json: string): Uint8Array {
 }
 
 /** Returns the length of a binary value without decoding it. */
-export const sizeOfBytes = (json: string): number =>
-  ((json.length - BYTES_PREFIX.length - 1) / 4) * 3 -
-  (json.endsWith('=="') ? 2 : Number(json.endsWith('="')));
+export function sizeOfBytes(json: string): number {
+  const capacity = getByteCapacity(json.length);
+  if (json.endsWith('=="')) return capacity - 2;
+  if (json.endsWith('="')) return capacity - 1;
+  return capacity;
+}
 
 /** Detects a `Uint8Array` or a `Buffer`, even from another JavaScript realm, where `instanceof` fails. */
 export const isByteArray = (value: unknown): value is Uint8Array =>

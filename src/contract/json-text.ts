@@ -1,14 +1,14 @@
 /**
- * Reads JSON as text, because `JSON.parse` rounds numbers, reorders members and drops duplicate members.
+ * Reads JSON as text, because `JSON.parse` rounds numbers, reorders properties and drops duplicate properties.
  *
  * A parameter named `json` must be valid JSON, which the caller checks first. No scan recurses, so deep
  * nesting cannot overflow the stack.
  */
 
-/** The name of an object's member, and the JSON text of its value. */
-export type JsonMember = readonly [name: string, value: string];
+/** The name of an object's property, and the JSON text of its value. */
+export type JsonProperty = readonly [name: string, value: string];
 
-/** Splits an array into the texts of its items, or an object into the texts of its members. */
+/** Splits an array into the texts of its items, or an object into the texts of its properties. */
 export function splitJson(json: string): string[] {
   const parts: string[] = [];
   let depth = 0;
@@ -32,24 +32,24 @@ export function splitJson(json: string): string[] {
   return isEmpty ? [] : parts;
 }
 
-/** Returns the members of an object in order, including duplicates. */
-export const listMembers = (json: string): JsonMember[] =>
-  splitJson(json).map((member) => [readName(member), readValue(member)]);
+/** Returns the properties of an object in order, including duplicates. */
+export const listProperties = (json: string): JsonProperty[] =>
+  splitJson(json).map((property) => [readName(property), readValue(property)]);
 
-/** Returns the JSON text of an object's member. If several members have the name, the last one wins. */
-export function getMemberText(json: string, name: string): string | undefined {
-  for (const member of splitJson(json).reverse()) {
-    if (readName(member) === name) return readValue(member);
+/** Returns the JSON text of an object's property. If several properties have the name, the last one wins. */
+export function getPropertyText(json: string, name: string): string | undefined {
+  for (const property of splitJson(json).reverse()) {
+    if (readName(property) === name) return readValue(property);
   }
   return undefined;
 }
 
-const readName = (member: string): string => readString(member, member.indexOf('"'));
+const readName = (property: string): string => readString(property, property.indexOf('"'));
 
-function readValue(member: string): string {
-  const nameEnd = findClosingQuote(member, member.indexOf('"'));
-  const colon = member.indexOf(':', nameEnd);
-  return member.slice(colon + 1);
+function readValue(property: string): string {
+  const nameEnd = findClosingQuote(property, property.indexOf('"'));
+  const colon = property.indexOf(':', nameEnd);
+  return property.slice(colon + 1);
 }
 
 /** Removes the white space between tokens. */

@@ -1,4 +1,5 @@
 import { RumeurError } from '../model/base/errors.js';
+import { PATH_HEAD_LENGTH, PATH_TAIL_LENGTH, MAX_PATH_LENGTH } from './limits.js';
 
 /** The size limits of one write. */
 export interface ValueLimits {
@@ -12,10 +13,10 @@ export interface ValueLimits {
 
 interface Level {
   readonly container: object;
-  /** The members' names; `undefined` for an array. */
+  /** The property names; `undefined` for an array. */
   readonly names: readonly string[] | undefined;
   readonly size: number;
-  /** The index of the member being checked. */
+  /** The index of the property or item being checked. */
   at: number;
 }
 
@@ -31,17 +32,18 @@ export function checkJson(value: unknown, limits: ValueLimits): void {
   // serialise to a huge text.
   let size = visit(unwrap(value, ''), levels, limits);
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
-    if (++level.at >= level.size) {
+    level.at++;
+    if (level.at >= level.size) {
       levels.pop();
       continue;
     }
     const name = level.names?.[level.at] ?? '';
-    const given = level.names
+    const original = level.names
       ? (level.container as Record<string, unknown>)[name]
       : (level.container as unknown[])[level.at];
-    const member = unwrap(given, name);
-    if (level.names && isOmitted(member)) continue;
-    size += visit(member, levels, limits) + name.length;
+    const child = unwrap(original, name);
+    if (level.names && isOmitted(child)) continue;
+    size += visit(child, levels, limits) + name.length;
     if (size > limits.valueBytes) throw valueTooLarge(`more than ${limits.valueBytes}`, limits);
   }
 }
@@ -50,21 +52,20 @@ export function checkJson(value: unknown, limits: ValueLimits): void {
  * Returns whether `JSON.stringify` omits a property with this value. In an array, such a value becomes `null`
  * instead.
  */
-const isOmitted = (member: unknown): boolean =>
-  member === undefined || typeof member === 'function' || typeof member === 'symbol';
+const isOmitted = (child: unknown): boolean =>
+  child === undefined || typeof child === 'function' || typeof child === 'symbol';
 
 /** Checks one value, and pushes it onto `levels` if it is a container. Returns its minimum length as text. */
 function visit(value: unknown, levels: Level[], limits: ValueLimits): number {
   if (typeof value === 'string') return value.length + 2;
-  if (value === null || typeof value === 'boolean' || (typeof value === 'number' && Number.isFinite(value))) {
-    return 1;
-  }
+  if (value === null || typeof value === 'boolean' || Number.isFinite(value)) return 1;
   if (typeof value !== 'object') throw createUnsupportedError(levels, value);
   const isArray = Array.isArray(value);
   if (!isArray && !isPlain(value)) throw createUnsupportedError(levels, value);
   if (levels.length >= limits.valueDepth) throw valueTooDeep(describeCycle(levels, value), limits);
   const names = isArray ? undefined : Object.keys(value);
-  levels.push({ container: value, names, size: names?.length ?? (value as unknown[]).length, at: -1 });
+  const size = names ? names.length : (value as unknown[]).length;
+  levels.push({ container: value, names, size, at: -1 });
   return 2;
 }
 
@@ -74,7 +75,8 @@ function unwrap(value: unknown, name: string): unknown {
   const kind = getTypeTag(value);
   if (hasToJson(value)) {
     // The `toJSON` of an invalid date returns `null`, which would hide the error.
-    return kind === '[object Date]' && Number.isNaN(Number(value)) ? NaN : value.toJSON(name);
+    const isInvalidDate = kind === '[object Date]' && Number.isNaN(Number(value));
+    return isInvalidDate ? NaN : value.toJSON(name);
   }
   return BOXED_TAGS.has(kind) ? value.valueOf() : value;
 }
@@ -92,7 +94,7 @@ const isPlain = (value: object): boolean =>
   getTypeTag(value) === '[object Object]' && !(Symbol.iterator in value);
 
 /** Returns the built-in type tag of an object, such as `[object Date]`. Works across JavaScript realms. */
-const getTypeTag = (value: object): string => Object.prototype.toString.call(value);
+export const getTypeTag = (value: unknown): string => Object.prototype.toString.call(value);
 
 function createUnsupportedError(levels: readonly Level[], value: unknown): RumeurError {
   const [what, hint] = describeUnsupported(value);
@@ -121,8 +123,7 @@ function describeUnsupported(value: unknown): [what: string, hint: string] {
  */
 function describeCycle(levels: readonly Level[], value: object): string {
   const chain = [...levels.map(({ container }) => container), value];
-  const seen = new Set<object>();
-  const repeated = chain.findIndex((container) => seen.size === seen.add(container).size);
+  const repeated = chain.findIndex((container, index) => chain.indexOf(container) < index);
   return repeated < 0 ? '' : `: it contains itself, at ${formatPath(levels.slice(0, repeated))}`;
 }
 
@@ -130,12 +131,14 @@ function describeCycle(levels: readonly Level[], value: object): string {
 function formatPath(levels: readonly Level[]): string {
   let path = '$';
   for (const { names, at } of levels) {
-    path += names === undefined ? `[${at}]` : formatMemberPath(names[at] ?? '');
+    path += names === undefined ? `[${at}]` : formatPropertyPath(names[at] ?? '');
   }
-  return path.length <= 200 ? path : `${path.slice(0, 100)}...${path.slice(-97)}`.toWellFormed();
+  if (path.length <= MAX_PATH_LENGTH) return path;
+  return `${path.slice(0, PATH_HEAD_LENGTH)}...${path.slice(-PATH_TAIL_LENGTH)}`.toWellFormed();
 }
 
-export const formatMemberPath = (name: string): string =>
+/** Returns `.name` if the name is a JavaScript identifier, and otherwise `["name"]`. */
+export const formatPropertyPath = (name: string): string =>
   /^[A-Za-z_$][\w$]*$/.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`;
 
 const isBinary = (value: unknown): boolean =>

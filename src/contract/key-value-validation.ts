@@ -2,7 +2,7 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
 import { MAX_LIST } from './limits.js';
-import { isStoredBytes, bytesFromJson, bytesToJson, isByteArray } from './bytes-value.js';
+import { isStoredBytes, bytesFromJson, bytesToJson, isByteArray, getByteCapacity } from './bytes-value.js';
 import {
   checkJson,
   describeType,
@@ -21,6 +21,19 @@ export type KeyLimits = Pick<ValueLimits, 'keyBytes'>;
  * stay accessible.
  */
 const ANY_KEY = { keyBytes: MAX_KEY_BYTES };
+const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
+
+// The character codes that the scans of JSON text look for.
+const TAB = 9;
+const LINE_FEED = 10;
+const CARRIAGE_RETURN = 13;
+const SPACE = 32;
+const QUOTE = 34;
+const OPEN_BRACKET = 91;
+const BACKSLASH = 92;
+const CLOSE_BRACKET = 93;
+const OPEN_BRACE = 123;
+const CLOSE_BRACE = 125;
 
 /**
  * Validates a key.
@@ -61,21 +74,20 @@ export function checkKeyPart(
 }
 
 /** Converts an iterable of up to 1,000 items to an array. @throws `ARGUMENT_INVALID` */
-export function parseList<T>(given: Iterable<T>, what: string): T[];
-export function parseList(given: unknown, what: string): unknown[];
-export function parseList(given: unknown, what: string): unknown[] {
-  if (typeof given !== 'object' || given === null || !(Symbol.iterator in given)) {
-    throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describeType(given)}`);
+export function parseList<T>(items: Iterable<T>, what: string): T[];
+export function parseList(items: unknown, what: string): unknown[];
+export function parseList(items: unknown, what: string): unknown[] {
+  if (typeof items !== 'object' || items === null || !(Symbol.iterator in items)) {
+    throw new RumeurError('ARGUMENT_INVALID', `expected a list of ${what}, not ${describeType(items)}`);
   }
   const list: unknown[] = [];
-  for (const item of given as Iterable<unknown>) {
-    if (list.length < MAX_LIST) {
-      list.push(item);
-    } else {
+  for (const item of items as Iterable<unknown>) {
+    if (list.length >= MAX_LIST) {
       throw new RumeurError('ARGUMENT_INVALID', `at most ${MAX_LIST} ${what} are allowed in one call`, {
         hint: 'split the list across several calls',
       });
     }
+    list.push(item);
   }
   return list;
 }
@@ -88,7 +100,7 @@ export function checkItem<T>(noun: string, index: number, check: () => T): T {
     if (!(thrown instanceof RumeurError)) throw thrown;
     const { code, message, hint } = thrown;
     throw new RumeurError(code, `${noun} ${index}: ${message}; nothing was written`, {
-      ...(hint === undefined ? {} : { hint }),
+      hint,
       cause: thrown,
     });
   }
@@ -127,7 +139,7 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
  *   characters per 3 bytes
  */
 function encodeBytes(bytes: Uint8Array, limits: ValueLimits): string {
-  const maxBytes = Math.max(0, Math.floor((limits.valueBytes - 3) / 4) * 3);
+  const maxBytes = getByteCapacity(limits.valueBytes);
   if (bytes.length <= maxBytes) return bytesToJson(bytes);
   throw new RumeurError('VALUE_TOO_LARGE', `the value is ${bytes.length} bytes; the limit is ${maxBytes}`, {
     hint: 'split the value across several keys, or raise limits.valueBytes on every peer',
@@ -142,11 +154,10 @@ function checkSize(text: string, limits: ValueLimits): string {
 
 /**
  * Returns the UTF-8 size of a text, for comparison with `limit`. If the text is too short to exceed the
- * limit, the function skips measuring and returns `text.length`. The shortcut relies on the fact that a
- * UTF-16 code unit needs at most three bytes.
+ * limit, the function skips measuring and returns `text.length`.
  */
 const measureUtf8 = (text: string, limit: number): number =>
-  3 * text.length > limit ? utf8Length(text) : text.length;
+  MAX_UTF8_BYTES_PER_CODE_UNIT * text.length > limit ? utf8Length(text) : text.length;
 
 /**
  * Encodes JSON text or bytes from a caller. Only surrounding whitespace is removed, so numbers keep their
@@ -228,7 +239,7 @@ function trimJson(text: string): string {
 }
 
 const isJsonSpace = (code: number): boolean =>
-  code === 0x20 || code === 0x0a || code === 0x0d || code === 0x09;
+  code === SPACE || code === LINE_FEED || code === CARRIAGE_RETURN || code === TAB;
 
 /** Returns the deepest nesting of brackets outside strings. The text need not be valid JSON. */
 export function measureDepth(text: string): number {
@@ -238,13 +249,14 @@ export function measureDepth(text: string): number {
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
     if (inString) {
-      if (code === 0x5c) i++;
-      else if (code === 0x22) inString = false;
-    } else if (code === 0x22) {
+      if (code === BACKSLASH) i++;
+      else if (code === QUOTE) inString = false;
+    } else if (code === QUOTE) {
       inString = true;
-    } else if (code === 0x5b || code === 0x7b) {
-      deepest = Math.max(deepest, ++depth);
-    } else if (code === 0x5d || code === 0x7d) {
+    } else if (code === OPEN_BRACKET || code === OPEN_BRACE) {
+      depth++;
+      deepest = Math.max(deepest, depth);
+    } else if (code === CLOSE_BRACKET || code === CLOSE_BRACE) {
       depth--;
     }
   }

@@ -26,3 +26,11 @@ export const MAX_GC_BLOCKERS = 8;
 
 /** How long `addPeer` waits for its first attempt, in milliseconds. It outlasts the default dial timeout. */
 export const MAX_LINK_WAIT_MS = 6_000;
+
+/** The longest delay that `setTimeout` supports, 2^31 - 1. With a longer delay, the timer fires at once. */
+export const MAX_TIMER_MS = 2_147_483_647;
+
+/** An error message shows only this many characters from the two ends of a longer path. */
+export const PATH_HEAD_LENGTH = 100;
+export const PATH_TAIL_LENGTH = 97;
+export const MAX_PATH_LENGTH = 200;

@@ -10,6 +10,9 @@ import { MAX_LIST } from './limits.js';
 import { didYouMean, quote } from './did-you-mean.js';
 import { getOrCreate } from '../model/base/collections.js';
 
+/** An error message quotes a value only up to this length. */
+const MAX_QUOTED_LENGTH = 50;
+
 export interface Parameter<T = unknown> {
   readonly description: string;
   readonly schema: () => z.ZodType<T>;
@@ -58,14 +61,17 @@ export interface Argument<T = unknown> extends Parameter {
    */
   readonly httpBody?: 'value' | 'changes';
   /** Validates and converts the argument. @throws RumeurError */
-  readonly parse: (given: unknown, context: ParseContext, options: RawOption) => T;
+  readonly parse: (value: unknown, context: ParseContext, options: RawOption) => T;
   /** Converts a parsed argument back to one with values as stored text. Default: the parsed argument. */
   format?(parsed: T): unknown;
 }
 
 function memoize<T>(build: () => T): () => T {
   let built: T | undefined;
-  return () => (built ??= build());
+  return () => {
+    built ??= build();
+    return built;
+  };
 }
 
 export const defineOption = <T>(
@@ -107,41 +113,43 @@ export function defineArgument<T>({
   expected,
   hint,
   ...definition
-}: ArgumentDefinition<T>): Omit<Argument, 'parse' | 'format'> & { readonly parse: (given: unknown) => T } {
+}: ArgumentDefinition<T>): Omit<Argument, 'parse' | 'format'> & { readonly parse: (value: unknown) => T } {
   const argument = { ...definition, schema: memoize(definition.schema) };
-  const parse = (given: unknown): T => {
-    if (accepts(argument, given)) return given as T;
+  const parse = (value: unknown): T => {
+    if (accepts(argument, value)) return value as T;
     const schema = toJsonSchema(argument);
-    const problem = `must be ${expected ?? describeSchema(schema)}, not ${describeGiven(schema, given)}`;
+    const problem = `must be ${expected ?? describeSchema(schema)}, not ${describeValue(schema, value)}`;
     throw invalidArgument(`argument ${argument.name} ${problem}`, hint);
   };
   return { ...argument, parse };
 }
 
 export const invalidArgument = (message: string, hint?: string): RumeurError =>
-  new RumeurError('ARGUMENT_INVALID', message, hint === undefined ? {} : { hint });
+  new RumeurError('ARGUMENT_INVALID', message, { hint });
 
 /**
  * Validates a value. Oversized lists are rejected before Zod sees them, because Zod would report every bad
  * item.
  */
-const accepts = ({ schema }: Parameter, value: unknown): boolean =>
-  !(Array.isArray(value) && value.length > MAX_LIST) && schema().safeParse(value).success;
+function accepts({ schema }: Parameter, value: unknown): boolean {
+  if (Array.isArray(value) && value.length > MAX_LIST) return false;
+  return schema().safeParse(value).success;
+}
 
 /**
  * Validates one option.
- * @param known the options of the operation
+ * @param validOptions the options of the operation
  * @param createError builds the error from the problem and a hint
  */
 export function checkOption(
-  known: OptionSet,
+  validOptions: OptionSet,
   name: string,
   value: unknown,
   createError: (problem: string, hint?: string) => RumeurError = invalidArgument,
 ): void {
-  const option = Object.hasOwn(known, name) ? known[name] : undefined;
+  const option = Object.hasOwn(validOptions, name) ? validOptions[name] : undefined;
   if (option === undefined) {
-    const names = Object.keys(known);
+    const names = Object.keys(validOptions);
     const list =
       names.length === 0 ? 'this operation takes no options' : `valid options: ${names.join(', ')}`;
     throw createError(`unknown option ${quote(name)}`, didYouMean(name, names, list));
@@ -149,7 +157,7 @@ export function checkOption(
   if (accepts(option, value)) return;
   const schema = toJsonSchema(option);
   throw createError(
-    `option "${name}" must be ${describeSchema(schema)}, not ${describeGiven(schema, value)}`,
+    `option "${name}" must be ${describeSchema(schema)}, not ${describeValue(schema, value)}`,
   );
 }
 
@@ -188,36 +196,40 @@ export function toJsonSchema(parameter: Parameter): JsonSchema {
 }
 
 /** Returns whether a schema, or one of its alternatives, has this JSON type. */
-export const allowsType = ({ type, anyOf = [] }: JsonSchema, wanted: string): boolean =>
-  type === wanted ||
-  (typeof type === 'object' && type.includes(wanted)) ||
-  anyOf.some((one) => allowsType(one, wanted));
+export function allowsType({ type, anyOf = [] }: JsonSchema, wanted: string): boolean {
+  if (type === wanted) return true;
+  if (typeof type === 'object' && type.includes(wanted)) return true;
+  return anyOf.some((alternative) => allowsType(alternative, wanted));
+}
 
 function describeSchema(schema: JsonSchema): string {
   const { type = '', anyOf, minimum, maximum, maxLength, items = {}, maxItems } = schema;
   if (anyOf) return anyOf.map(describeSchema).join(' or ');
   if (schema.enum) return schema.enum.join(' or ');
-  if (typeof type === 'object') return type.map((one) => describeSchema({ type: one })).join(' or ');
+  if (typeof type === 'object') return type.map((name) => describeSchema({ type: name })).join(' or ');
   if (type === 'integer') return `an integer from ${minimum} to ${maximum}`;
   if (type === 'array') return `a list of at most ${maxItems} items, each ${describeSchema(items)}`;
-  if (type !== 'string') return type === 'boolean' ? 'true or false' : type;
-  if (schema.pattern !== undefined && maxLength === undefined) {
-    return `a string that matches ${schema.pattern}`;
-  }
-  return maxLength === undefined ? 'a string' : `a string of 1 to ${maxLength} characters`;
+  if (type === 'boolean') return 'true or false';
+  if (type !== 'string') return type;
+  if (maxLength !== undefined) return `a string of 1 to ${maxLength} characters`;
+  if (schema.pattern !== undefined) return `a string that matches ${schema.pattern}`;
+  return 'a string';
 }
 
 /**
  * Formats a value for an error message. A short value of the expected type is quoted. For any other value,
  * only its type is shown.
  */
-function describeGiven(schema: JsonSchema, value: unknown): string {
+function describeValue(schema: JsonSchema, value: unknown): string {
   if (typeof value === 'number') return String(value);
-  // Show a list in the error message only if all its items are strings. A list with other items may be nested
-  // too deeply to serialise.
-  const canShow = Array.isArray(value)
-    ? allowsType(schema, 'array') && value.every((item) => typeof item === 'string')
-    : typeof value === 'string' && allowsType(schema, 'string');
-  const text = canShow ? JSON.stringify(value) : '';
-  return text !== '' && text.length <= 50 ? text : describeType(value);
+  if (!canQuote(schema, value)) return describeType(value);
+  const text = JSON.stringify(value);
+  return text.length <= MAX_QUOTED_LENGTH ? text : describeType(value);
+}
+
+function canQuote(schema: JsonSchema, value: unknown): boolean {
+  if (typeof value === 'string') return allowsType(schema, 'string');
+  if (!Array.isArray(value) || !allowsType(schema, 'array')) return false;
+  // A list with other items may be nested too deeply to serialise.
+  return value.every((item) => typeof item === 'string');
 }

@@ -62,12 +62,12 @@ export const PAIRS: Argument<PutOp[]> = {
   description: 'a list of key-value pairs',
   example: [['city', 'Lyon']],
   schema: () => z.array(z.array(z.unknown()).length(2)).max(MAX_LIST),
-  parse: (given, context, options) => parsePairs(given, (key, value) => toPut(key, value, context, options)),
+  parse: (input, context, options) => parsePairs(input, (key, value) => toPut(key, value, context, options)),
   format: (ops) => ops.map(({ key, value }) => [key, value]),
 };
 
 const CHANGE_OPTIONS = pickOptions('ifVersion', 'ttlMs', 'expiresAt', 'tags');
-const CHANGE_MEMBERS: readonly string[] = ['key', 'value', 'deleted', ...Object.keys(CHANGE_OPTIONS)];
+const CHANGE_FIELDS: readonly string[] = ['key', 'value', 'deleted', ...Object.keys(CHANGE_OPTIONS)];
 
 export const CHANGES: Argument<PutOp[]> = {
   name: '[{ key, value }, ...]',
@@ -90,8 +90,8 @@ export const CHANGES: Argument<PutOp[]> = {
     return z.array(change).max(MAX_LIST);
   },
   httpBody: 'changes',
-  parse: (given, context, options) =>
-    parseChangeList(given, (key, value) =>
+  parse: (input, context, options) =>
+    parseChangeList(input, (key, value) =>
       value === undefined
         ? { key: KEY.parse(key, context, options), value: null }
         : toPut(key, value, context, options),
@@ -99,18 +99,18 @@ export const CHANGES: Argument<PutOp[]> = {
   format: (ops) => ops.map((op) => (op.value === null ? { ...op, value: undefined, deleted: true } : op)),
 };
 
-export const MEMBERS: Argument<string[]> = {
+export const SET_MEMBERS: Argument<string[]> = {
   name: 'member or [members]',
   description: `one member, or a list of at most ${MAX_LIST}`,
   example: ['travel', 'history'],
   schema: () =>
     z.union([z.string().max(MAX_KEY_BYTES), z.array(z.string().max(MAX_KEY_BYTES)).max(MAX_LIST)]),
-  parse: (given) => parseMembers(given),
+  parse: (input) => parseSetMembers(input),
 };
 
-export const NEW_MEMBERS: Argument<string[]> = {
-  ...MEMBERS,
-  parse: (given, { limits }) => parseMembers(given, limits),
+export const NEW_SET_MEMBERS: Argument<string[]> = {
+  ...SET_MEMBERS,
+  parse: (input, { limits }) => parseSetMembers(input, limits),
 };
 
 export const AMOUNT = defineArgument({
@@ -132,6 +132,8 @@ export const PEER = defineArgument({
   expected: 'the URL, name or id of a peer',
 });
 
+type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
 type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;
 
 /**
@@ -142,13 +144,13 @@ export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<
   if (from !== undefined) checkKeyPart(from, 'option "from"');
   if (to !== undefined) checkKeyPart(to, 'option "to"');
   if (after !== undefined) checkKeyPart(after, 'option "after"');
-  return {
-    ...(prefix === undefined ? {} : { prefix }),
-    ...(from === undefined ? {} : { from }),
-    ...(to === undefined ? {} : { to }),
-    ...(after === undefined || after === '' ? {} : { after }),
-    ...(reverse === undefined ? {} : { reverse }),
-  };
+  const range: Mutable<Range> = {};
+  if (prefix !== undefined) range.prefix = prefix;
+  if (from !== undefined) range.from = from;
+  if (to !== undefined) range.to = to;
+  if (after !== undefined && after !== '') range.after = after;
+  if (reverse !== undefined) range.reverse = reverse;
+  return range;
 }
 
 /**
@@ -156,18 +158,18 @@ export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<
  * @param limits see `checkKey`
  * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID`, `KEY_TOO_LONG`
  */
-export function checkMember(member: unknown, limits?: KeyLimits): asserts member is string {
+export function checkSetMember(member: unknown, limits?: KeyLimits): asserts member is string {
   if (typeof member !== 'string') {
     throw new RumeurError('ARGUMENT_INVALID', `a set member must be a string, not ${describeType(member)}`);
   }
   checkKeyPart(member, 'the member', limits);
 }
 
-/** Parses one member, or a list of up to 1,000, into a list. @throws the errors of `checkMember` */
-export function parseMembers(given: unknown, limits?: KeyLimits): string[] {
-  const list = typeof given === 'object' ? parseList(given, 'members') : [given];
+/** Parses one member, or a list of up to 1,000, into a list. @throws the errors of `checkSetMember` */
+export function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
+  const list = typeof input === 'object' ? parseList(input, 'members') : [input];
   return list.map((member) => {
-    checkMember(member, limits);
+    checkSetMember(member, limits);
     return member;
   });
 }
@@ -175,10 +177,10 @@ export function parseMembers(given: unknown, limits?: KeyLimits): string[] {
 /**
  * Parses the argument of `setMany`.
  * @param parseOp validates a key and its value
- * @throws `ARGUMENT_INVALID` unless `given` is a list of up to 1,000 pairs; the errors of `parseOp`
+ * @throws `ARGUMENT_INVALID` unless `input` is a list of up to 1,000 pairs; the errors of `parseOp`
  */
-export const parsePairs = <T>(given: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
-  parseItems(given, '[key, value] pairs', 'pair', (pair) => {
+export const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
+  parseItems(input, '[key, value] pairs', 'pair', (pair) => {
     if (Array.isArray(pair) && pair.length === 2) return () => parseOp(pair[0], pair[1]);
     const found = Array.isArray(pair) ? `an array of length ${pair.length}` : describeType(pair);
     return `must be [key, value], not ${found}`;
@@ -190,19 +192,20 @@ export const parsePairs = <T>(given: unknown, parseOp: (key: unknown, value: unk
  * @throws the same errors as `parsePairs`
  */
 export const parseChangeList = <T extends object>(
-  given: unknown,
+  input: unknown,
   parseOp: (key: unknown, value: unknown) => T,
 ): (T & Pick<OpOptions, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>
-  parseItems(given, 'changes', 'change', (change) => {
+  parseItems(input, 'changes', 'change', (change) => {
     const expected = '{ key, value } or { key, deleted: true }';
     if (typeof change !== 'object' || change === null) {
       return `must be ${expected}, not ${describeType(change)}`;
     }
     const { key, value, deleted, ...opOptions } = change as Record<string, unknown>;
-    const unknown = Object.keys(change).find((name) => !CHANGE_MEMBERS.includes(name));
+    const unknown = Object.keys(change).find((name) => !CHANGE_FIELDS.includes(name));
     if (unknown !== undefined) return `has an unknown field ${quote(unknown)}; expected ${expected}`;
-    const isValid = value === undefined ? deleted === true : deleted === undefined || deleted === false;
-    if (!isValid) return `must be either ${expected}`;
+    const isDelete = value === undefined && deleted === true;
+    const isSet = value !== undefined && (deleted === undefined || deleted === false);
+    if (!isDelete && !isSet) return `must be either ${expected}`;
     return () => {
       for (const [name, option] of Object.entries(opOptions)) {
         if (option !== undefined) checkOption(CHANGE_OPTIONS, name, option);
@@ -218,12 +221,12 @@ export const parseChangeList = <T extends object>(
  * @param read returns a function that builds the item's op, or a description of the item's problem
  */
 function parseItems<T>(
-  given: unknown,
+  input: unknown,
   listName: string,
   itemName: string,
   read: (item: unknown) => string | (() => T),
 ): T[] {
-  return parseList(given, listName).map((item, index) => {
+  return parseList(input, listName).map((item, index) => {
     const parseOp = read(item);
     if (typeof parseOp === 'string') {
       throw new RumeurError('ARGUMENT_INVALID', `${itemName} ${index} ${parseOp}; nothing was written`);
@@ -242,34 +245,31 @@ export type OpOptions = Pick<
 >;
 
 /** Attaches the idempotency key of a commit to its first op. */
-export const withIdempotencyKey = <T extends object>(
+export function withIdempotencyKey<T extends object>(
   ops: readonly T[],
   idempotencyKey: string | undefined,
-): readonly T[] =>
-  idempotencyKey === undefined ? ops : ops.map((op, i) => (i === 0 ? { ...op, idempotencyKey } : op));
+): readonly T[] {
+  if (idempotencyKey === undefined) return ops;
+  return ops.map((op, i) => (i === 0 ? { ...op, idempotencyKey } : op));
+}
+
+type ParsedOpOptions = Omit<OpOptions, 'context'> & { readonly context?: WriteContext };
 
 /**
  * Parses the options of a write, and omits those that are not set.
  * @throws `ARGUMENT_INVALID` for a malformed causal context or version
  */
-export function parseWriteOptions(
-  opOptions: OptionalFields<OpOptions>,
-): { context?: WriteContext; ifVersion?: string | null } & Pick<
-  OpOptions,
-  'ttlMs' | 'expiresAt' | 'idempotencyKey' | 'tags'
-> {
+export function parseWriteOptions(opOptions: OptionalFields<OpOptions>): ParsedOpOptions {
   const { context, ttlMs, expiresAt, idempotencyKey, tags } = opOptions;
-  if ((context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags) === undefined) {
-    return parseCondition(opOptions);
-  }
-  return {
-    ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
-    ...(tags === undefined ? {} : { tags }),
-    ...(context === undefined ? {} : { context: contextFromText(context) }),
-    ...(ttlMs === undefined ? {} : { ttlMs }),
-    ...(expiresAt === undefined ? {} : { expiresAt }),
-    ...parseCondition(opOptions),
-  };
+  const anyOption = context ?? ttlMs ?? expiresAt ?? idempotencyKey ?? tags;
+  if (anyOption === undefined) return parseCondition(opOptions);
+  const parsed: Mutable<ParsedOpOptions> = {};
+  if (idempotencyKey !== undefined) parsed.idempotencyKey = idempotencyKey;
+  if (tags !== undefined) parsed.tags = tags;
+  if (context !== undefined) parsed.context = contextFromText(context);
+  if (ttlMs !== undefined) parsed.ttlMs = ttlMs;
+  if (expiresAt !== undefined) parsed.expiresAt = expiresAt;
+  return Object.assign(parsed, parseCondition(opOptions));
 }
 
 /**
@@ -294,9 +294,8 @@ const NO_CONDITION = Object.freeze({});
 
 function parseCondition({ ifVersion }: { readonly ifVersion?: unknown }): { ifVersion?: string | null } {
   if (ifVersion === undefined) return NO_CONDITION;
-  if (ifVersion === null || (typeof ifVersion === 'string' && (ifVersion === '*' || isDot(ifVersion)))) {
-    return { ifVersion };
-  }
+  if (ifVersion === null || ifVersion === '*') return { ifVersion };
+  if (typeof ifVersion === 'string' && isDot(ifVersion)) return { ifVersion };
   const found = typeof ifVersion === 'string' ? quote(ifVersion) : describeType(ifVersion);
   throw new RumeurError(
     'ARGUMENT_INVALID',

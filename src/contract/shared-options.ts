@@ -1,7 +1,7 @@
 /* Options that are shared by several features, or that the transports or the authorizer need to read. */
 import * as z from 'zod';
 import { DEFAULT_BUCKET } from '../model/base/ids.js';
-import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS } from './limits.js';
+import { DEFAULT_PAGE_ROWS, MAX_PAGE_BYTES, MAX_PAGE_ROWS, MAX_TTL_MS, MAX_TIMER_MS } from './limits.js';
 import {
   boundedString,
   defineOption,
@@ -11,8 +11,9 @@ import {
   textOption,
 } from './parameter-builders.js';
 
-/** The longest delay that `setTimeout` supports. */
-const MAX_WAIT_MS = 2 ** 31 - 1;
+/** The maximum length of a lease, a grant, an idempotency key or a tag. */
+const MAX_TEXT_LENGTH = 255;
+const MAX_GRANTS = 64;
 
 export const OPTIONS = {
   bucket: textOption('the bucket to use; default: `default`, or a leader bucket for locks and voters'),
@@ -48,7 +49,7 @@ export const OPTIONS = {
   ),
   lease: defineOption(
     'the result of the operation `lease`. Write only if the key is absent, and has not been deleted or invalidated since',
-    () => boundedString(255),
+    () => boundedString(MAX_TEXT_LENGTH),
   ),
   ttlMs: integerOption(
     'the TTL of a value in milliseconds; default: no expiry. A counter expires this long after its first increment. For a lock, an invitation or a token, this is the validity period',
@@ -73,17 +74,17 @@ export const OPTIONS = {
   ),
   grants: defineOption<readonly string[]>(
     'the permissions of the token, such as `read,write carts:*`; over HTTP, repeat the parameter for each grant',
-    () => z.array(boundedString(255)).max(64),
+    () => z.array(boundedString(MAX_TEXT_LENGTH)).max(MAX_GRANTS),
     { example: ['read default:*'] },
   ),
   since: textOption(
     'where to start: `now`, `start` to get the current values first, or a cursor from any peer',
     'start',
   ),
-  timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_WAIT_MS),
+  timeoutMs: integerOption('how long to wait, in milliseconds', 1, MAX_TIMER_MS),
   idempotencyKey: defineOption(
     'an idempotency key. For ten minutes, a retry with the same key returns the original outcome, even if that was a rejection. This works at every peer that has received the write. Any other peer executes the retry as a new write, except in a leader bucket',
-    () => boundedString(255),
+    () => boundedString(MAX_TEXT_LENGTH),
   ),
   acks: defineOption(
     'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost',
@@ -96,10 +97,10 @@ export const OPTIONS = {
   ),
   tags: defineOption<readonly string[]>(
     'tags for invalidating several values together; over HTTP, separate them with commas',
-    () => z.array(boundedString(255)).max(16),
+    () => z.array(boundedString(MAX_TEXT_LENGTH)).max(16),
     { commaSeparated: true },
   ),
-  tag: defineOption('only values that were written with this tag', () => boundedString(255), {
+  tag: defineOption('only values that were written with this tag', () => boundedString(MAX_TEXT_LENGTH), {
     example: 'user:7',
   }),
   pattern: textOption('only keys that match this pattern; `*` matches any characters'),

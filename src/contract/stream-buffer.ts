@@ -9,6 +9,17 @@ const CAPACITY_MIB = 64;
 /** The memory overhead of a change, in addition to its key and value, in bytes. */
 const CHANGE_BYTES = 256;
 
+const MIB = 2 ** 20;
+
+interface BufferOptions {
+  readonly capacityMib?: number;
+  /** Returns the cursor from which a watch can resume after an overflow. */
+  readonly getCursor?: () => string | undefined;
+}
+
+/** Starts a producer, which calls `push`. Returns the function that stops it. */
+type StartProducer<T> = (push: StreamBuffer<T>['push']) => () => void;
+
 interface Buffered<T> {
   readonly item: T;
   readonly bytes: number;
@@ -34,20 +45,10 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   #ended = false;
   #failure: RumeurError | undefined;
 
-  /**
-   * @param start starts the producer, which calls `push`, and returns a function that stops it
-   * @param options `getCursor` returns the cursor from which a watch can resume after an overflow
-   */
-  constructor(
-    start: (push: (item: T, bytes: number) => void) => () => void,
-    {
-      capacityMib = CAPACITY_MIB,
-      getCursor,
-    }: { capacityMib?: number; getCursor?: () => string | undefined } = {},
-  ) {
+  constructor(start: StartProducer<T>, { capacityMib = CAPACITY_MIB, getCursor }: BufferOptions = {}) {
     this.#getCursor = getCursor;
     this.#capacityMib = capacityMib;
-    this.#stop = start((item, bytes) => this.#push(item, bytes + CHANGE_BYTES));
+    this.#stop = start((item, bytes) => this.push(item, bytes));
   }
 
   /** The size of the unread items. */
@@ -55,18 +56,21 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
     return this.#bufferedBytes;
   }
 
-  #push(item: T, bytes: number): void {
+  push(item: T, contentBytes: number): void {
     if (this.#ended) return;
     const waiting = this.#waiting.shift();
-    if (waiting) return waiting.resolve({ value: item, done: false });
-    if (this.#bufferedBytes + bytes > this.#capacityMib * 2 ** 20) return this.#overflow();
+    if (waiting) {
+      waiting.resolve({ value: item, done: false });
+      return;
+    }
+    const bytes = contentBytes + CHANGE_BYTES;
+    if (this.#bufferedBytes + bytes > this.#capacityMib * MIB) {
+      const message = `more than ${this.#capacityMib} MiB of changes were not read`;
+      this.fail(createOverflowError(message, this.#getCursor?.()));
+      return;
+    }
     this.#incoming.push({ item, bytes });
     this.#bufferedBytes += bytes;
-  }
-
-  #overflow(): void {
-    const message = `more than ${this.#capacityMib} MiB of changes were not read`;
-    this.fail(createOverflowError(message, this.#getCursor?.()));
   }
 
   /** Ends the stream with an error. The reader gets the buffered items first. */
@@ -106,7 +110,8 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   }
 
   return(): Promise<IteratorResult<T>> {
-    this.#incoming = this.#outgoing = [];
+    this.#incoming = [];
+    this.#outgoing = [];
     this.#bufferedBytes = 0;
     this.end();
     return Promise.resolve({ value: undefined, done: true });

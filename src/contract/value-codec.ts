@@ -60,8 +60,11 @@ export const WIRE_CODEC: ValueCodec = {
  * in their stored text form.
  */
 export const STORED_CODEC: ValueCodec = {
-  encode: (text, limits) =>
-    encodeRaw(typeof text === 'string' && isStoredBytes(text) ? bytesFromJson(text) : text, limits),
+  encode(text, limits) {
+    const isBinary = typeof text === 'string' && isStoredBytes(text);
+    const raw = isBinary ? bytesFromJson(text) : text;
+    return encodeRaw(raw, limits);
+  },
   decode: (text) => text,
   decodeListed: (value) => ({ value }),
 };
@@ -81,17 +84,24 @@ export function renderJson(value: unknown, attached: Uint8Array[] = []): string 
   if (typeof value === 'boolean') return value ? 'true' : 'false';
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (value instanceof JsonText) return value.text;
-  if (value instanceof Uint8Array) return `{"_placeholder":true,"num":${attached.push(value) - 1}}`;
+  if (value instanceof Uint8Array) {
+    const index = attached.length;
+    attached.push(value);
+    return `{"_placeholder":true,"num":${index}}`;
+  }
   let text = '';
   if (Array.isArray(value)) {
-    for (const item of value) text += `${text === '' ? '' : ','}${renderJson(item ?? null, attached)}`;
+    for (const item of value) {
+      if (text !== '') text += ',';
+      text += renderJson(item ?? null, attached);
+    }
     return `[${text}]`;
   }
   for (const name of Object.keys(value)) {
-    const member = (value as Record<string, unknown>)[name];
-    if (member !== undefined) {
-      text += `${text === '' ? '' : ','}${getLabel(name)}${renderJson(member, attached)}`;
-    }
+    const property = (value as Record<string, unknown>)[name];
+    if (property === undefined) continue;
+    if (text !== '') text += ',';
+    text += getLabel(name) + renderJson(property, attached);
   }
   return `{${text}}`;
 }
@@ -107,7 +117,8 @@ function getLabel(name: string): string {
   let label = labels.get(name);
   if (label !== undefined) return label;
   if (labels.size >= MAX_LABELS) labels.clear();
-  labels.set(name, (label = `${JSON.stringify(name)}:`));
+  label = `${JSON.stringify(name)}:`;
+  labels.set(name, label);
   return label;
 }
 
@@ -138,8 +149,11 @@ function formatChangeContent(
   if (member) return { member: member.name, added: member.added };
   if (value === null) return ephemeral ? { deleted: true, ephemeral } : { deleted: true };
   if (tags ?? ephemeral) {
-    const expiry = expiresAt !== undefined && { expiresAt };
-    return { ...formatValue(value), ...expiry, ...(tags && { tags }), ...(ephemeral && { ephemeral }) };
+    const fields: Record<string, unknown> = { ...formatValue(value) };
+    if (expiresAt !== undefined) fields['expiresAt'] = expiresAt;
+    if (tags) fields['tags'] = tags;
+    if (ephemeral) fields['ephemeral'] = ephemeral;
+    return fields;
   }
   if (expiresAt !== undefined) return { ...formatValue(value), expiresAt };
   return siblings === undefined ? formatValue(value) : { ...formatValue(value), siblings };

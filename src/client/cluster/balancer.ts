@@ -67,10 +67,12 @@ function chooseByLatency<E extends BalancedEndpoint>(candidates: readonly E[], r
   for (const { rttMs } of candidates) fastestMs = Math.min(fastestMs, rttMs ?? 0);
   const near = candidates.filter(({ rttMs }) => (rttMs ?? 0) <= fastestMs + LATENCY_WINDOW_MS);
   const index = Math.floor(random() * near.length);
-  const otherIndex = (index + 1 + Math.floor(random() * (near.length - 1))) % near.length;
-  const one = near[index] as E;
-  const other = near[otherIndex] as E;
-  return other.inFlight < one.inFlight ? other : one;
+  // The offset is at least 1, so that the two choices differ.
+  const offset = 1 + Math.floor(random() * (near.length - 1));
+  const secondIndex = (index + offset) % near.length;
+  const first = near[index] as E;
+  const second = near[secondIndex] as E;
+  return second.inFlight < first.inFlight ? second : first;
 }
 
 /** Smooth weighted round robin, as in nginx. It interleaves the endpoints instead of sending bursts. */

@@ -3,6 +3,7 @@
  * often they are retried. Consecutive reads run concurrently, and so do consecutive increments.
  */
 import type { KeyAccess } from './call-route.js';
+import { createLatch, type Latch } from './latch.js';
 
 /** Consecutive calls of one key that may run concurrently. */
 export interface CallGroup {
@@ -11,7 +12,7 @@ export interface CallGroup {
   unsettled: number;
   next: CallGroup | undefined;
   /** Present while an earlier group of the key has unsettled calls. */
-  blocked: { readonly promise: Promise<void>; readonly release: () => void } | undefined;
+  blocked: Latch | undefined;
 }
 
 export class CallOrder {
@@ -48,27 +49,23 @@ export class CallOrder {
   }
 
   leave(groups: readonly CallGroup[]): void {
-    for (const first of groups) {
-      first.unsettled--;
-      // Release the next group. If all of its calls have left already, release the one after it too.
-      for (
-        let group: CallGroup | undefined = first;
-        group?.unsettled === 0 && !group.blocked;
-        group = group.next
-      ) {
-        if (!group.next) {
-          this.#newest.delete(group.key);
-        } else {
-          group.next.blocked?.release();
-          group.next.blocked = undefined;
-        }
-      }
+    for (const group of groups) {
+      group.unsettled--;
+      this.#releaseAfter(group);
     }
   }
-}
 
-export function createLatch(): { readonly promise: Promise<void>; readonly release: () => void } {
-  let release = (): void => undefined;
-  const promise = new Promise<void>((resolve) => (release = resolve));
-  return { promise, release };
+  /** Releases the group after a finished one. If all of its calls have left already, it is finished too. */
+  #releaseAfter(first: CallGroup): void {
+    let group = first;
+    while (group.unsettled === 0 && !group.blocked) {
+      if (!group.next) {
+        this.#newest.delete(group.key);
+        return;
+      }
+      group = group.next;
+      group.blocked?.release();
+      group.blocked = undefined;
+    }
+  }
 }

@@ -31,17 +31,21 @@ export interface CallRoute extends CallKind {
 export function describeCall(
   name: OperationName,
   args: readonly unknown[],
-  given: unknown,
+  userOptions: unknown,
   kind: CallKind,
 ): CallRoute {
-  const options = isRecord(given) ? given : {};
+  const options = isRecord(userOptions) ? userOptions : {};
   const routing = getRouting(name);
   const { subject } = routing;
-  const named = typeof options['bucket'] === 'string' ? options['bucket'] : undefined;
-  let bucket = named ?? (subject === 'lock' ? undefined : 'default');
+  // The peer chooses the default bucket of a lock.
+  const defaultBucket = subject === 'lock' ? undefined : 'default';
+  let bucket = typeof options['bucket'] === 'string' ? options['bucket'] : defaultBucket;
   const keys = listKeys(subject, args[0], bucket);
   // A transaction goes to the leader of its first bucket by name, which records the decision.
-  if (subject === 'transaction') bucket = keys.sort()[0]?.split(' ')[0] ?? 'default';
+  if (subject === 'transaction') {
+    const [firstKey] = keys.sort();
+    bucket = firstKey ? firstKey.split(' ')[0] : defaultBucket;
+  }
   const { isWrite, isLong } = kind;
   return {
     name,

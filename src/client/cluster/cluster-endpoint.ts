@@ -5,12 +5,8 @@
  * Call `send` and `openStream` only while `isUp` is true.
  */
 import { CircuitState, ConsecutiveBreaker, circuitBreaker, handleAll, type IBackoff } from 'cockatiel';
-import {
-  type LibraryLimits,
-  LIMITS_EVENT,
-  PROBE_EVENT,
-  STOPPING_EVENT,
-} from '../../contract/client-handshake.js';
+import { type LibraryLimits, LIMITS_EVENT } from '../../contract/client-handshake.js';
+import { PROBE_EVENT, STOPPING_EVENT } from '../../contract/cluster-handshake.js';
 import type { StreamSource } from '../../contract/invoker.js';
 import type { PeerReport } from '../../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
@@ -26,13 +22,10 @@ import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
+import { MAX_FAILURES, PROBES_PER_LISTING } from '../client-limits.js';
 
-/** The circuit opens after this many consecutive failures. */
-const MAX_FAILURES = 3;
 /** How long an open circuit waits before each probe. */
 const HALF_OPEN_BACKOFF = { firstMs: 500, maxMs: 2_000 };
-/** One probe in this many asks for the list of peers. */
-const PROBES_PER_LISTING = 10;
 /** A write expires this long after the last sign of life, and so before a frozen peer is disconnected. */
 const WRITE_EXPIRY_MS = FROZEN_AFTER_MS - TICK_MS;
 
@@ -119,9 +112,20 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   tick(): void {
-    if (this.#drainMs !== undefined && (this.#drainMs -= TICK_MS) < 0) this.disconnect();
-    else if (this.#isProbing) this.silentMs += this.connection ? TICK_MS : 0;
-    else if (!this.connection || (this.#idleMs += TICK_MS) >= PROBE_INTERVAL_MS) this.probe();
+    if (this.#drainMs !== undefined) {
+      this.#drainMs -= TICK_MS;
+      if (this.#drainMs < 0) {
+        this.disconnect();
+        return;
+      }
+    }
+    if (this.#isProbing) {
+      // An attempt to connect has its own time limit, so it does not count as silence.
+      if (this.connection) this.silentMs += TICK_MS;
+      return;
+    }
+    this.#idleMs += TICK_MS;
+    if (!this.connection || this.#idleMs >= PROBE_INTERVAL_MS) this.probe();
   }
 
   /** Probes the peer, and connects first if necessary. Does nothing while a probe is pending. */
@@ -129,6 +133,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     if (this.#isProbing) return;
     this.#isProbing = true;
     this.#idleMs = 0;
+    // An open circuit rejects without running the probe.
     let hasRun = false;
     const run = (): Promise<PeerReport | undefined> => {
       hasRun = true;
@@ -152,7 +157,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #connect(): Promise<PeerReport> {
-    const connection = (this.#dialling = this.#host.createConnection(this.url));
+    const connection = this.#host.createConnection(this.url);
+    this.#dialling = connection;
     const { socket } = connection;
     socket.on(LIMITS_EVENT, (limits: LibraryLimits) => (this.limits = limits));
     socket.on(STOPPING_EVENT, () => {
@@ -163,7 +169,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     socket.on('disconnect', () => this.#onDisconnect(connection));
     try {
       await connection.open();
-      const report = await this.#requestReport(connection, true, this.#host.timeoutMs);
+      const listsPeers = true;
+      const report = await this.#requestReport(connection, listsPeers, this.#host.timeoutMs);
       this.#host.admit(this, report);
       if (!connection.isOpen) throw this.#createLostError();
       this.#streams = new RemoteStreams(connection, (name, args, options) =>
@@ -185,12 +192,10 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #refresh(connection: Connection): Promise<PeerReport | undefined> {
+    this.#probes++;
+    const listsPeers = this.#probes % PROBES_PER_LISTING === 0 || this.isJoining;
     try {
-      this.report = await this.#requestReport(
-        connection,
-        ++this.#probes % PROBES_PER_LISTING === 0 || this.isJoining,
-        Infinity,
-      );
+      this.report = await this.#requestReport(connection, listsPeers, Infinity);
       if (this.report.identity) this.#readmit(this.report);
       return this.report;
     } catch (error) {
@@ -215,7 +220,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   async #requestReport(connection: Connection, listsPeers: boolean, timeoutMs: number): Promise<PeerReport> {
     const sentAt = performance.now();
     const { value: report } = await connection.callWithin(timeoutMs, PROBE_EVENT, listsPeers);
-    if (!isReport(report) || (listsPeers && !isRecord(report.identity))) {
+    if (!isReport(report, listsPeers)) {
       throw new RumeurError('INTERNAL', `${this.url} sent an invalid report`, {
         hint: 'check that the server is a Rumeur peer of the same version',
       });
@@ -271,7 +276,11 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     if (this.#breaker.state !== CircuitState.Closed) return;
     this.#hasFailures = failure !== undefined;
     this.error = failure;
-    this.#breaker.execute(() => failure && Promise.reject(failure)).catch(() => this.#host.onChange(this));
+    // The breaker learns only from the functions that it executes.
+    const replayOutcome = (): void => {
+      if (failure) throw failure;
+    };
+    this.#breaker.execute(replayOutcome).catch(() => this.#host.onChange(this));
   }
 
   openStream(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
@@ -292,7 +301,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   #onDisconnect(connection: Connection): void {
     if (connection !== this.connection) return;
-    this.connection = this.#streams = this.#drainMs = undefined;
+    this.connection = undefined;
+    this.#streams = undefined;
+    this.#drainMs = undefined;
     this.silentMs = 0;
     this.rttMs = null;
     this.error = this.#createLostError();
@@ -305,8 +316,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 }
 
 /** Checks the fields that the pool reads in timers, where an exception would end the process. */
-function isReport(value: unknown): value is PeerReport {
+function isReport(value: unknown, needsIdentity: boolean): value is PeerReport {
   if (!isRecord(value)) return false;
+  if (needsIdentity && !isRecord(value['identity'])) return false;
   const { known, reachable, leaders, peers = [] } = value;
   if (!isRecord(leaders) || !Array.isArray(peers) || !peers.every(isRecord)) return false;
   const terms = Object.values(leaders).map((leader) => isRecord(leader) && leader['term']);

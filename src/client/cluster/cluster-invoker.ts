@@ -3,12 +3,13 @@
  * where that is safe. One deadline covers all waits and attempts of a call. See docs/guides/client.md.
  */
 import { waitAtMost, sleep } from '../../contract/abort.js';
-import type { LibraryLimits, ReplayCondition } from '../../contract/client-handshake.js';
+import type { LibraryLimits } from '../../contract/client-handshake.js';
+import type { ReplayCondition } from '../../contract/cluster-handshake.js';
 import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../call-guard.js';
 import { checkRequestSize } from '../request-size.js';
-import { type CallGroup, CallOrder, createLatch } from './call-order.js';
+import { type CallGroup, CallOrder } from './call-order.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
@@ -25,18 +26,12 @@ import {
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
+import { createLatch, type Latch } from './latch.js';
+import { MAX_TIMER_MS } from '../../contract/limits.js';
+import { CLOSE_GRACE_MS, SESSION_AFFINITY_MS, MAX_PENDING_CALLS } from '../client-limits.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
-/**
- * How long a session stays with the endpoint that has its writes, in milliseconds. During a partition, each
- * of its calls would otherwise wait first at an endpoint that is behind.
- */
-const SESSION_AFFINITY_MS = 5_000;
-const MAX_PENDING_CALLS = 100_000;
-/** How long `close` waits for the pending calls, in milliseconds. */
-const CLOSE_GRACE_MS = 1_000;
-const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** What the invoker remembers about one session. */
 interface SessionRouting {
@@ -80,7 +75,7 @@ export class ClusterInvoker implements Invoker {
   readonly #sessions = new WeakMap<object, SessionRouting>();
   #lastSessionId = 0;
   #pending = 0;
-  #idle: ReturnType<typeof createLatch> | undefined;
+  #idle: Latch | undefined;
   #closing: Promise<void> | undefined;
 
   /**
@@ -100,12 +95,11 @@ export class ClusterInvoker implements Invoker {
   call<N extends OperationName>(
     name: N,
     args: ArgsOf<N>,
-    given: unknown,
+    options: unknown = {},
     kind: CallKind,
     signal?: AbortSignal,
     session?: CallSession,
   ): Promise<ReplyOf<N, 'stored'>> {
-    const options = given === undefined ? {} : given;
     checkRequestSize(this.limits, args, options);
     const route = describeCall(name, args, options, kind);
     // Options that are not an object are sent unchanged, and the peer rejects them.
@@ -117,20 +111,17 @@ export class ClusterInvoker implements Invoker {
       if (isMessage) this.#leaveOrder(call);
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
+      const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
+      if (!hasValidOptions) return endpoint.send(name, args, options, timeoutMs);
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
-      const sent = hasValidOptions
-        ? Object.assign({}, route.options, { notAfter, requires }, session && { session: session.getToken() })
-        : options;
-      return endpoint.send(
-        name,
-        args,
-        sent,
-        kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now()),
-      );
+      const sent: Record<string, unknown> = Object.assign({}, route.options, { notAfter, requires });
+      if (session) sent['session'] = session.getToken();
+      return endpoint.send(name, args, sent, timeoutMs);
     };
-    const streams =
-      this.#starting.size > 0 && isVisibleToStreams(route) ? Promise.all(this.#starting) : undefined;
-    return this.#run(route, signal, attempt, streams, this.#getRouting(session?.owner ?? this));
+    const waitsForStreams = this.#starting.size > 0 && isVisibleToStreams(route);
+    const streams = waitsForStreams ? Promise.all(this.#starting) : undefined;
+    const routing = this.#getRouting(session?.owner ?? this);
+    return this.#run(route, signal, attempt, streams, routing);
   }
 
   #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
@@ -142,7 +133,10 @@ export class ClusterInvoker implements Invoker {
 
   #getRouting(owner: object): SessionRouting {
     let state = this.#sessions.get(owner);
-    if (!state) this.#sessions.set(owner, (state = { id: ++this.#lastSessionId }));
+    if (!state) {
+      state = { id: ++this.#lastSessionId };
+      this.#sessions.set(owner, state);
+    }
     return state;
   }
 
@@ -162,8 +156,8 @@ export class ClusterInvoker implements Invoker {
     }
     const { timeoutMs } = route.options;
     const startedAt = performance.now();
-    const deadline =
-      startedAt + this.#timeoutMs + (typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0);
+    const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
+    const deadline = startedAt + this.#timeoutMs + extraMs;
     const groups = this.#order.enter(listOrderKeys(route, session), route.access);
     const call: PendingCall<T> = { route, signal, startedAt, deadline, attempt, groups, expirations: 0 };
     this.#pending++;
@@ -173,13 +167,12 @@ export class ClusterInvoker implements Invoker {
       for (;;) {
         this.#throwIfEnded(call);
         const affinity = session?.affinity;
-        const endpoint = this.#pool.select(
-          route,
-          call.tried,
-          affinity && startedAt < affinity.until ? affinity.endpoint : undefined,
-        );
-        if (!endpoint || call.tried?.has(endpoint)) {
-          await this.#pause(call, endpoint !== undefined);
+        const preferred = affinity && startedAt < affinity.until ? affinity.endpoint : undefined;
+        const endpoint = this.#pool.select(route, call.tried, preferred);
+        if (!endpoint) {
+          await this.#waitForEndpoint(call);
+        } else if (call.tried?.has(endpoint)) {
+          await this.#backOff(call);
         } else {
           try {
             const result = await attempt(endpoint, call);
@@ -196,7 +189,8 @@ export class ClusterInvoker implements Invoker {
       throw call.mayBeApplied ? toUnknownOutcome(route.name, toRumeurError(thrown)) : thrown;
     } finally {
       this.#leaveOrder(call);
-      if (--this.#pending === 0) this.#idle?.release();
+      this.#pending--;
+      if (this.#pending === 0) this.#idle?.release();
     }
   }
 
@@ -207,14 +201,10 @@ export class ClusterInvoker implements Invoker {
 
   async #waitForEarlierCalls<T>(
     { route, deadline }: PendingCall<T>,
-    earlier: Promise<unknown>,
+    earlier: Promise<unknown[]>,
   ): Promise<void> {
-    const state = { isFree: false };
-    await waitAtMost(
-      earlier.then(() => (state.isFree = true)),
-      Math.min(MAX_TIMER_MS, deadline - performance.now()),
-    );
-    if (state.isFree) return;
+    const results = await waitAtMost(earlier, getRemainingMs(deadline));
+    if (results) return;
     throw new RumeurError(
       'TIMEOUT',
       `${route.name} was not sent, because earlier calls did not settle in time`,
@@ -235,13 +225,14 @@ export class ClusterInvoker implements Invoker {
     if (performance.now() >= deadline) throw failure?.error ?? this.#pool.explainOutage();
   }
 
-  /** Waits for an endpoint to become available, or backs off if the call has tried all of its choices. */
-  async #pause<T>(call: PendingCall<T>, hasTriedAll: boolean): Promise<void> {
-    const remainingMs = Math.min(MAX_TIMER_MS, call.deadline - performance.now());
-    if (!hasTriedAll) {
-      if (this.#pool.isRefused) throw this.#pool.explainOutage();
-      return waitAtMost(this.#pool.whenChanged(), remainingMs);
-    }
+  #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
+    if (this.#pool.isRefused) throw this.#pool.explainOutage();
+    return waitAtMost(this.#pool.whenChanged(), getRemainingMs(call.deadline));
+  }
+
+  /** Pauses a call that has tried all of its choices. */
+  async #backOff<T>(call: PendingCall<T>): Promise<void> {
+    const remainingMs = getRemainingMs(call.deadline);
     if (call.failure?.verdict === 'elsewhere') throw call.failure.error;
     call.rounds = (call.rounds ?? 0) + 1;
     const pauseMs = addJitter(getBackoffMs(RETRY_BACKOFF, call.rounds));
@@ -261,27 +252,31 @@ export class ClusterInvoker implements Invoker {
     const verdict = classifyError(error, route, isLeaderBucket);
     // The peer's role or health has probably changed, so do not wait for the next regular probe.
     if (error.code === 'NOT_LEADER' || error.code.startsWith('DISK_')) endpoint.probe();
-    if (verdict === 'unknown') call.mayBeApplied = true;
     if (verdict === 'fail') throw error;
-    const mayMeetCondition = isLeaderBucket || this.#expectsOwnCopy !== undefined;
-    if (verdict === 'unknown' && !canReplay(route, mayMeetCondition, performance.now() - call.startedAt)) {
-      throw error;
+    if (verdict === 'unknown') {
+      call.mayBeApplied = true;
+      const mayMeetCondition = isLeaderBucket || this.#expectsOwnCopy !== undefined;
+      const elapsedMs = performance.now() - call.startedAt;
+      if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
     if (isNotStarted(error)) call.expirations++;
     call.failure = { error, verdict };
-    (call.tried ??= new Set()).add(endpoint);
+    call.tried ??= new Set();
+    call.tried.add(endpoint);
   }
 
-  stream(name: StreamName, args: ArgsOf<StreamName>, given: unknown): StreamSource {
-    checkRequestSize(this.limits, args, given ?? {});
-    return new ResumingStream(given === undefined ? {} : given, (options) => {
+  stream(name: StreamName, args: ArgsOf<StreamName>, userOptions: unknown = {}): StreamSource {
+    checkRequestSize(this.limits, args, userOptions);
+    return new ResumingStream(userOptions, (options) => {
       const route = describeCall(name, args, options, READ);
       const started = this.#run(route, undefined, async (endpoint): Promise<StartedStream> => {
         const source = endpoint.openStream(name, args, options);
-        return { endpoint, source, marker: (await source.next()).value as StartedStream['marker'] };
+        const first = await source.next();
+        return { endpoint, source, marker: first.value as StartedStream['marker'] };
       });
       // A stream that starts from a cursor misses no write, however late it starts.
-      if ((route.options['since'] ?? 'now') !== 'now') return started;
+      const since = route.options['since'] ?? 'now';
+      if (since !== 'now') return started;
       const settled: Promise<unknown> = Promise.allSettled([started]).then(() =>
         this.#starting.delete(settled),
       );
@@ -298,12 +293,13 @@ export class ClusterInvoker implements Invoker {
 
   close(): Promise<void> {
     if (this.#pending > 0) this.#idle ??= createLatch();
-    this.#closing ??= waitAtMost(this.#idle?.promise ?? Promise.resolve(), CLOSE_GRACE_MS).then(() =>
-      this.#pool.close(),
-    );
+    const whenIdle = this.#idle?.promise ?? Promise.resolve();
+    this.#closing ??= waitAtMost(whenIdle, CLOSE_GRACE_MS).then(() => this.#pool.close());
     return this.#closing;
   }
 }
+
+const getRemainingMs = (deadline: number): number => Math.min(MAX_TIMER_MS, deadline - performance.now());
 
 /**
  * Returns the keys under which a call waits for earlier calls. Each session has its own order, so a session

@@ -1,5 +1,5 @@
 /** The entry point of the cluster client. `connect` loads it only when it is given `endpoints`. */
-import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
+import { CLUSTER_HANDSHAKE } from '../../contract/cluster-handshake.js';
 import { checkOptions, type ConnectOptions, resolveUrl } from '../connect-options.js';
 import { requestLock } from '../locks/request-lock.js';
 import { createConnection, toDatabase } from '../remote-database.js';
@@ -9,14 +9,14 @@ import { ClusterInvoker } from './cluster-invoker.js';
 import { EndpointPool } from './endpoint-pool.js';
 import { type ClusterDatabase, type EndpointOptions, parseEndpointOptions } from './options.js';
 
-export async function connectCluster(given: EndpointOptions & ConnectOptions): Promise<ClusterDatabase> {
-  const { endpoints, balance, discover, zone, ...options } = given;
+export async function connectCluster(allOptions: EndpointOptions & ConnectOptions): Promise<ClusterDatabase> {
+  const { endpoints, balance, discover, zone, ...options } = allOptions;
   const timeoutMs = checkOptions(options, 'endpoints, balance, discover, zone, ');
   const session = new PlainSession(timeoutMs, options.onWarning);
+  const toUrl = (address: string): string => resolveUrl(address, options);
+  const settings = parseEndpointOptions({ endpoints, balance, discover, zone }, toUrl);
   const pool = new EndpointPool({
-    ...parseEndpointOptions({ endpoints, balance, discover, zone }, (address) =>
-      resolveUrl(address, options),
-    ),
+    ...settings,
     timeoutMs,
     session,
     needsTls: options.token !== undefined || options.tls !== undefined,

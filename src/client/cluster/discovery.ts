@@ -23,7 +23,8 @@ export function listDialablePeers(
 ): (ReportedPeer & { url: string })[] {
   const usesTls = needsTls || source.startsWith('https:');
   return (report.peers ?? []).flatMap(({ url, ...peer }) => {
-    if (url === null || !isCanonicalUrl(url) || (isLoopbackUrl(url) && !isLoopbackUrl(source))) return [];
+    if (url === null || !isCanonicalUrl(url)) return [];
+    if (isLoopbackUrl(url) && !isLoopbackUrl(source)) return [];
     return { ...peer, url: usesTls ? url.replace('http:', 'https:') : url };
   });
 }

@@ -16,7 +16,7 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import type { Connection } from '../connection.js';
 import { isPeerNotReady } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
-import { createLatch } from './call-order.js';
+import { createLatch, type Latch } from './latch.js';
 import type { CallRoute } from './call-route.js';
 import { DEPARTED_AFTER_MS, listDialablePeers, MAX_DISCOVERED_ENDPOINTS } from './discovery.js';
 import { ClusterEndpoint, type EndpointHost } from './cluster-endpoint.js';
@@ -32,11 +32,8 @@ import {
 } from './health.js';
 import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
+import { MAX_STEP_DOWN_MS, REBALANCE_MS, MAX_QUOTED_FAILURES } from '../client-limits.js';
 
-/** How long writes wait for a new leader after the leader has announced its shutdown, in milliseconds. */
-const MAX_STEP_DOWN_MS = 5_000;
-/** How often the client chooses its endpoint again, so that new and restarted peers get their share. */
-const REBALANCE_MS = 60_000;
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
 const OUTAGE_HINT =
@@ -50,9 +47,11 @@ export interface PoolOptions
   readonly outageHint?: string;
 }
 
+const isDiscovered = (endpoint: ClusterEndpoint): boolean => endpoint.listedAt !== undefined;
+
 export class EndpointPool {
   /** The limits of the peer that connected last. All peers of a cluster should have the same limits. */
-  limits: LibraryLimits = { keyBytes: 0, valueBytes: 0, valueDepth: 0, messageBytes: 0 };
+  limits!: LibraryLimits;
   isClosed = false;
   readonly pinnedListeners = new Set<() => void>();
   readonly #options: PoolOptions;
@@ -68,7 +67,7 @@ export class EndpointPool {
   #pinned: { readonly endpoint: ClusterEndpoint; readonly connection: Connection | undefined } | undefined;
   /** How long each endpoint has been impaired while a healthy one was available. */
   readonly #impairedMs = new WeakMap<ClusterEndpoint, number>();
-  #change: ReturnType<typeof createLatch> | undefined;
+  #change: Latch | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
 
@@ -95,7 +94,8 @@ export class EndpointPool {
    * @throws `CLUSTER_MISMATCH`; the error from `explainOutage` if no endpoint connects
    */
   async open(waitForReady = true): Promise<void> {
-    const deadline = performance.now() + (waitForReady ? this.#options.timeoutMs : 0);
+    const waitMs = waitForReady ? this.#options.timeoutMs : 0;
+    const deadline = performance.now() + waitMs;
     this.startProbing();
     let lastTick = Infinity;
     while (this.#ticks < lastTick && this.#isOpening(deadline)) {
@@ -128,7 +128,8 @@ export class EndpointPool {
   }
 
   whenChanged(): Promise<void> {
-    return (this.#change ??= createLatch()).promise;
+    this.#change ??= createLatch();
+    return this.#change.promise;
   }
 
   /**
@@ -147,19 +148,21 @@ export class EndpointPool {
       return endpoint && acceptsCalls(endpoint) ? endpoint : undefined;
     }
     if (target === 'first-available') {
-      return this.#available.find((one) => !tried?.has(one)) ?? this.#available[0];
+      return this.#available.find((endpoint) => !tried?.has(endpoint)) ?? this.#available[0];
     }
     const leaderId = target === 'leader' ? this.#findLeader(route)?.id : undefined;
     const holders = this.#hasCopies ? listHolders(this.#available, route) : [];
     if (typeof leaderId !== 'string') {
-      const isUsable =
-        preferred && acceptsCalls(preferred) && (holders.length === 0 || holders.includes(preferred));
-      return isUsable && !tried ? preferred : this.#balance(tried, holders);
+      const preferredHasData = preferred && (holders.length === 0 || holders.includes(preferred));
+      if (preferredHasData && !tried && acceptsCalls(preferred)) return preferred;
+      return this.#balance(tried, holders);
     }
     const matches = this.#endpoints.filter(({ report }) => report?.id === leaderId);
+    const leader = matches.find(acceptsCalls);
+    if (leader) return leader;
     // A follower would forward the write to the stopping leader, and its outcome could then be unknown.
     const isStopping = matches.some(({ stoppingAt }) => performance.now() - stoppingAt < MAX_STEP_DOWN_MS);
-    return matches.find(acceptsCalls) ?? (isStopping ? undefined : this.#balance(tried, holders));
+    return isStopping ? undefined : this.#balance(tried, holders);
   }
 
   /** Prefers even an impaired holder to a healthy endpoint, which may be unable to forward the call. */
@@ -169,19 +172,22 @@ export class EndpointPool {
   ): ClusterEndpoint | undefined {
     const { zone } = this.#options;
     const choose = (all: ClusterEndpoint[]): ClusterEndpoint | undefined => {
-      const untried = tried ? all.filter((one) => !tried.has(one)) : all;
+      const untried = tried ? all.filter((endpoint) => !tried.has(endpoint)) : all;
       const near = zone === undefined ? untried : untried.filter(({ report }) => report?.zone === zone);
       return this.#balancer.choose(near.length > 0 ? near : untried);
     };
-    const holder =
-      holders.length > 0
-        ? (choose(holders.filter((one) => this.#healthy.includes(one))) ?? choose(holders))
-        : undefined;
-    return holder ?? choose(this.#healthy) ?? choose(this.#available) ?? this.#available[0];
+    if (holders.length > 0) {
+      const healthyHolders = holders.filter((endpoint) => this.#healthy.includes(endpoint));
+      const holder = choose(healthyHolders) ?? choose(holders);
+      if (holder) return holder;
+    }
+    return choose(this.#healthy) ?? choose(this.#available) ?? this.#available[0];
   }
 
   #findLeader({ bucket }: CallRoute): ReportedLeader | undefined {
-    return this.#leaders.get(bucket ?? this.#available[0]?.report?.lockBucket ?? '');
+    // Only a lock request names no bucket.
+    const name = bucket ?? this.#available[0]?.report?.lockBucket;
+    return this.#leaders.get(name ?? '');
   }
 
   isLeaderBucket(route: CallRoute): boolean {
@@ -196,8 +202,9 @@ export class EndpointPool {
 
   /** Returns the pinned endpoint, unless the connection that was pinned has closed. */
   #findPinned(): ClusterEndpoint | undefined {
-    const pinned = this.#pinned;
-    return pinned?.connection === pinned?.endpoint.connection ? pinned?.endpoint : undefined;
+    if (!this.#pinned) return undefined;
+    const { endpoint, connection } = this.#pinned;
+    return endpoint.connection === connection ? endpoint : undefined;
   }
 
   #pin(): void {
@@ -214,7 +221,8 @@ export class EndpointPool {
     const all = this.#endpoints;
     const now = performance.now();
     this.#ticks++;
-    if (this.#ticks % (REBALANCE_MS / TICK_MS) === 0) this.#balancer.keepOnly([]);
+    const isRebalanceDue = this.#ticks % (REBALANCE_MS / TICK_MS) === 0;
+    if (isRebalanceDue) this.#balancer.keepOnly([]);
     for (const endpoint of all) endpoint.tick();
     for (const endpoint of all) {
       // Wait until the writes in flight have expired, because their callers may write again at once.
@@ -224,7 +232,9 @@ export class EndpointPool {
         this.#moveStreamsIfImpaired(endpoint);
       }
       const { listedAt = now, connection } = endpoint;
-      if (!connection && now - listedAt > DEPARTED_AFTER_MS && this.#available.length > 0) {
+      const hasDeparted = !connection && now - listedAt > DEPARTED_AFTER_MS;
+      // During an outage no peer lists any endpoint, so a missing listing proves nothing.
+      if (hasDeparted && this.#available.length > 0) {
         this.#remove(endpoint);
       }
     }
@@ -236,10 +246,11 @@ export class EndpointPool {
     const isInUse = endpoint.openStreams > 0 || this.#findPinned() === endpoint;
     const shouldMove = endpoint.isUp && this.#healthy.length > 0 && isImpaired(endpoint, this.#endpoints);
     // The streams of a bucket would return to its only holder.
-    const impairedMs =
-      isInUse && shouldMove && !isOnlyHolder(endpoint, this.#healthy)
-        ? (this.#impairedMs.get(endpoint) ?? 0) + TICK_MS
-        : 0;
+    if (!isInUse || !shouldMove || isOnlyHolder(endpoint, this.#healthy)) {
+      this.#impairedMs.delete(endpoint);
+      return;
+    }
+    const impairedMs = (this.#impairedMs.get(endpoint) ?? 0) + TICK_MS;
     this.#impairedMs.set(endpoint, impairedMs);
     // Ignore a short impairment, because the compared reports differ in age by up to one probe interval.
     if (impairedMs > SUSPECT_AFTER_MS) endpoint.drain(FROZEN_AFTER_MS);
@@ -252,29 +263,25 @@ export class EndpointPool {
     this.#balancer.keepOnly(this.#healthy.length > 0 ? this.#healthy : this.#available);
     this.#hasCopies = this.#available.some(({ report }) => report?.copies);
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
-    if (this.#pinned && !this.#findPinned() && !this.isClosed) this.#pin();
+    const hasLostPinned = this.#pinned && !this.#findPinned();
+    if (hasLostPinned && !this.isClosed) this.#pin();
     this.#change?.release();
     this.#change = undefined;
   }
 
   #admit(endpoint: ClusterEndpoint, report: PeerReport): void {
     const identity = report.identity as ClusterIdentity;
+    const connected = this.#endpoints.filter((other) => other !== endpoint && other.connection);
     // A peer that has not joined a cluster yet must not keep the client from one that has.
-    const hasOthers = this.#endpoints.some(
-      (other) => other !== endpoint && other.connection && (identity.isJoining || !other.isJoining),
-    );
-    this.#options.session.cluster.admit(
-      endpoint.url,
-      identity,
-      endpoint.listedAt === undefined && !hasOthers,
-    );
+    const hasOthers = connected.some((other) => identity.isJoining || !other.isJoining);
+    const isOnlyChoice = !isDiscovered(endpoint) && !hasOthers;
+    this.#options.session.cluster.admit(endpoint.url, identity, isOnlyChoice);
     endpoint.isJoining = identity.isJoining;
     this.limits = endpoint.limits ?? this.limits;
     // A listed endpoint and a discovered one can be two addresses of one peer. Keep the listed one.
-    const [twin] = this.#endpoints.filter(
-      (other) => other !== endpoint && other.connection && other.report?.id === report.id,
-    );
-    const redundant = twin && [endpoint, twin].find(({ listedAt }) => listedAt !== undefined);
+    const duplicate = connected.find((other) => other.report?.id === report.id);
+    if (!duplicate) return;
+    const redundant = [endpoint, duplicate].find(isDiscovered);
     if (redundant) this.#remove(redundant);
   }
 
@@ -282,19 +289,23 @@ export class EndpointPool {
     const now = performance.now();
     const peers = listDialablePeers({ url: source, report }, this.#options.needsTls);
     // Start at a random peer, so that the clients of a large cluster use different peers.
-    const rotated = [...peers.splice(Math.floor(Math.random() * peers.length)), ...peers];
+    const start = Math.floor(Math.random() * peers.length);
+    const candidates = [...peers.slice(start), ...peers.slice(0, start)];
     const { zone } = this.#options;
-    const getDistance = (peer: ReportedPeer): number => Number(zone !== undefined && peer.zone !== zone);
-    for (const { id, url } of rotated.sort((a, b) => getDistance(a) - getDistance(b))) {
-      const known = this.#endpoints.find(
-        (one) =>
-          isSameAddress(one.url, url) ||
-          (one.report?.id === id && (one.connection !== undefined || one.listedAt === undefined)),
-      );
-      if (known?.listedAt !== undefined) known.listedAt = now;
-      if (known || this.#endpoints.length >= this.#options.endpoints.length + MAX_DISCOVERED_ENDPOINTS) {
+    const getDistance = (peer: ReportedPeer): number => (peer.zone === zone ? 0 : 1);
+    if (zone !== undefined) candidates.sort((a, b) => getDistance(a) - getDistance(b));
+    for (const { id, url } of candidates) {
+      const existing = this.#endpoints.find((endpoint) => {
+        if (isSameAddress(endpoint.url, url)) return true;
+        // The peer may have left a discovered address that no longer responds.
+        if (isDiscovered(endpoint) && !endpoint.connection) return false;
+        return endpoint.report?.id === id;
+      });
+      if (existing) {
+        if (isDiscovered(existing)) existing.listedAt = now;
         continue;
       }
+      if (this.#endpoints.length >= this.#options.endpoints.length + MAX_DISCOVERED_ENDPOINTS) continue;
       const endpoint = new ClusterEndpoint(url, 1, this.#host);
       endpoint.listedAt = now;
       this.#endpoints = [...this.#endpoints, endpoint];
@@ -319,9 +330,9 @@ export class EndpointPool {
   /** Returns the error for a call that found no endpoint. */
   explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
     const errors = this.listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
-    const refusal = this.#available.length === 0 && errors.find(({ code }) => REFUSALS.includes(code));
-    if (refusal) return refusal;
-    const reasons = errors.slice(0, 3).map(({ message }) => message);
+    const refusal = errors.find(({ code }) => REFUSALS.includes(code));
+    if (refusal && this.#available.length === 0) return refusal;
+    const reasons = errors.slice(0, MAX_QUOTED_FAILURES).map(({ message }) => message);
     return new RumeurError(
       'PEER_UNREACHABLE',
       ['no endpoint is available for this call', ...reasons].join('; '),
@@ -331,7 +342,7 @@ export class EndpointPool {
 
   describe(): EndpointInfo[] {
     return this.#endpoints.map((endpoint) => {
-      const { url, circuit, rttMs, inFlight, requests, listedAt, error, report } = endpoint;
+      const { url, circuit, rttMs, inFlight, requests, error, report } = endpoint;
       const state = judgeState(endpoint, this.#endpoints);
       return {
         url,
@@ -340,7 +351,7 @@ export class EndpointPool {
         rttMs,
         inFlight,
         requests,
-        discovered: listedAt !== undefined,
+        discovered: isDiscovered(endpoint),
         ...(report?.zone !== undefined && { zone: report.zone }),
         ...(state === 'down' && error && { error }),
       };

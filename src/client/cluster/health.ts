@@ -44,9 +44,9 @@ export function judgeState(
 export function isImpaired({ report }: ObservedEndpoint, all: readonly ObservedEndpoint[]): boolean {
   if (!report?.isServing) return true;
   const { reachable, known } = report;
-  return (
-    2 * reachable <= known && all.some((other) => other.isUp && (other.report?.reachable ?? 0) > reachable)
-  );
+  const reachesMajority = 2 * reachable > known;
+  if (reachesMajority) return false;
+  return all.some((other) => other.isUp && other.report && other.report.reachable > reachable);
 }
 
 /**
@@ -60,10 +60,8 @@ export function isFrozen(
   timeoutMs: number,
 ): boolean {
   if (silentMs < FROZEN_AFTER_MS) return false;
-  return (
-    silentMs >= timeoutMs ||
-    all.some((other) => acceptsCalls(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs)
-  );
+  if (silentMs >= timeoutMs) return true;
+  return all.some((other) => acceptsCalls(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs);
 }
 
 /** Returns the leader of each leader bucket, according to the report with the highest term. */
@@ -71,8 +69,10 @@ export function mergeLeaders(all: readonly ObservedEndpoint[]): Map<string, Repo
   const leaders = new Map<string, ReportedLeader>();
   for (const { report } of all.filter(acceptsCalls)) {
     for (const [bucket, leader] of Object.entries(report?.leaders ?? {})) {
-      const { term = -1, id = null } = leaders.get(bucket) ?? {};
-      if (leader.term > term || (leader.term === term && id === null)) leaders.set(bucket, leader);
+      const best = leaders.get(bucket);
+      const isNewer = !best || leader.term > best.term;
+      const fillsVacancy = best?.id === null && leader.term === best.term;
+      if (isNewer || fillsVacancy) leaders.set(bucket, leader);
     }
   }
   return leaders;

@@ -22,14 +22,16 @@ function getShards({ report }: ReportingEndpoint, bucket: string): string {
  */
 export function listHolders<E extends ReportingEndpoint>(
   endpoints: readonly E[],
-  { bucket = '', keys: [first] }: Pick<CallRoute, 'bucket' | 'keys'>,
+  { bucket = '', keys }: Pick<CallRoute, 'bucket' | 'keys'>,
 ): E[] {
-  const key = first?.slice(bucket.length + 1);
+  // Each key of a route starts with its bucket and a space.
+  const key = keys[0]?.slice(bucket.length + 1);
   let shard: number | undefined;
   return endpoints.filter((endpoint) => {
     const shards = getShards(endpoint, bucket);
     if (shards.length <= 1 || key === undefined) return shards !== '';
-    return shards[(shard ??= findShard(key, shards.length))] === '1';
+    shard ??= findShard(key, shards.length);
+    return shards[shard] === '1';
   });
 }
 

@@ -76,10 +76,10 @@ export interface ClusterSettings {
  * @throws `ARGUMENT_INVALID`
  */
 export function parseEndpointOptions(
-  { endpoints: given, balance = 'latency', discover = true, zone }: EndpointOptions,
+  { endpoints, balance = 'latency', discover = true, zone }: EndpointOptions,
   resolveUrl: (address: string) => string,
 ): ClusterSettings {
-  if (!Array.isArray(given) || given.length === 0 || given.length > MAX_LISTED_ENDPOINTS) {
+  if (!Array.isArray(endpoints) || endpoints.length === 0 || endpoints.length > MAX_LISTED_ENDPOINTS) {
     throw invalid(
       `option "endpoints" must be an array of 1 to ${MAX_LISTED_ENDPOINTS} addresses`,
       "for example, ['db1:3001', 'db2:3001']",
@@ -97,19 +97,21 @@ export function parseEndpointOptions(
       'use the value of the "zone" label of the nearest peers',
     );
   }
-  const listed = given.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
-  const repeated = listed.find(({ url }, i) => listed.findIndex((other) => other.url === url) < i);
+  const listed = endpoints.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
+  const urls = listed.map(({ url }) => url);
+  const repeated = urls.find((url, index) => urls.indexOf(url) < index);
   if (repeated) {
-    throw invalid(`the endpoint ${repeated.url} is listed twice`, 'to send it more calls, give it a weight');
+    throw invalid(`the endpoint ${repeated} is listed twice`, 'to send it more calls, give it a weight');
   }
   return { endpoints: listed, balance, discover, zone };
 }
 
 function parseEndpoint(
-  given: unknown,
+  endpoint: unknown,
   resolveUrl: (address: string) => string,
 ): { url: string; weight: number } {
-  const fields = typeof given === 'object' && given !== null ? given : { url: given };
+  const isObject = typeof endpoint === 'object' && endpoint !== null;
+  const fields = isObject ? endpoint : { url: endpoint };
   const { url: address, weight = 1, ...unknown } = fields as Record<string, unknown>;
   const url = resolveUrl(address as string);
   const [name] = Object.keys(unknown);

@@ -8,7 +8,7 @@ import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import { isRecord } from '../connection-errors.js';
 import { MAX_FEED_BUFFER_BYTES, measureItem } from '../remote-streams.js';
-import { createLatch } from './call-order.js';
+import { createLatch, type Latch } from './latch.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 
 /** The errors that end a stream at one peer only. */
@@ -26,7 +26,6 @@ export interface StartedStream {
 export class ResumingStream implements StreamSource {
   readonly #buffer: StreamBuffer<StreamItem>;
   readonly #isFeed: boolean;
-  #push!: (item: StreamItem, bytes: number) => void;
   #source: StreamSource | undefined;
   #cursor: string | undefined;
   /** The last change of each key since the cursor. */
@@ -35,7 +34,7 @@ export class ResumingStream implements StreamSource {
   /** The value of `#recent` at the last failover. The resumed stream may repeat these changes. */
   #repeatable = new Map<unknown, StreamItem>();
   /** Present while a feed waits for its reader. */
-  #pause: ReturnType<typeof createLatch> | undefined;
+  #pause: Latch | undefined;
   #hasBeenUpToDate = false;
   #isEnded = false;
 
@@ -47,15 +46,7 @@ export class ResumingStream implements StreamSource {
       void this.#source?.return?.();
       this.#pause?.release();
     };
-    this.#buffer = new StreamBuffer(
-      (push) => {
-        this.#push = push;
-        return onEnd;
-      },
-      {
-        getCursor: () => this.#cursor,
-      },
-    );
+    this.#buffer = new StreamBuffer(() => onEnd, { getCursor: () => this.#cursor });
     this.#run(options, start).catch((thrown: unknown) => this.#buffer.fail(toRumeurError(thrown)));
   }
 
@@ -92,24 +83,32 @@ export class ResumingStream implements StreamSource {
       if (done) return;
       page.push(value);
       // An unfinished page may end inside a batch, and the next peer may send a cursor before the rest.
-      if (this.#isFeed && !('cursor' in value || 'partialCursor' in value)) continue;
+      const endsPage = 'cursor' in value || 'partialCursor' in value;
+      if (this.#isFeed && !endsPage) continue;
       for (const item of page.splice(0)) this.#receive(item);
       // The source pauses the feed at the peer once its own buffer has filled too.
       if (this.#isFeed && this.#buffer.bytes > MAX_FEED_BUFFER_BYTES) {
-        await (this.#pause = createLatch()).promise;
+        this.#pause = createLatch();
+        await this.#pause.promise;
       }
     }
   }
 
   #receive(item: StreamItem): void {
-    if ('topic' in item) return this.#push(item, measureItem(item));
-    const { partialCursor, cursor = partialCursor, ...change } = item;
     const bytes = measureItem(item);
+    if ('topic' in item) {
+      this.#buffer.push(item, bytes);
+      return;
+    }
+    const { partialCursor, cursor = partialCursor, ...change } = item;
     const isNew = 'key' in change && !this.#isRepeated(change);
     const isMarker = !('key' in item || 'upToDate' in item);
-    // The reader of a feed needs each cursor, even if its change is a repetition. Markers stay internal.
-    if (isNew || (this.#isFeed && cursor !== undefined && !isMarker)) {
-      this.#push(this.#isFeed ? item : change, bytes);
+    if (this.#isFeed) {
+      // The reader of a feed needs each cursor, even if its change is a repetition. Markers stay internal.
+      const hasPublicCursor = cursor !== undefined && !isMarker;
+      if (isNew || hasPublicCursor) this.#buffer.push(item, bytes);
+    } else if (isNew) {
+      this.#buffer.push(change, bytes);
     }
     // After an overflow, the cursor must not move past the dropped change.
     if (this.#isEnded) return;
@@ -121,7 +120,10 @@ export class ResumingStream implements StreamSource {
       this.#cursor = cursor;
       this.#recent.clear();
       this.#recentBytes = 0;
-    } else if ((this.#recentBytes += bytes) <= MAX_RECENT_BYTES) {
+      return;
+    }
+    this.#recentBytes += bytes;
+    if (this.#recentBytes <= MAX_RECENT_BYTES) {
       this.#recent.set(change['key'], change);
     } else {
       this.#recent.delete(change['key']);
@@ -130,11 +132,10 @@ export class ResumingStream implements StreamSource {
 
   #isRepeated(change: StreamItem): boolean {
     const earlier = this.#repeatable.get(change['key']);
-    return (
-      earlier !== undefined &&
-      this.#repeatable.delete(change['key']) &&
-      JSON.stringify(earlier) === JSON.stringify(change)
-    );
+    if (!earlier) return false;
+    // A resumed stream repeats each key at most once.
+    this.#repeatable.delete(change['key']);
+    return JSON.stringify(earlier) === JSON.stringify(change);
   }
 
   next(): Promise<IteratorResult<StreamItem>> {

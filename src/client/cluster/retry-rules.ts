@@ -1,5 +1,5 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
-import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/client-handshake.js';
+import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/cluster-handshake.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
 import { type CallRoute, isAdminCall } from './call-route.js';
@@ -53,7 +53,8 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   if (error.details?.['peerRole']) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
-  const isLost = isUnanswered(error) || (code === 'PEER_UNREACHABLE' && !isAdminCall(route));
+  const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);
+  const isLost = isUnanswered(error) || isPeerClosing;
   if (isLost || code === 'OUTCOME_UNKNOWN') return route.isWrite ? 'unknown' : 'retry';
   if (isAdminCall(route)) return 'fail';
   if (!route.isWrite) {
@@ -63,12 +64,13 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
     if (isStoreFault || code === 'INTERNAL') return 'elsewhere';
     return NOT_EXECUTED[code] ?? 'fail';
   }
-  // These writes can fail after their first step: a bulk delete, a delete of a set, and a wait for `acks`.
-  const hasSteps =
-    route.isLong ||
-    (route.routing.hasSteps === true && !isLeaderBucket) ||
-    (code === 'CATCHING_UP' && route.options['acks'] !== undefined);
-  return hasSteps ? 'fail' : (NOT_EXECUTED[code] ?? 'fail');
+  // A bulk delete may already have deleted some keys.
+  if (route.isLong) return 'fail';
+  // The delete of a set may already have made its first commit.
+  if (route.routing.hasSteps && !isLeaderBucket) return 'fail';
+  // The wait for `acks` follows the write.
+  if (code === 'CATCHING_UP' && route.options['acks'] !== undefined) return 'fail';
+  return NOT_EXECUTED[code] ?? 'fail';
 }
 
 /**

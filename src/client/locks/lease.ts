@@ -17,6 +17,8 @@ const SAFE_TTL_FRACTION = 0.95;
  * advance while the machine sleeps.
  */
 const CHECK_INTERVAL_MS = 250;
+/** Renewing this often leaves most of the TTL for retries. */
+export const RENEWALS_PER_TTL = 3;
 
 /** Returns the milliseconds since the stopwatch was started. */
 export type Stopwatch = () => number;
@@ -81,9 +83,13 @@ export class Lease {
     const { ttlMs } = this.#lock;
     const age = this.#age();
     const lostAt = SAFE_TTL_FRACTION * ttlMs - this.#graceMs;
-    if (age >= lostAt) return this.lose('it could not be renewed in time');
-    if (age >= ttlMs / 3 && !this.#isRenewing) void this.#renew();
-    const dueAt = this.#isRenewing ? lostAt : ttlMs / 3;
+    if (age >= lostAt) {
+      this.lose('it could not be renewed in time');
+      return;
+    }
+    const renewAt = ttlMs / RENEWALS_PER_TTL;
+    if (age >= renewAt && !this.#isRenewing) void this.#renew();
+    const dueAt = this.#isRenewing ? lostAt : renewAt;
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#check(), Math.min(CHECK_INTERVAL_MS, dueAt - age));
   }

@@ -2,7 +2,7 @@ import { unlessAborted, waitAtMost } from '../../contract/abort.js';
 import { LOCK_TTL_MS, lockLostError, retryWhile } from '../../contract/lock-retry.js';
 import type { Lock, LockMode, LockOptions } from '../../contract/types/locks.js';
 import { toRumeurError } from '../../model/base/errors.js';
-import { Lease, type Stopwatch, startStopwatch } from './lease.js';
+import { Lease, type Stopwatch, startStopwatch, RENEWALS_PER_TTL } from './lease.js';
 import type { LockClient } from './lock-client.js';
 
 /**
@@ -16,7 +16,7 @@ const POLL_MS = 30_000;
  */
 const RELEASE_MS = 1_000;
 /**
- * The session gives up once this many lock grants have arrived too late to be used. Repeated late grants mean
+ * The client gives up once this many lock grants have arrived too late to be used. Repeated late grants mean
  * that the TTL is too short for this cluster.
  */
 const MAX_LATE_GRANTS = 5;
@@ -26,7 +26,7 @@ interface Grant {
   readonly age: Stopwatch;
 }
 
-interface SessionOptions extends LockOptions {
+interface AcquisitionOptions extends LockOptions {
   /**
    * How long the work that the lock protects needs in order to stop, in milliseconds. The lock's signal is
    * aborted this long before the lease expires.
@@ -39,7 +39,7 @@ export class LockAcquisition {
   readonly ttlMs: number;
   readonly #client: LockClient;
   readonly #name: string;
-  readonly #options: SessionOptions;
+  readonly #options: AcquisitionOptions;
   readonly #mode: LockMode;
   // Use `getRandomValues`, because browsers provide `randomUUID` only on secure pages.
   readonly #id = crypto.getRandomValues(new Uint32Array(4)).join('-');
@@ -47,7 +47,7 @@ export class LockAcquisition {
   #lease: Lease | undefined;
   #isClosed = false;
 
-  constructor(client: LockClient, name: string, options: SessionOptions) {
+  constructor(client: LockClient, name: string, options: AcquisitionOptions) {
     const { mode = 'exclusive', ttlMs = LOCK_TTL_MS } = options;
     this.#client = client;
     this.#name = name;
@@ -67,8 +67,10 @@ export class LockAcquisition {
     let grant: Grant | null | undefined;
     signal?.throwIfAborted();
     try {
-      grant = await (signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire());
-      return await work(grant && this.#keep(grant));
+      const acquiring = signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire();
+      grant = await acquiring;
+      const lock = grant ? this.#keep(grant) : null;
+      return await work(lock);
     } finally {
       // Release the lock even if acquiring it failed, because the leader may have granted a request whose
       // reply never arrived.
@@ -86,8 +88,12 @@ export class LockAcquisition {
   }
 
   async #acquire(): Promise<Grant | null> {
-    const { ifAvailable = false, timeoutMs = ifAvailable ? 0 : Infinity, signal } = this.#options;
-    const isWanted = (): boolean => !this.#isClosed && this.#waited() < (timeoutMs || this.#client.retryMs);
+    const { ifAvailable, signal } = this.#options;
+    const defaultTimeoutMs = ifAvailable ? 0 : Infinity;
+    const timeoutMs = this.#options.timeoutMs ?? defaultTimeoutMs;
+    // A caller that does not wait for the lock still waits for a leader to respond.
+    const retryMs = timeoutMs || this.#client.retryMs;
+    const isWanted = (): boolean => !this.#isClosed && this.#waited() < retryMs;
     const request = async (): Promise<Grant> => {
       signal?.throwIfAborted();
       const age = startStopwatch();
@@ -101,20 +107,21 @@ export class LockAcquisition {
         waitedMs,
       });
       // The peer retries a request across leader elections, so the leader can grant the lock late. By then,
-      // the caller may have aborted and the session may already have sent its release request. In that case,
+      // the caller may have aborted and the client may already have sent its release request. In that case,
       // release the lock again.
-      if (signal?.aborted === true) await this.#release();
+      if (signal?.aborted) await this.#release();
       return { fencingToken, age };
     };
-    for (let late = 0; late < MAX_LATE_GRANTS;) {
+    let lateGrants = 0;
+    while (lateGrants < MAX_LATE_GRANTS) {
       try {
         const grant = await retryWhile(request, isWanted);
-        if (grant.age() < this.ttlMs / 3) return grant;
+        if (grant.age() < this.ttlMs / RENEWALS_PER_TTL) return grant;
         // The reply took so long that much of the TTL may have passed since the lock was granted. Repeat the
         // request, which renews the lock.
-        late++;
+        lateGrants++;
       } catch (error) {
-        if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted === true) throw error;
+        if (toRumeurError(error).code !== 'LOCKED' || signal?.aborted) throw error;
         if (this.#waited() < timeoutMs) continue;
         if (ifAvailable) return null;
         throw error;
@@ -125,7 +132,8 @@ export class LockAcquisition {
 
   #keep({ fencingToken, age }: Grant): Lock {
     const held = { name: this.#name, id: this.#id, ttlMs: this.ttlMs };
-    const lease = (this.#lease = new Lease(this.#client, held, age, this.#options.graceMs));
+    const lease = new Lease(this.#client, held, age, this.#options.graceMs);
+    this.#lease = lease;
     if (this.#isClosed) this.close();
     return {
       name: this.#name,

@@ -6,13 +6,13 @@ import { type CallGuard, WRITE } from '../call-guard.js';
 import { isRecord } from '../connection-errors.js';
 import type { LockClient } from './lock-client.js';
 import { LockAcquisition } from './lock-acquisition.js';
+import { MAX_TIMER_MS } from '../../contract/limits.js';
 
 /**
  * How long to keep retrying a request. The limit applies to releasing a lock, and to acquiring a lock when
  * the caller does not want to wait for it.
  */
 const RETRY_MS = 5_000;
-const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** Implements `Locks.request`. */
 export async function requestLock(
@@ -20,33 +20,35 @@ export async function requestLock(
   name: string,
   ...rest: readonly unknown[]
 ): Promise<unknown> {
-  const [options = {}, callback] = rest.length < 2 ? [undefined, ...rest] : rest;
+  const hasOptions = rest.length >= 2;
+  const [options = {}, callback] = hasOptions ? rest : [undefined, ...rest];
   guard.lifetime.check();
   checkRequest(options, callback);
   const { bucket } = options;
   // The `lock` operation validates the remaining options, and rejects unknown ones.
-  const others = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
+  const peerOptions = { ...options, signal: undefined, ifAvailable: undefined, timeoutMs: undefined };
   const client: LockClient = {
     retryMs: RETRY_MS,
-    lock: (request) => guard.call(WRITE, 'lock', [name], others, ({ value }) => value.fencingToken, request),
+    lock: (request) =>
+      guard.call(WRITE, 'lock', [name], peerOptions, ({ value }) => value.fencingToken, request),
     renew: (id) => guard.call(WRITE, 'renewLock', [name], { bucket }, undefined, { id }),
     unlock: (id) => guard.call(WRITE, 'unlock', [name], { bucket }, undefined, { id }),
   };
-  const session = new LockAcquisition(client, name, options);
-  const removeListener = guard.lifetime.onClose(() => session.close());
-  return session.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);
+  const acquisition = new LockAcquisition(client, name, options);
+  const removeListener = guard.lifetime.onClose(() => acquisition.close());
+  return acquisition.hold(callback as (lock: Lock | null) => unknown).finally(removeListener);
 }
 
 /** Validates the arguments that only the client uses. @throws `ARGUMENT_INVALID` */
 function checkRequest(options: unknown, callback: unknown): asserts options is LockOptions {
-  const invalid = (what: string, expected: string, given: unknown): RumeurError =>
-    new RumeurError('ARGUMENT_INVALID', `${what} must be ${expected}, not ${describeType(given)}`);
+  const invalid = (what: string, expected: string, value: unknown): RumeurError =>
+    new RumeurError('ARGUMENT_INVALID', `${what} must be ${expected}, not ${describeType(value)}`);
   if (!isRecord(options)) throw invalid('the options', 'an object', options);
   const { ifAvailable = false, timeoutMs = 1 } = options;
   getAbortSignal(options);
   if (typeof ifAvailable !== 'boolean') throw invalid('option "ifAvailable"', 'true or false', ifAvailable);
-  if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMEOUT_MS) {
-    throw invalid('option "timeoutMs"', `an integer from 1 to ${MAX_TIMEOUT_MS}`, timeoutMs);
+  if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMER_MS) {
+    throw invalid('option "timeoutMs"', `an integer from 1 to ${MAX_TIMER_MS}`, timeoutMs);
   }
   if (typeof callback !== 'function') throw invalid('the callback of a lock', 'a function', callback);
 }

@@ -1,18 +1,22 @@
 import type { ErrorBody } from '../../model/base/errors.js';
 import type { FailedAttempt } from './client-platform.js';
 
+const HTTP_FORBIDDEN = 403;
+const HTTP_TOO_MANY_REQUESTS = 429;
+const HTTP_SERVER_ERROR = 500;
+
 /** Explains an attempt to connect that ended with an HTTP response. */
 export function explainHttpFailure(attempt: FailedAttempt): ErrorBody {
   const { url, status } = attempt;
-  if (status === 403) return explainForbidden(attempt);
-  if (status === 429) {
+  if (status === HTTP_FORBIDDEN) return explainForbidden(attempt);
+  if (status === HTTP_TOO_MANY_REQUESTS) {
     return {
       code: 'RATE_LIMITED',
       message: `${url} has received too many connection attempts from this address`,
       hint: 'wait a few seconds',
     };
   }
-  const reason = status >= 500 ? 'the peer is not ready' : 'the server is not a Rumeur peer';
+  const reason = status >= HTTP_SERVER_ERROR ? 'the peer is not ready' : 'the server is not a Rumeur peer';
   return { code: 'PEER_UNREACHABLE', message: `cannot reach ${url}: ${reason} (HTTP ${status})` };
 }
 
@@ -26,10 +30,12 @@ function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {
     };
   }
   if (body.includes('is not encrypted')) {
+    // The client has used TLS, so a proxy must have terminated it.
+    const isBehindProxy = url.startsWith('https:');
     return {
       code: 'FORBIDDEN',
       message: `${url} is a secure peer, and accepts remote clients only over TLS`,
-      hint: url.startsWith('https:')
+      hint: isBehindProxy
         ? 'add the proxy to the peer\'s "trustedProxies", and make the proxy send X-Forwarded-Proto and X-Forwarded-For'
         : (tlsHint ?? 'connect with https://, a token and tls.ca'),
     };

@@ -28,10 +28,10 @@ interface AgentLike {
  * Engine.IO closes gracefully, and cancels neither a handshake nor a poll. A silent peer could therefore keep
  * the process alive for ever. Both transports get their sockets from the agent, so the agent can destroy them.
  */
-function trackSockets(url: string, given: unknown): { agent: AgentLike; release: () => void } {
+function trackSockets(url: string, userAgent: unknown): { agent: AgentLike; release: () => void } {
   const { protocol } = new URL(url);
   const { Agent } = globalThis.process.getBuiltinModule(protocol === 'https:' ? 'https' : 'http');
-  const inner = (given ?? new Agent()) as AgentLike;
+  const inner = (userAgent ?? new Agent()) as AgentLike;
   // Each socket has its own signal, because Node.js 20 never removes a socket's listener from a signal.
   const open = new Set<AbortController>();
   let isReleased = false;
@@ -71,7 +71,8 @@ function explainFailure(attempt: FailedAttempt): ErrorBody {
       hint: 'check the port. A peer with security off accepts no tokens or invitations: change its security.mode',
     };
   }
-  if (/CERT|_SIGNATURE/.test(code)) {
+  const isCertificateError = code.includes('CERT') || code.includes('_SIGNATURE');
+  if (isCertificateError) {
     return {
       code: 'PEER_REFUSED',
       message: `the certificate of ${url} is not trusted (${code})`,

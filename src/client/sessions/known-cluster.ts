@@ -15,16 +15,25 @@ export class KnownCluster {
    * @throws `CLUSTER_MISMATCH`; `PEER_UNREACHABLE` if the peer has not joined any cluster yet
    */
   admit(url: string, found: ClusterIdentity, isOnlyChoice: boolean): void {
-    const known = (this.#known ??= found);
+    this.#known ??= found;
+    const known = this.#known;
     if (found.name === known.name) {
       const isSameGeneration = found.generation === known.generation;
-      if (isSameGeneration && found.peerIds.some((id) => known.peerIds.includes(id))) {
-        const peerIds = [...new Set([...found.peerIds, ...known.peerIds])].slice(0, MAX_KNOWN_IDS);
-        return this.#adopt({ ...found, peerIds, isDurable: found.isDurable || known.isDurable });
+      const sharesPeer = found.peerIds.some((id) => known.peerIds.includes(id));
+      if (isSameGeneration && sharesPeer) {
+        const allIds = new Set([...found.peerIds, ...known.peerIds]);
+        const peerIds = [...allIds].slice(0, MAX_KNOWN_IDS);
+        this.#adopt({ ...found, peerIds, isDurable: found.isDurable || known.isDurable });
+        return;
       }
       // No id survives a rebuild, or the restart of a cluster that stores nothing.
-      const isSuccessor = !known.isDurable || (found.generation !== undefined && !isSameGeneration);
-      if (isOnlyChoice && isSuccessor) return this.#adopt(found);
+      const isRebuilt = found.generation !== undefined && !isSameGeneration;
+      const isSuccessor = isRebuilt || !known.isDurable;
+      if (isOnlyChoice && isSuccessor) {
+        this.#adopt(found);
+        return;
+      }
+      // A peer that has no cluster yet may still join this one.
       if (isOnlyChoice && found.isJoining) return;
       if (found.isJoining) throw new RumeurError('PEER_UNREACHABLE', `${url} has not joined a cluster yet`);
     }

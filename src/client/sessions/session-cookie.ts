@@ -2,6 +2,7 @@ import type { Database } from '../../contract/database.js';
 import { MAX_TOKEN_LENGTH } from '../../model/base/session-token.js';
 
 const COOKIE_NAME = 'rumeur-session';
+/** Captures the value of that cookie in a `Cookie` header. */
 const COOKIE_PATTERN = /(?:^|;\s*)rumeur-session=([^;]+)/;
 /** A cookie expires this long after its last change, which ends a session whose writes are lost. */
 const MAX_AGE_SECONDS = 600;
@@ -41,10 +42,12 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
       'set-cookie',
       `${COOKIE_NAME}=${token}; Max-Age=${maxAge}; Path=/; HttpOnly; SameSite=Lax`,
     );
+  const match = COOKIE_PATTERN.exec(request.headers.cookie ?? '');
+  const received = match?.[1];
   let session: Database;
   try {
     // A longer cookie is forged. Truncating it makes its checksum fail.
-    session = db.session(COOKIE_PATTERN.exec(request.headers.cookie ?? '')?.[1]?.slice(0, MAX_TOKEN_LENGTH));
+    session = db.session(received?.slice(0, MAX_TOKEN_LENGTH));
   } catch (error) {
     setCookie('', 0);
     throw error;
@@ -57,7 +60,9 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
     if (token === initial) return writeHead(...args);
     // Headers that are passed to `writeHead` would replace the cookie, so apply them first.
     const last = args.at(-1);
-    const headers = typeof last === 'object' && last !== null ? listHeaders(args.pop() as object) : [];
+    const hasHeaders = typeof last === 'object' && last !== null;
+    const headers = hasHeaders ? listHeaders(last) : [];
+    if (hasHeaders) args.pop();
     for (const [name] of headers) response.removeHeader(name);
     for (const [name, value] of headers) response.appendHeader(name, value);
     setCookie(token, MAX_AGE_SECONDS);
@@ -66,9 +71,11 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
   return session;
 }
 
-/** Lists the headers of `writeHead`: an object, or an array in which names and values alternate. */
+/** Lists the headers of `writeHead`: an object, a list of pairs, or a list in which names and values alternate. */
 function listHeaders(headers: object): [string, string][] {
   if (!Array.isArray(headers)) return Object.entries(headers as Record<string, string>);
-  const list = headers.flat(Array.isArray(headers[0]) ? 1 : 0) as string[];
-  return list.flatMap((name, i): [string, string][] => (i % 2 === 0 ? [[name, list[i + 1] as string]] : []));
+  if (Array.isArray(headers[0])) return headers as [string, string][];
+  const pairs: [string, string][] = [];
+  for (let i = 0; i < headers.length; i += 2) pairs.push([headers[i] as string, headers[i + 1] as string]);
+  return pairs;
 }

@@ -48,7 +48,10 @@ export class SessionInvoker implements Invoker {
     if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
     const { state } = this;
     let sent: string;
-    const getToken = (): string => (sent = this.#formatFor({ name, args, options }));
+    const getToken = (): string => {
+      sent = this.#formatFor({ name, args, options });
+      return sent;
+    };
     const withToken = Object.assign({ session: getToken() }, options);
     const result = this.#base.call(name, args, withToken, kind, signal, { owner: this, getToken });
     return andThen(result, (reply) => {

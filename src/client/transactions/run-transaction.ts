@@ -10,8 +10,8 @@ import { discardLoads } from '../get-or-set.js';
 import { checkOptionNames, type RunItems, TransactionRun } from './transaction-run.js';
 import { sleep } from '../../contract/abort.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
+import { DEFAULT_TIMEOUT_MS } from '../client-limits.js';
 
-const DEFAULT_TIMEOUT_MS = 10_000;
 /** The pause after a conflict is random. Its upper bound doubles with each run, between these limits. */
 const CONFLICT_BACKOFF = { firstMs: 5, maxMs: 250 };
 const CONFLICT_CODES: readonly ErrorCode[] = ['KEY_LOCKED', 'TRANSACTION_ABORTED'];
@@ -32,7 +32,9 @@ export function runTransaction<T>(
     }
     for (let runs = 1; ; runs++) {
       const run = new TransactionRun(guard, signal);
-      const [outcome] = await Promise.allSettled([(async () => callback(run.createTransaction()))()]);
+      // The `async` turns a synchronous exception into a rejection.
+      const runCallback = async () => callback(run.createTransaction());
+      const [outcome] = await Promise.allSettled([runCallback()]);
       const { checks, writes } = run.end();
       // The reads are validated even if the callback threw, because inconsistent reads may have caused that.
       const items = { checks, writes: outcome.status === 'fulfilled' ? writes : [] };
@@ -79,10 +81,9 @@ async function commit(
     return `the key ${JSON.stringify(first?.key)} in bucket '${first?.bucket}' changed after it was read`;
   } catch (error) {
     if (!(error instanceof RumeurError)) throw error;
+    if (CONFLICT_CODES.includes(error.code)) return error.message;
     // A run without writes is safe to repeat, whatever its outcome was.
-    if (CONFLICT_CODES.includes(error.code) || (isReadOnly && error.code === 'OUTCOME_UNKNOWN')) {
-      return error.message;
-    }
+    if (isReadOnly && error.code === 'OUTCOME_UNKNOWN') return error.message;
     throw error;
   }
 }

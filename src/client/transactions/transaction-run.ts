@@ -118,7 +118,7 @@ export function checkOptionNames(options: unknown, valid: readonly string[]): Re
   if (!isRecord(options)) {
     throw new RumeurError('ARGUMENT_INVALID', `the options must be an object, not ${describeType(options)}`);
   }
-  const name = Object.keys(options).find((given) => !valid.includes(given));
+  const name = Object.keys(options).find((option) => !valid.includes(option));
   if (name === undefined) return options;
   throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, {
     hint: `valid options: ${valid.join(', ')}`,

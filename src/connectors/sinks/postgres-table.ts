@@ -1,6 +1,6 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
 import { isByteArray } from '../../contract/bytes-value.js';
-import { getMemberText } from '../../contract/json-text.js';
+import { getPropertyText } from '../../contract/json-text.js';
 import { toHex } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stringifyWith } from '../exact-values.js';
@@ -168,5 +168,5 @@ function extractFields({ json }: SinkRecord, columns?: readonly string[]): strin
   if (!json?.startsWith('{')) {
     throw new RumeurError('RECORD_REJECTED', 'with "columns", the value must be a JSON object');
   }
-  return columns.map((name) => `"${name}":${getMemberText(json, name) ?? 'null'}`);
+  return columns.map((name) => `"${name}":${getPropertyText(json, name) ?? 'null'}`);
 }

@@ -84,8 +84,8 @@ type WithCode<D extends { to: unknown }> = Omit<D, 'to' | 'transform'> & {
 export type ConnectorDefinition = WithCode<z.input<typeof connectorDefinition>>;
 export type ParsedConnector = WithCode<z.output<typeof connectorDefinition>> & { readonly name: string };
 
-export const isSink = (given: unknown): given is Sink =>
-  typeof (given as Partial<Sink> | null | undefined)?.write === 'function';
+export const isSink = (target: unknown): target is Sink =>
+  typeof (target as Partial<Sink> | null | undefined)?.write === 'function';
 
 /** Validates a definition, and adds the defaults. @throws `CONFIG_INVALID` */
 export function parseConnector(name: string, definition: ConnectorDefinition): ParsedConnector {
@@ -101,7 +101,8 @@ export function parseConnector(name: string, definition: ConnectorDefinition): P
   });
   const { data, error } = schema.safeParse(definition);
   if (error) {
-    throw invalid(error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`).join('; '));
+    const problems = error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`);
+    throw invalid(problems.join('; '));
   }
   return { ...data, name };
 }

@@ -80,7 +80,7 @@ type CommitOptions = Shared<'bucket' | 'idempotencyKey' | 'acks' | 'timeoutMs'>;
 type RangeOptions = Shared<'bucket' | 'prefix' | 'from' | 'to'>;
 type PageOptions = RangeOptions & Shared<'after' | 'reverse' | 'limit' | 'consistency'>;
 type HolderOptions = Shared<'bucket'> & { id?: string };
-type MemberArgs = [key: string, members: string | readonly string[]];
+type SetMemberArgs = [key: string, members: string | readonly string[]];
 type CounterCall = Call<
   [key: string, by: number],
   CommitOptions & Shared<'ttlMs' | 'expiresAt' | 'min'>,
@@ -124,8 +124,8 @@ export interface OperationMap<E extends Encoding = 'json'> {
   lease: Call<[key: string], Shared<'bucket' | 'tags'>, { lease: string }>;
   incr: CounterCall;
   decr: CounterCall;
-  sadd: Call<MemberArgs, Shared<'bucket' | 'idempotencyKey'>, { added: number }>;
-  srem: Call<MemberArgs, Shared<'bucket' | 'idempotencyKey'>, { removed: number }>;
+  sadd: Call<SetMemberArgs, Shared<'bucket' | 'idempotencyKey'>, { added: number }>;
+  srem: Call<SetMemberArgs, Shared<'bucket' | 'idempotencyKey'>, { removed: number }>;
   smembers: Call<[key: string], Shared<'bucket' | 'after' | 'limit' | 'consistency'>, string[]>;
   txn: Call<
     [items: readonly TransactionItem[]],

@@ -26,8 +26,9 @@ import {
 
 const text = z.string();
 const number = z.number();
-const id = text.refine((one): boolean => isId(one));
-const url = text.refine((one) => one === '' || (/^https?:/.test(one) && URL.canParse(one)));
+const id = text.refine((value): boolean => isId(value));
+const isHttpUrl = (value: string): boolean => /^https?:/.test(value) && URL.canParse(value);
+const url = text.refine((value) => value === '' || isHttpUrl(value));
 /** A `nodeSummary` has stored names. A `clusterStatus` has the users' names, which may be `<name>@config`. */
 const bucket = text.refine((name): boolean => isStoredName(name.replace(/@config$/, '')));
 const VIA = ['push', 'delta', 'repair'] as const;
@@ -139,10 +140,19 @@ export type PeerSummary = Infer<typeof peerSummary>;
 const intervals = z
   .array(z.int().min(1))
   .max(2 ** 16)
-  .refine(
-    (ends) =>
-      ends.length % 2 === 0 && ends.every((end, i) => end >= (ends[i - 1] ?? -1) + (i % 2 === 0 ? 2 : 0)),
-  );
+  .refine(areSeparateIntervals);
+
+function areSeparateIntervals(ends: readonly number[]): boolean {
+  if (ends.length % 2 !== 0) return false;
+  let previousHigh = -1;
+  for (let i = 0; i < ends.length; i += 2) {
+    const low = ends[i] as number;
+    const high = ends[i + 1] as number;
+    if (low <= previousHigh + 1 || high < low) return false;
+    previousHigh = high;
+  }
+  return true;
+}
 
 const writeArrival = z.object({
   at: number,

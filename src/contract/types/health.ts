@@ -2,8 +2,10 @@ import type { BucketWarning } from '../schemas/buckets.js';
 import type { BackupStatus, ReplacedMember, WriteError } from '../schemas/shared-reply-fields.js';
 
 /** Formats a write error as one line. */
-export const formatWriteError = ({ code, message, hint }: WriteError): string =>
-  `${code}: ${message}${hint === undefined ? '' : `; ${hint}`}`;
+export function formatWriteError({ code, message, hint }: WriteError): string {
+  const line = `${code}: ${message}`;
+  return hint === undefined ? line : `${line}; ${hint}`;
+}
 
 const WARNING_ERRORS: Partial<Record<BucketWarning['code'], WriteError['code']>> = {
   conflict: 'BUCKET_CONFLICT',
@@ -26,12 +28,14 @@ export const describeReplacedMember = ({ id, name }: ReplacedMember): string =>
   `the former identity of ${name} still counts towards write quorums: ` +
   `run \`rumeur <config> removePeer --evict -- ${id}\``;
 
+const BACKUP_TOLERANCE_MS = 60_000;
+
 /**
  * Whether two scheduled backups in a row are missing, with a minute of tolerance.
  * @param uptimeMs is used as the age if no backup has succeeded yet
  */
 export const isBackupOverdue = ({ everyMs, ageMs }: BackupStatus, uptimeMs: number): boolean =>
-  (ageMs ?? uptimeMs) > 2 * everyMs + 60_000;
+  (ageMs ?? uptimeMs) > 2 * everyMs + BACKUP_TOLERANCE_MS;
 
 /** The problems of a peer. Each field is a short description, or `undefined` if that check passes. */
 export interface Health {

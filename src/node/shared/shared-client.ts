@@ -9,7 +9,7 @@ import { EphemeralKeys } from '../../client/ephemeral-keys.js';
 import { createConnection } from '../../client/remote-database.js';
 import { PlainSession } from '../../client/sessions/plain-session.js';
 import type { Config } from '../../config/config.js';
-import { CLUSTER_HANDSHAKE } from '../../contract/client-handshake.js';
+import { CLUSTER_HANDSHAKE } from '../../contract/cluster-handshake.js';
 import type { Invoker } from '../../contract/invoker.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { OwnerElection } from './owner-election.js';

@@ -1,6 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { RumeurError } from '../../model/base/errors.js';
-import { getMemberText, splitJson } from '../../contract/json-text.js';
+import { getPropertyText, splitJson } from '../../contract/json-text.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket, type OptionName, type Options } from '../../contract/shared-options.js';
@@ -251,7 +251,7 @@ function parseChanges(text: string): unknown {
   return changes.map((change: unknown, i) => {
     const hasValue = typeof change === 'object' && change !== null && 'value' in change;
     if (!hasValue) return change;
-    return { ...change, value: getMemberText(texts[i] ?? '', 'value') };
+    return { ...change, value: getPropertyText(texts[i] ?? '', 'value') };
   });
 }
 

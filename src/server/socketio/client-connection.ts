@@ -15,14 +15,12 @@ import type { WriteResult } from '../../contract/types/rows.js';
 import { pingOwner } from './owner-pings.js';
 import { parseCall } from './parse-call.js';
 import {
-  CLUSTER_HANDSHAKE,
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
   LIMITS_EVENT,
-  NOT_STARTED,
-  PROBE_EVENT,
   SESSION_EVENT,
 } from '../../contract/client-handshake.js';
+import { CLUSTER_HANDSHAKE, NOT_STARTED, PROBE_EVENT } from '../../contract/cluster-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import { type Reply, usesSession } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';

@@ -1,7 +1,7 @@
 /** The peer's side of `CLUSTER_HANDSHAKE`: the shutdown notice, and the expiry and conditions of requests. */
 import type { Socket } from 'socket.io';
 import { waitAtMost } from '../../contract/abort.js';
-import { NOT_STARTED, STOPPING_EVENT } from '../../contract/client-handshake.js';
+import { NOT_STARTED, STOPPING_EVENT } from '../../contract/cluster-handshake.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type Operation, type Services, withReplayCondition } from '../../services/dispatcher.js';
 

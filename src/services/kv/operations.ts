@@ -4,11 +4,11 @@ import { parseDotWriterId } from '../../model/vector/dot.js';
 import {
   AMOUNT,
   CHANGES,
-  checkMember,
+  checkSetMember,
   KEY,
-  MEMBERS,
+  SET_MEMBERS,
   NEW_KEY,
-  NEW_MEMBERS,
+  NEW_SET_MEMBERS,
   PAIRS,
   parseRange,
   parseWriteOptions,
@@ -305,7 +305,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'sadd',
     summary: 'adds members to a set',
-    args: [NEW_KEY, NEW_MEMBERS],
+    args: [NEW_KEY, NEW_SET_MEMBERS],
     options: pickOptions('bucket', 'idempotencyKey'),
     output: ({ reply, count }) => reply(z.strictObject({ added: count })),
     access: 'write',
@@ -322,7 +322,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'srem',
     summary: 'removes members from a set',
-    args: [KEY, MEMBERS],
+    args: [KEY, SET_MEMBERS],
     options: pickOptions('bucket', 'idempotencyKey'),
     output: ({ reply, count }) => reply(z.strictObject({ removed: count })),
     access: 'write',
@@ -349,7 +349,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     uses: ['kv'],
     handler: ({ services }, [key], options) => {
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
-      if (after !== undefined) checkMember(after);
+      if (after !== undefined) checkSetMember(after);
       const range = after === undefined ? { limit } : { limit, after };
       const page = readWithConsistency(
         services.kv,

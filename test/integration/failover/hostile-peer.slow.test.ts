@@ -4,7 +4,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Server } from 'socket.io';
 import { connect } from '../../../src/client/connect.js';
-import { CLIENTS_PATH, LIMITS_EVENT, PROBE_EVENT } from '../../../src/contract/client-handshake.js';
+import { CLIENTS_PATH, LIMITS_EVENT } from '../../../src/contract/client-handshake.js';
+import { PROBE_EVENT } from '../../../src/contract/cluster-handshake.js';
 import { eventually } from '../../tools/eventually.js';
 
 const VALID = {

@@ -5,7 +5,7 @@ import {
   compactJson,
   findDuplicateName,
   findInexactNumber,
-  listMembers,
+  listProperties,
   validateAndCompact,
 } from '../../../src/contract/json-text.js';
 
@@ -22,7 +22,7 @@ describe('scanning JSON text', () => {
 
   test('reads the members of a large object in linear time', () => {
     const rows = Array.from({ length: 50_000 }, (_, i) => [`key ${i}`, { i, text: 'x'.repeat(50) }] as const);
-    const members = listMembers(compactJson(JSON.stringify(Object.fromEntries(rows), null, 1)));
+    const members = listProperties(compactJson(JSON.stringify(Object.fromEntries(rows), null, 1)));
     expect(members).toHaveLength(rows.length);
     expect(members.at(-1)).toEqual(['key 49999', JSON.stringify(rows.at(-1)?.[1])]);
   });
@@ -38,13 +38,13 @@ describe('scanning JSON text', () => {
   );
 
   test('returns the members of an object, including __proto__ and duplicates', () => {
-    const members = listMembers(compactJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }'));
+    const members = listProperties(compactJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }'));
     expect(members).toEqual([
       ['__proto__', '{"x":[1,2]}'],
       ['a', '1.10'],
       ['a', '"\\"}"'],
     ]);
-    expect(listMembers('{}')).toEqual([]);
+    expect(listProperties('{}')).toEqual([]);
   });
 
   test('handles any nesting depth', () => {

@@ -7,7 +7,7 @@ import type { CliSession } from '../../../cli/session.js';
 import { type CallGuard, READ, WRITE } from '../../../src/client/call-guard.js';
 import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
 import type { Invoker } from '../../../src/contract/invoker.js';
-import { KEY, MEMBERS } from '../../../src/contract/shared-arguments.js';
+import { KEY, SET_MEMBERS } from '../../../src/contract/shared-arguments.js';
 import { pickOptions } from '../../../src/contract/shared-options.js';
 import { type Caller, defineOperation } from '../../../src/services/define-operation.js';
 
@@ -45,7 +45,7 @@ export function checkHandler(): void {
   const valid = {
     name: 'sadd',
     summary: 'adds members to a set',
-    args: [KEY, MEMBERS],
+    args: [KEY, SET_MEMBERS],
     options: pickOptions('bucket', 'idempotencyKey'),
     output: () => z.object({ value: z.object({ added: z.int() }) }),
     access: 'write',
@@ -70,7 +70,7 @@ export function checkHandler(): void {
   // @ts-expect-error a missing argument
   defineOperation({ ...valid, args: [KEY] });
   // @ts-expect-error a wrong argument
-  defineOperation({ ...valid, args: [MEMBERS, KEY] });
+  defineOperation({ ...valid, args: [SET_MEMBERS, KEY] });
   // @ts-expect-error a missing option
   defineOperation({ ...valid, options: pickOptions('bucket') });
   // @ts-expect-error an option that the map lacks

@@ -177,10 +177,10 @@ export class ChannelTable {
   }
 
   /** Refuses further calls, so that their peers use another holder, and waits for the pending ones. */
-  drain(): Promise<void> {
+  async drain(): Promise<void> {
     this.#isStopping = true;
     const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending]);
-    return waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
+    await waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }
 }
 

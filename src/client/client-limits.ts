@@ -1,0 +1,48 @@
+/**
+ * The limits and intervals of the client. This file has no imports, so that a bundler inlines the numbers,
+ * which keeps the browser bundle small.
+ */
+
+/** The default of the option `timeoutMs`, for `connect` and for `transaction`. */
+export const DEFAULT_TIMEOUT_MS = 10_000;
+/** The interval at which the client asks for lost ephemeral keys, and tries again to recreate keys. */
+export const EPHEMERAL_SYNC_MS = 1_000;
+/** Minimum time between two attempts to connect, in milliseconds. */
+export const REDIAL_INTERVAL_MS = 250;
+/** How long `close` waits for the replies to calls in flight, in milliseconds. */
+export const CLOSE_GRACE_MS = 1_000;
+
+/** The bytes reserved in each request for Socket.IO's packet header, the event name, `notAfter` and `requires`. */
+export const PACKET_OVERHEAD = 96;
+/**
+ * The maximum nesting depth of valid arguments and options. The most deeply nested case is the `tags` array
+ * of one change within a batch.
+ */
+export const MAX_INPUT_DEPTH = 4;
+/** The longest form of a UTF-16 code unit in JSON is an escape such as `\u001f`. */
+export const MAX_BYTES_PER_CHARACTER = 6;
+/** A number, a boolean or `null` counts as this many characters, which allows it 30 bytes. */
+export const SCALAR_CHARACTERS = 5;
+
+/** The maximum number of issues in an error message. A long array could produce one issue per item. */
+export const MAX_LISTED_ISSUES = 5;
+export const MAX_QUOTED_KEY_LENGTH = 64;
+
+/**
+ * How long a session stays with the endpoint that has its writes, in milliseconds. During a partition, each
+ * of its calls would otherwise wait first at an endpoint that is behind.
+ */
+export const SESSION_AFFINITY_MS = 5_000;
+export const MAX_PENDING_CALLS = 100_000;
+
+/** How long writes wait for a new leader after the leader has announced its shutdown, in milliseconds. */
+export const MAX_STEP_DOWN_MS = 5_000;
+/** How often the client chooses its endpoint again, so that new and restarted peers get their share. */
+export const REBALANCE_MS = 60_000;
+/** The error for an outage quotes the failures of at most this many endpoints. */
+export const MAX_QUOTED_FAILURES = 3;
+
+/** The circuit opens after this many consecutive failures. */
+export const MAX_FAILURES = 3;
+/** One probe in this many asks for the list of peers. */
+export const PROBES_PER_LISTING = 10;
