@@ -155,7 +155,7 @@ export class SimPeer {
 
   /**
    * Submits the next batch of writes that were salvaged from a corrupted store. In a real peer,
-   * src/runtime/submit-salvaged-writes.ts does this.
+   * src/runtime/replay-salvage.ts does this.
    */
   #salvageMore(): void {
     let next;

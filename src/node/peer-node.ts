@@ -39,7 +39,7 @@ import type { Services } from '../services/services.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-size-metrics.js';
 import { createServices } from './create-services.js';
-import { MAX_WRITE_BYTES } from '../runtime/loop-queues.js';
+import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 import { handOver } from '../services/lifecycle/handover.js';

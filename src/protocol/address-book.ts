@@ -8,6 +8,10 @@ import type { Voter } from './raft-bootstrap-config.js';
 
 /** With DNS discovery, an address that another peer announced is dropped after this many failed dials. */
 const MAX_FAILURES_OUTSIDE_DNS = 3;
+/** The backoff stops doubling after this many failures. */
+const MAX_DOUBLINGS = 20;
+/** Jitter shortens a backoff to no less than this share. */
+const MIN_BACKOFF_SHARE = 0.25;
 
 /**
  * A stored address. If `removed` is set, the address and its peer are blocked until the address is added
@@ -80,7 +84,7 @@ export interface AddressBookOptions {
 export class AddressBook {
   /** Whether DNS has returned any address since startup. */
   isResolved = false;
-  readonly #known = new Map<string, KnownAddress>();
+  readonly #addresses = new Map<string, KnownAddress>();
   readonly #options: AddressBookOptions;
   readonly #random: Random;
   #changed = false;
@@ -98,12 +102,13 @@ export class AddressBook {
     for (const record of stored) {
       // Skip stored addresses that came from the config, because the next loop adds the addresses that the
       // config still lists. Records of manual removals are loaded regardless of their source.
-      const isObsolete = record.source === 'config' || (record.source === 'dns' && !options.usesDns);
+      const isUnusedDns = record.source === 'dns' && !options.usesDns;
+      const isObsolete = record.source === 'config' || isUnusedDns;
       if (!isObsolete || record.removed) this.#insert(record);
     }
     for (const url of configured) {
       const former = stored.find((record) => record.url === url);
-      if (!this.#known.get(url)?.record.removed) this.#insert({ ...former, url, source: 'config' });
+      if (!this.#addresses.get(url)?.record.removed) this.#insert({ ...former, url, source: 'config' });
     }
   }
 
@@ -111,7 +116,7 @@ export class AddressBook {
     // A record with the local peer's URL normally refers to the local peer. However, if the record also has a
     // peer id, the address must be dialled to find out which peer is there.
     const self = record.url === this.#options.ownUrl && record.id === undefined;
-    const known = {
+    const address = {
       record,
       dialing: false,
       failures: 0,
@@ -120,34 +125,34 @@ export class AddressBook {
       isVerified: false,
       isUnannounced: false,
     };
-    this.#known.set(record.url, known);
-    return known;
+    this.#addresses.set(record.url, address);
+    return address;
   }
 
   /** The number of known addresses. */
   get size(): number {
-    return this.#known.size;
+    return this.#addresses.size;
   }
 
   get isFull(): boolean {
-    return this.#known.size >= this.#options.capacity;
+    return this.#addresses.size >= this.#options.capacity;
   }
 
   get(url: string): KnownAddress | undefined {
-    return this.#known.get(url);
+    return this.#addresses.get(url);
   }
 
   /** Yields all addresses except removed ones and this peer's own. */
   *active(): Iterable<KnownAddress> {
-    for (const known of this.#known.values()) {
-      if (!known.record.removed && !known.self) yield known;
+    for (const address of this.#addresses.values()) {
+      if (!address.record.removed && !address.self) yield address;
     }
   }
 
   /** Whether the address or the peer was removed manually. */
   isRemoved(url: string | null, id: PeerId): boolean {
-    if (url !== null && this.#known.get(url)?.record.removed) return true;
-    for (const { record } of this.#known.values()) {
+    if (url !== null && this.#addresses.get(url)?.record.removed) return true;
+    for (const { record } of this.#addresses.values()) {
       if (record.removed && record.id === id) return true;
     }
     return false;
@@ -159,16 +164,16 @@ export class AddressBook {
    * @returns whether the peer is readmitted, that is, whether any earlier removal is cancelled
    */
   identify(url: string, id: PeerId, name: string): boolean {
-    const known = this.#known.get(url);
-    if (!known) return false;
+    const address = this.#addresses.get(url);
+    if (!address) return false;
     // If the address was added manually and then removed, the removal wins.
-    if (known.record.removed) {
-      this.#setIdentity(known, id, name);
+    if (address.record.removed) {
+      this.#setIdentity(address, id, name);
       return false;
     }
-    const { readmits = false, ...record } = known.record;
+    const { readmits = false, ...record } = address.record;
     if (!readmits) return false;
-    known.record = record;
+    address.record = record;
     this.#changed = true;
     this.#forgetRemoved((record) => record.id === id);
     return true;
@@ -180,25 +185,27 @@ export class AddressBook {
    * not stored, because a false report could stop the local peer from dialling the real owner of the address.
    */
   onClaimed(url: string, id: PeerId, name: string): void {
-    const known = this.#known.get(url);
-    if (known) known.claimedBy = { peer: id, name };
-    if (!known || known.record.removed || known.record.id === undefined || known.record.id === id) return;
-    known.record = { url, source: known.record.source };
-    known.dueAt = 0;
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    address.claimedBy = { peer: id, name };
+    if (address.record.removed) return;
+    if (address.record.id === undefined || address.record.id === id) return;
+    address.record = { url, source: address.record.source };
+    address.dueAt = 0;
     this.#changed = true;
   }
 
   #forgetRemoved(predicate: (record: AddressRecord) => boolean): void {
-    for (const [url, { record }] of this.#known) {
+    for (const [url, { record }] of this.#addresses) {
       if (!record.removed || !predicate(record)) continue;
-      this.#known.delete(url);
+      this.#addresses.delete(url);
       this.#changed = true;
     }
   }
 
-  #setIdentity(known: KnownAddress, id: PeerId, name: string): void {
-    if (known.record.id === id && known.record.name === name) return;
-    known.record = { ...known.record, id, name };
+  #setIdentity(address: KnownAddress, id: PeerId, name: string): void {
+    if (address.record.id === id && address.record.name === name) return;
+    address.record = { ...address.record, id, name };
     this.#changed = true;
   }
 
@@ -207,9 +214,10 @@ export class AddressBook {
    * address is disconnected.
    */
   *idle(isLinked: (id: PeerId) => boolean): Iterable<KnownAddress> {
-    for (const known of this.active()) {
-      const { id } = known.record;
-      if (!known.dialing && (id === undefined || !isLinked(id))) yield known;
+    for (const address of this.active()) {
+      const { id } = address.record;
+      if (address.dialing) continue;
+      if (id === undefined || !isLinked(id)) yield address;
     }
   }
 
@@ -233,54 +241,55 @@ export class AddressBook {
   }
 
   dialStarted(url: string): void {
-    const known = this.#known.get(url);
-    if (known) known.dialing = true;
+    const address = this.#addresses.get(url);
+    if (address) address.dialing = true;
   }
 
   dialAnswered(url: string): void {
-    const known = this.#known.get(url);
-    if (!known) return;
-    known.hasAnswered = true;
-    known.lastFailure = undefined;
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    address.hasAnswered = true;
+    address.lastFailure = undefined;
   }
 
   /** Records a failed attempt, or a link that was rejected. */
   dialFailed(url: string, now: number): void {
-    const known = this.#known.get(url);
-    if (!known) return;
-    known.dialing = false;
-    known.failures++;
-    known.dueAt = now + this.#computeBackoff(this.isPinned(known.record.id) ? 1 : known.failures);
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    address.dialing = false;
+    address.failures++;
+    const countedFailures = this.isPinned(address.record.id) ? 1 : address.failures;
+    address.dueAt = now + this.#computeBackoff(countedFailures);
   }
 
   /** Records that an outgoing link has completed its handshake with the peer `id`. */
   dialSucceeded(url: string, id: PeerId, name: string, session?: PeerSessionId): void {
-    const known = this.#known.get(url);
-    if (!known) return;
-    known.dialing = false;
-    known.failures = 0;
-    known.isVerified = true;
-    known.session = session;
-    known.isUnannounced ||= known.record.id === undefined;
-    this.#setIdentity(known, id, name);
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    address.dialing = false;
+    address.failures = 0;
+    address.isVerified = true;
+    address.session = session;
+    if (address.record.id === undefined) address.isUnannounced = true;
+    this.#setIdentity(address, id, name);
   }
 
   /** Records whether the peer that answered at an address is temporary. */
   setTemporary(url: string, isTemporary: boolean): void {
-    const known = this.#known.get(url);
-    if (!known) return;
-    const { temporary = false, ...record } = known.record;
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    const { temporary = false, ...record } = address.record;
     if (temporary === isTemporary) return;
-    known.record = isTemporary ? { ...record, temporary: true } : record;
+    address.record = isTemporary ? { ...record, temporary: true } : record;
     this.#changed = true;
   }
 
   /** Records that the address belongs to the local peer. */
   markSelf(url: string): void {
-    const known = this.#known.get(url);
-    if (!known) return;
-    known.dialing = false;
-    known.self = true;
+    const address = this.#addresses.get(url);
+    if (!address) return;
+    address.dialing = false;
+    address.self = true;
   }
 
   /**
@@ -288,16 +297,20 @@ export class AddressBook {
    * maximum backoff if the remote peer rejected the link.
    */
   onLinkLost(id: PeerId, now: number, refused: boolean): void {
-    for (const known of this.active()) {
-      if (!refused && (known.record.id ?? known.claimedBy?.peer) === id) known.lastFailure = undefined;
-      if (known.record.id === id) known.dueAt = now + this.#computeBackoff(refused ? Infinity : 1);
+    const countedFailures = refused ? MAX_DOUBLINGS : 1;
+    for (const address of this.active()) {
+      const presumedPeer = address.record.id ?? address.claimedBy?.peer;
+      if (!refused && presumedPeer === id) address.lastFailure = undefined;
+      if (address.record.id === id) address.dueAt = now + this.#computeBackoff(countedFailures);
     }
   }
 
   #computeBackoff(failures: number): number {
     const [first, longest] = this.#options.backoffMs;
-    const limit = Math.min(longest, first * 2 ** Math.min(failures, 20));
-    return Math.max(first / 2, limit / 4, this.#random.float() * limit);
+    const doublings = Math.min(failures, MAX_DOUBLINGS);
+    const maxMs = Math.min(longest, first * 2 ** doublings);
+    const minMs = Math.max(first / 2, MIN_BACKOFF_SHARE * maxMs);
+    return Math.max(minMs, this.#random.float() * maxMs);
   }
 
   /**
@@ -305,26 +318,27 @@ export class AddressBook {
    * the address and the peer at that address.
    */
   add(url: string): void {
-    const known = this.#known.get(url);
-    const { id, source: former, removed } = known?.record ?? {};
-    this.#forgetRemoved((record) => record.url === url || (id !== undefined && record.id === id));
+    const address = this.#addresses.get(url);
+    const { id, source: former, removed } = address?.record ?? {};
+    this.#forgetRemoved((record) => record.url === url);
+    if (id !== undefined) this.#forgetRemoved((record) => record.id === id);
     const source = former === 'config' && !removed ? 'config' : 'added';
-    const added = this.#insert({ ...(id === undefined ? {} : { id }), url, source, readmits: true });
+    const added = this.#insert({ ...(id && { id }), url, source, readmits: true });
     // Preserve the `dialing` flag, because a transport allows only one connection attempt per address.
-    added.dialing = known?.dialing ?? false;
+    added.dialing = address?.dialing ?? false;
     this.#changed = true;
   }
 
   /** Blocks a remote peer. The peer can be identified by its addresses, by its id, or by both. */
   remove(urls: readonly string[], id: PeerId | undefined): void {
-    const ofPeer = [...this.#known.values()].filter(({ record }) => id !== undefined && record.id === id);
+    const ofPeer = [...this.#addresses.values()].filter(({ record }) => id !== undefined && record.id === id);
     // If the remote peer has only ever made incoming connections, its address is unknown. Block its id with a
     // placeholder record.
     const targets = urls.length + ofPeer.length > 0 ? urls : [`id:${id}`];
     const named = targets.map(
-      (url) => this.#known.get(url) ?? this.#insert({ url, source: 'added', ...(id ? { id } : {}) }),
+      (url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added', ...(id && { id }) }),
     );
-    for (const known of [...ofPeer, ...named]) known.record = { ...known.record, removed: true };
+    for (const address of [...ofPeer, ...named]) address.record = { ...address.record, removed: true };
     this.#changed = true;
   }
 
@@ -334,11 +348,12 @@ export class AddressBook {
    * address.
    */
   learn(url: string, id: PeerId, name: string, limit: SampleLimit = {}): boolean {
-    if (this.#known.has(url) || this.isRemoved(url, id)) return false;
+    if (this.#addresses.has(url) || this.isRemoved(url, id)) return false;
     const capacity = Math.min(this.#options.capacity, limit.capacity ?? Infinity);
-    const isFull = this.#known.size >= capacity;
+    const isFull = this.#addresses.size >= capacity;
     if (isFull && !this.#evictOne(capacity, limit)) return false;
-    this.#insert({ url, id, name, source: 'gossip' }).isUnannounced = true;
+    const added = this.#insert({ url, id, name, source: 'gossip' });
+    added.isUnannounced = true;
     // Do not save the address book to disk when one address merely replaces another. A full address book
     // holds only a random sample of the cluster's addresses, so the saved sample is equally useful.
     if (!isFull) this.#changed = true;
@@ -351,23 +366,23 @@ export class AddressBook {
    */
   setResolved(urls: readonly string[], findLink: (id: PeerId) => Link | undefined): void {
     const answer = new Set(urls);
-    this.isResolved ||= urls.length > 0;
-    for (const [url, known] of this.#known) {
-      const { record } = known;
+    if (urls.length > 0) this.isResolved = true;
+    for (const [url, address] of this.#addresses) {
+      const { record } = address;
       if (record.source !== 'dns' && record.source !== 'gossip') continue;
       const link = record.id && findLink(record.id);
-      const next = answer.has(url) ? reviseListed(known, link) : this.#reviseUnlisted(known, link);
+      const next = answer.has(url) ? reviseListed(address, link) : this.#reviseUnlisted(address, link);
       if (next === record) continue;
       this.#changed = true;
       if (next?.url === url) {
-        known.record = next;
+        address.record = next;
       } else {
-        this.#known.delete(url);
+        this.#addresses.delete(url);
         if (next) this.#insert(next);
       }
     }
     for (const url of answer) {
-      if (this.#known.has(url) || this.isFull) continue;
+      if (this.#addresses.has(url) || this.isFull) continue;
       this.#insert({ url, source: 'dns' });
       this.#changed = true;
     }
@@ -376,13 +391,20 @@ export class AddressBook {
   /** Returns the new record of an address that DNS does not list, or `undefined` to drop the address. */
   #reviseUnlisted({ record, failures }: KnownAddress, link: Link | undefined): AddressRecord | undefined {
     const { url, id, source, removed } = record;
-    // Another peer may get this address, so only the id of a removed peer stays blocked.
-    if (removed) return source === 'dns' ? id && { ...record, url: `id:${id}`, source: 'added' } : record;
+    if (removed) {
+      if (source !== 'dns') return record;
+      // Another peer may get this address, so only the id of a removed peer stays blocked.
+      return id ? { ...record, url: `id:${id}`, source: 'added' } : undefined;
+    }
+    // The address is still in use.
     if (link?.url === url || link?.hello?.url === url) {
       return source === 'dns' ? { ...record, source: 'gossip' } : record;
     }
+    if (source === 'dns') return undefined;
+    // The peer is linked at another address.
+    if (link) return undefined;
     const isDead = failures >= MAX_FAILURES_OUTSIDE_DNS && !this.isPinned(id);
-    return source === 'dns' || link || isDead ? undefined : record;
+    return isDead ? undefined : record;
   }
 
   /**
@@ -391,19 +413,20 @@ export class AddressBook {
    */
   forgetPeer(id: PeerId): void {
     for (const { record } of this.active()) {
-      if (record.id !== id || record.readmits || record.source === 'config' || record.source === 'dns') {
-        continue;
-      }
-      this.#known.delete(record.url);
+      if (record.id !== id) continue;
+      // An operator has just added the address, to readmit the peer.
+      if (record.readmits) continue;
+      if (record.source === 'config' || record.source === 'dns') continue;
+      this.#addresses.delete(record.url);
       this.#changed = true;
     }
   }
 
   /** Drops a gossiped address that was unreachable. Configured, added and pinned addresses stay. */
   forget(url: string): void {
-    const record = this.#known.get(url)?.record;
+    const record = this.#addresses.get(url)?.record;
     if (record?.source !== 'gossip' || this.isPinned(record.id)) return;
-    this.#known.delete(url);
+    this.#addresses.delete(url);
     this.#changed = true;
   }
 
@@ -417,17 +440,19 @@ export class AddressBook {
     const idle = [...this.idle(isLinked)].filter(
       ({ record }) => record.source === 'gossip' && !this.isPinned(record.id),
     );
-    const verified = idle.filter((known) => known.isVerified);
-    const pool = verified.length > capacity / 2 ? verified : idle.filter((known) => !known.isVerified);
+    const verified = idle.filter((address) => address.isVerified);
+    const pool = verified.length > capacity / 2 ? verified : idle.filter((address) => !address.isVerified);
     const victim = this.#random.pick(pool);
-    return victim !== undefined && this.#known.delete(victim.record.url);
+    if (!victim) return false;
+    this.#addresses.delete(victim.record.url);
+    return true;
   }
 
   /** Returns the records to store, or `undefined` if nothing changed since the last call. */
   takeChanges(): AddressRecord[] | undefined {
     if (!this.#changed) return undefined;
     this.#changed = false;
-    return [...this.#known.values()].map((known) => known.record);
+    return [...this.#addresses.values()].map((address) => address.record);
   }
 }
 

@@ -7,7 +7,7 @@ import type { UnsealedEntry, Entry } from '../model/entry.js';
 import { formatMeta } from '../model/entry-metadata.js';
 import { isSameBatch } from '../model/atomic-batch.js';
 import { RumeurError } from '../model/base/errors.js';
-import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
+import { MAX_BATCH_BYTES, MAX_BATCH_WRITES, MAX_UTF8_EXPANSION } from './limits.js';
 
 /** The approximate size of a write in bytes, excluding its key, value and causal context. */
 const OVERHEAD = 24;
@@ -24,8 +24,10 @@ export type SizedWrite = Pick<UnsealedEntry, 'key' | 'value' | 'context' | 'meta
 /**
  * Estimates the bytes of a write, for packing messages. The real size can be up to three times the estimate.
  */
-export const estimateSize = (write: SizedWrite): number =>
-  write.key.length + (write.valueBytes ?? write.value?.length ?? 0) + estimateOverhead(write);
+export function estimateSize(write: SizedWrite): number {
+  const valueBytes = write.valueBytes ?? write.value?.length ?? 0;
+  return write.key.length + valueBytes + estimateOverhead(write);
+}
 
 /** Estimates the bytes of a write without its key and value. */
 function estimateOverhead({ context, meta }: SizedWrite): number {
@@ -40,13 +42,16 @@ const MAX_EXPANSION = 6;
 /** Returns an upper bound for the bytes of a write in a frame. It is exact for the key and the value. */
 function measureWrite(write: SizedWrite): number {
   const valueBytes = write.valueBytes ?? Buffer.byteLength(write.value ?? '');
-  return Buffer.byteLength(JSON.stringify(write.key)) + valueBytes + 3 * estimateOverhead(write);
+  const keyBytes = Buffer.byteLength(JSON.stringify(write.key));
+  return keyBytes + valueBytes + MAX_UTF8_EXPANSION * estimateOverhead(write);
 }
 
 /** @throws RumeurError `BATCH_TOO_LARGE` */
 export function checkBatchSize(writes: readonly SizedWrite[]): void {
   if (writes.length > MAX_BATCH_WRITES) throw createError(`${writes.length} writes`, MAX_BATCH_WRITES);
-  if (MAX_EXPANSION * writes.reduce((sum, write) => sum + estimateSize(write), 0) <= MAX_BATCH_BYTES) return;
+  // Most batches are so small that they fit without being measured.
+  const estimate = writes.reduce((sum, write) => sum + estimateSize(write), 0);
+  if (MAX_EXPANSION * estimate <= MAX_BATCH_BYTES) return;
   const bytes = writes.reduce((sum, write) => sum + measureWrite(write), 0);
   if (bytes > MAX_BATCH_BYTES) throw createError(`${bytes} bytes`, MAX_BATCH_BYTES);
 }

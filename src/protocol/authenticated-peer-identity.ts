@@ -1,4 +1,4 @@
-// This type is separate from link.ts, because the public types import it and must not depend on Node.js
+// This type is separate from link-state.ts, because the public types import it and must not depend on Node.js
 // types.
 
 import type { PeerAccess, PeerRole } from '../model/security/role.js';

@@ -37,8 +37,9 @@ export function decodeMessage(
   const number = uint.read(reader);
   const type = TYPES.get(number);
   if (type === undefined) throw new MalformedMessage(`unknown message type ${number}`);
+  const [, fields] = MESSAGE_TABLE[type];
   try {
-    return { type, ...MESSAGE_TABLE[type][1].read(reader) } as PeerMessage;
+    return { type, ...fields.read(reader) } as PeerMessage;
   } catch (error) {
     // A `hello` of another protocol version may have other fields. The version is then the real cause.
     if (type === 'hello' && error instanceof MalformedMessage) rejectOtherVersion(bytes, error);

@@ -23,11 +23,12 @@ import { MAX_LOCK_ROWS, MAX_VOTERS } from './limits.js';
 
 /* Commands for a leader and their responses are sent as JSON. The schemas are built on first use. */
 
-/** The maximum number of ops in a transaction, and the maximum number of members in one op. */
+/** The maximum number of ops in a transaction, and the maximum number of set members in one op. */
 const MAX_LIST_LENGTH = 1000;
+const MAX_TAGS = 16;
 
 const asJson = <T>(label: string, schema: z.ZodType<T>): Field<T> => ({
-  write: (value, to) => void to.push(Buffer.from(JSON.stringify(value))),
+  write: (value, to) => to.push(Buffer.from(JSON.stringify(value))),
   read(from) {
     const text = Buffer.from(bytes.read(from)).toString();
     try {
@@ -81,7 +82,11 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
   const ms = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
   const opFields = { key, expiresAt: ms.min(1).exactOptional(), ttlMs: ms.exactOptional() };
   const op = z.union([
-    z.object({ ...opFields, value: createStoredValueSchema(), tags: boundedList(id, 16).exactOptional() }),
+    z.object({
+      ...opFields,
+      value: createStoredValueSchema(),
+      tags: boundedList(id, MAX_TAGS).exactOptional(),
+    }),
     z.object({ ...opFields, increment: z.int() }),
   ]);
   const idempotency = z.object({ key: id, fingerprint: id }).exactOptional();
@@ -119,8 +124,8 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
       value: createStoredValueSchema(),
       ifVersion: shortString.nullable().exactOptional(),
       ifTag: shortString.exactOptional(),
-      // The placeholder of a load has its lease beside the 16 tags of the value.
-      tags: boundedList(shortString, 17).exactOptional(),
+      // The placeholder of a load has its lease beside the tags of the value.
+      tags: boundedList(shortString, MAX_TAGS + 1).exactOptional(),
       expiresAt,
     }),
     z.object({ ...commonFields, increment: z.int(), min: z.int().exactOptional(), expiresAt }),

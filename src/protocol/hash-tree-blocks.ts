@@ -41,7 +41,9 @@ export const getBlockIndex = (seq: number, level: RangeLevel): number =>
 /** Whether the level exists and all sequence numbers of the block are safe integers. */
 export function isBlock(level: number, index: number): boolean {
   const shift = RANGE_SHIFTS[level];
-  return shift !== undefined && index >= 0 && index < 2 ** (53 - shift);
+  if (shift === undefined || index < 0) return false;
+  const firstSeq = index * 2 ** shift;
+  return firstSeq <= Number.MAX_SAFE_INTEGER;
 }
 
 /** `sum` is the first `SUM_BYTES` of the block's hash. */
@@ -49,28 +51,26 @@ type Block = RangeBlock & { readonly sum: Uint8Array };
 type Run = [Block, ...Block[]];
 
 /** Encodes blocks as `[writer id, level, first index, sums, ...]`. Adjacent blocks share one such group. */
-export const blockList = (writerId: Field<WriterId>): Field<readonly Block[]> =>
-  checked(
-    inList({
-      write(blocks, to) {
-        for (const run of splitIntoRuns(blocks)) {
-          const { level, index } = run[0];
-          writerId.write(run[0].writerId, to);
-          to.push(level, index, Buffer.concat(run.map(({ sum }) => sum)));
-        }
-      },
-      read(from) {
-        const blocks: Block[] = [];
-        while (from.hasMore) readRun(from, writerId, blocks);
-        return blocks;
-      },
-    }),
-    (blocks) =>
-      checkUnique(
-        blocks.map(({ writerId: name, level, index }) => `${name}/${level}/${index}`),
-        'a block',
-      ),
-  );
+export function blockList(writerIdField: Field<WriterId>): Field<readonly Block[]> {
+  const list = inList<readonly Block[]>({
+    write(blocks, to) {
+      for (const run of splitIntoRuns(blocks)) {
+        const { writerId, level, index } = run[0];
+        const sums = Buffer.concat(run.map(({ sum }) => sum));
+        writerIdField.write(writerId, to);
+        to.push(level, index, sums);
+      }
+    },
+    read(from) {
+      const blocks: Block[] = [];
+      while (from.hasMore) readRun(from, writerIdField, blocks);
+      return blocks;
+    },
+  });
+  return checked(list, (blocks) => checkUnique(blocks.map(toBlockId), 'a block'));
+}
+
+const toBlockId = ({ writerId, level, index }: Block): string => `${writerId}/${level}/${index}`;
 
 /**
  * Splits blocks into groups, keeping their order. The blocks of a group have the same writer id, the same
@@ -89,8 +89,8 @@ function splitIntoRuns(blocks: readonly Block[]): Run[] {
   return runs;
 }
 
-function readRun(from: FieldReader, name: Field<WriterId>, blocks: Block[]): void {
-  const writerId = name.read(from);
+function readRun(from: FieldReader, writerIdField: Field<WriterId>, blocks: Block[]): void {
+  const writerId = writerIdField.read(from);
   const level = uint.read(from);
   const first = uint.read(from);
   const sums = bytes.read(from);

@@ -20,21 +20,27 @@ export const SECRET_BYTES = 16;
  */
 const BODY_LENGTH = 64;
 const CHECKSUM_LENGTH = 4;
+/** Captures the address without the word `rumeur`, such as `s://host:port`, and the code after `#`. */
+const INVITATION = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/;
+
+const removeWhiteSpace = (text: string): string => text.replace(/\s/g, '');
 
 const computeChecksum = (body: string): string => computeDigest(body).slice(0, CHECKSUM_LENGTH);
 
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
 /** Whether the invitation is too short to be complete. */
-export const isTruncated = (invitation: string): boolean =>
-  (invitation.replace(/\s/g, '').split('#')[1] ?? '').length < BODY_LENGTH + CHECKSUM_LENGTH;
+export function isTruncated(invitation: string): boolean {
+  const [, code = ''] = removeWhiteSpace(invitation).split('#');
+  return code.length < BODY_LENGTH + CHECKSUM_LENGTH;
+}
 
 /** Returns `rumeur://host:port/#...`, or `rumeurs://...` for an `https://` URL. */
 export function formatInvitation({ url, key, secret }: ParsedInvitation): string {
-  const body = Buffer.concat([secret, key].map((part) => Buffer.from(part, 'base64url'))).toString(
-    'base64url',
-  );
-  return `${url.replace(/^http/, 'rumeur')}/#${body}${computeChecksum(body)}`;
+  const parts = [Buffer.from(secret, 'base64url'), Buffer.from(key, 'base64url')];
+  const body = Buffer.concat(parts).toString('base64url');
+  const address = url.replace(/^http/, 'rumeur');
+  return `${address}/#${body}${computeChecksum(body)}`;
 }
 
 /**
@@ -42,8 +48,8 @@ export function formatInvitation({ url, key, secret }: ParsedInvitation): string
  * @throws RumeurError `ARGUMENT_INVALID`. The error message never contains the secret.
  */
 export function parseInvitation(invitation: string): ParsedInvitation {
-  const [, address, code = ''] =
-    /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/.exec(invitation.replace(/\s/g, '')) ?? [];
+  const match = INVITATION.exec(removeWhiteSpace(invitation));
+  const [, address, code = ''] = match ?? [];
   const body = code.slice(0, BODY_LENGTH);
   if (code.length < BODY_LENGTH + CHECKSUM_LENGTH || address === undefined) {
     throw createInvalidError(

@@ -4,6 +4,10 @@ import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 export const PROTOCOL_MIN = 13;
 export const PROTOCOL_MAX = 13;
 
+export const MAX_UINT32 = 0xffff_ffff;
+/** One UTF-16 code unit takes at most this many bytes in UTF-8. */
+export const MAX_UTF8_EXPANSION = 3;
+
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config
  * restricts only local writes.
@@ -14,6 +18,8 @@ export const MAX_VALUE_BYTES = 8 * 2 ** 20;
 export const MAX_KEYS_BYTES = 2 ** 20;
 /** The maximum size of a text field, such as a name, URL or reason. */
 export const MAX_TEXT_BYTES = 1024;
+/** The maximum length of an encoded public key or signature. */
+export const MAX_KEY_TEXT_LENGTH = 200;
 /** The maximum number of stored buckets that one peer holds. */
 export const MAX_BUCKETS = 1024;
 /** The maximum number of labels in a member record. */

@@ -206,10 +206,10 @@ const QUOTAS = {
 
 type Quotas = Readonly<Record<keyof typeof QUOTAS, TokenBucket>>;
 
-const createQuotas = (now: number): Quotas =>
-  Object.fromEntries(
-    Object.entries(QUOTAS).map(([name, rate]) => [name, new TokenBucket(now, rate)]),
-  ) as Quotas;
+function createQuotas(now: number): Quotas {
+  const quotas = Object.entries(QUOTAS).map(([name, rate]) => [name, new TokenBucket(now, rate)]);
+  return Object.fromEntries(quotas) as Quotas;
+}
 
 export function openLink(
   id: LinkId,
@@ -277,15 +277,16 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
   const hello = link.hello;
   if (!hello) return [];
   const losers: Link[] = [];
-  for (const other of others) {
+  for (const existing of others) {
     // The two links lead to different processes of the remote peer. Keep the link that was opened later. The
     // order of the `hello` messages is unreliable, because the old process's `hello` may arrive last.
-    if (other.hello?.session !== hello.session) {
-      losers.push(other.openedAt > link.openedAt ? link : other);
-    } else if (other.direction !== link.direction) {
-      const kept = self < hello.peer ? 'out' : 'in';
-      const isLater = link.openedAt - other.openedAt > SAME_TIME_MS;
-      losers.push(isLater || link.direction === kept ? other : link);
+    if (existing.hello?.session !== hello.session) {
+      losers.push(existing.openedAt > link.openedAt ? link : existing);
+    } else if (existing.direction !== link.direction) {
+      const keptDirection = self < hello.peer ? 'out' : 'in';
+      const isLater = link.openedAt - existing.openedAt > SAME_TIME_MS;
+      const keepsNewLink = isLater || link.direction === keptDirection;
+      losers.push(keepsNewLink ? existing : link);
     } else if (link.direction === 'out') {
       losers.push(link);
     }
@@ -298,7 +299,7 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
  * because the older links may be half-open.
  */
 export const findNewestLink = (links: readonly Link[]): Link | undefined =>
-  links.reduce<Link | undefined>((best, link) => (best ? pickNewerLink(best, link) : link), undefined);
+  links.length > 0 ? links.reduce(pickNewerLink) : undefined;
 
 /** Returns `b` if both links were opened at the same time. */
 export const pickNewerLink = (a: Link, b: Link): Link => (a.openedAt > b.openedAt ? a : b);
@@ -317,11 +318,12 @@ export type HelloCheck =
 export function checkHello(hello: Hello, self: LocalIdentity): HelloCheck {
   const refuse = (code: string, reason: string): HelloCheck => ({ accept: false, self: false, code, reason });
   const [min, max] = hello.protocol;
-  if (max < self.protocol[0] || min > self.protocol[1]) {
+  const [ownMin, ownMax] = self.protocol;
+  if (max < ownMin || min > ownMax) {
     const theirs = `${min} to ${max}`;
     return refuse(
       'PROTOCOL_MISMATCH',
-      `the remote peer supports protocol ${theirs}, but this peer supports ${self.protocol[0]} to ${self.protocol[1]}`,
+      `the remote peer supports protocol ${theirs}, but this peer supports ${ownMin} to ${ownMax}`,
     );
   }
   if (hello.cluster !== self.cluster) {
@@ -347,6 +349,10 @@ const INITIAL_TIMEOUT_MS = 3_000;
  * long.
  */
 const MIN_TIMEOUT_MS = 1_000;
+/** The constants alpha, beta and K of RFC 6298, 2.3. */
+const MEAN_GAIN = 1 / 8;
+const DEVIATION_GAIN = 1 / 4;
+const TIMEOUT_DEVIATIONS = 4;
 
 /** Estimates the round-trip time of one link and derives a response timeout from it, as in RFC 6298. */
 class RttEstimator {
@@ -357,8 +363,9 @@ class RttEstimator {
   /** @param ms a round-trip time, measured while this process was not paused */
   addSample(ms: number): void {
     if (this.#isMeasured) {
-      this.#deviation += (Math.abs(this.#mean - ms) - this.#deviation) / 4;
-      this.#mean += (ms - this.#mean) / 8;
+      const error = ms - this.#mean;
+      this.#deviation += DEVIATION_GAIN * (Math.abs(error) - this.#deviation);
+      this.#mean += MEAN_GAIN * error;
     } else {
       this.#isMeasured = true;
       this.#mean = ms;
@@ -369,7 +376,7 @@ class RttEstimator {
   /** Returns the response timeout in milliseconds, at most `maxMs`. */
   timeoutMs(maxMs: number): number {
     const needed = this.#isMeasured
-      ? Math.max(MIN_TIMEOUT_MS, this.#mean + 4 * this.#deviation)
+      ? Math.max(MIN_TIMEOUT_MS, this.#mean + TIMEOUT_DEVIATIONS * this.#deviation)
       : INITIAL_TIMEOUT_MS;
     return Math.min(needed, maxMs);
   }

@@ -108,15 +108,11 @@ export const hasNewerStamps = (ours: MemberVersion, theirs: MemberVersion | unde
  * Hashes one member for the roster hash. Returns a 16-byte digest of its peer id, announcement number and
  * status timestamps.
  */
-export const hashMemberVersion = (version: MemberVersion): Buffer =>
-  digest128(
-    utf8(
-      [
-        version.peer,
-        ...[version.number, ...STATUS_FIELDS.map((field) => version[field])].map(stampToText),
-      ].join(':'),
-    ),
-  );
+export function hashMemberVersion(version: MemberVersion): Buffer {
+  const stamps = [version.number, ...STATUS_FIELDS.map((field) => version[field])];
+  const text = [version.peer, ...stamps.map(stampToText)].join(':');
+  return digest128(utf8(text));
+}
 
 /**
  * Merges two records of the same member. Keeps the later announcement, and the latest value of each status
@@ -129,11 +125,11 @@ export function mergeRecord(a: MemberRecord, b: MemberRecord): MemberRecord {
 
 /** Merges only the status timestamps: evicted, down, banned and readmitted. */
 export function mergeStatusStamps(record: MemberRecord, update: MemberVersion): MemberRecord {
-  const later = STATUS_FIELDS.filter((field) => update[field] > record[field]).map((field) => [
-    field,
-    update[field],
-  ]);
-  return later.length === 0 ? record : { ...record, ...(Object.fromEntries(later) as Partial<StatusStamps>) };
+  let merged = record;
+  for (const field of STATUS_FIELDS) {
+    if (update[field] > record[field]) merged = { ...merged, [field]: update[field] };
+  }
+  return merged;
 }
 
 /**
@@ -192,7 +188,8 @@ interface Location {
 export function isReplaced(former: Location, running: readonly Location[]): boolean {
   if (former.url !== null && running.some(({ url }) => url === former.url)) return true;
   const [namesake, another] = running.filter(({ name }) => name === former.name);
-  return namesake !== undefined && !another && (namesake.url === null || former.url === null);
+  if (!namesake || another) return false;
+  return namesake.url === null || former.url === null;
 }
 
 /**

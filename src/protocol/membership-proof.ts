@@ -7,15 +7,16 @@ import * as z from 'zod';
 import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
 import { failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../model/security/trust-store.js';
+import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 
 const digest = z.string().regex(DIGEST);
 const eviction = z.object({ subject: digest, kept: failFastList(digest) });
 const membershipProof = z.object({
-  key: z.string().max(200),
-  signature: z.string().max(200),
+  key: z.string().max(MAX_KEY_TEXT_LENGTH),
+  signature: z.string().max(MAX_KEY_TEXT_LENGTH),
   path: failFastList(z.string()),
   evictions: z.custom<Eviction[]>(
-    (list) => Array.isArray(list) && list.every((one) => eviction.safeParse(one).success),
+    (list) => Array.isArray(list) && list.every((item) => eviction.safeParse(item).success),
   ),
 });
 
@@ -32,8 +33,10 @@ const buildSignedText = (binding: string): string => `rumeur server\n${binding}`
  * Returns a cluster fingerprint with the local peer as its anchor. It includes the digest of each known
  * eviction, so that an evicted peer cannot hide its eviction from a client that has this fingerprint.
  */
-export const formatClusterFingerprint = ({ self, state }: TrustStore): string =>
-  ['cluster', self, ...new Set(state.evictions.map(getEvictionDigest))].join('.');
+export function formatClusterFingerprint({ self, state }: TrustStore): string {
+  const evictionDigests = new Set(state.evictions.map(getEvictionDigest));
+  return ['cluster', self, ...evictionDigests].join('.');
+}
 
 /** Returns the local peer's proof as JSON. The chain is empty if the peer does not know the anchor. */
 export function buildMembershipProof(trustStore: TrustStore, anchor: string, binding: string): string {
@@ -64,14 +67,16 @@ export function verifyMembershipProof(
     // A peer with the role `member` must not receive tokens, because it could use them at an admin.
     const isNext = admissions.add(
       record,
-      (by, one) => one.kind === 'admit' && !one.role && by === chain.at(-1),
+      (by, statement) => statement.kind === 'admit' && !statement.role && by === chain.at(-1),
     );
     // `add` also returns true for a repeated record, but does not store it again.
     const subject = admissions.records[chain.length - 1]?.statement.subject;
     if (!isNext || typeof subject !== 'string') return undefined;
     chain.push(subject);
   }
-  return chain.at(-1) === computeFingerprint(proof.key) ? { chain, evictions: proof.evictions } : undefined;
+  // The chain must end at the key that has signed the channel binding.
+  if (chain.at(-1) !== computeFingerprint(proof.key)) return undefined;
+  return { chain, evictions: proof.evictions };
 }
 
 /**
@@ -79,6 +84,7 @@ export function verifyMembershipProof(
  * invalidated. Peers apply the same rule in `TrustState`.
  */
 export const isChainEvicted = (chain: readonly string[], evictions: readonly Eviction[]): boolean =>
-  evictions.some(({ subject, kept }) =>
-    chain.some((key, at) => key === subject && !kept.includes(chain[at + 1] ?? '')),
-  );
+  chain.some((key, at) => {
+    const admitted = chain[at + 1] ?? '';
+    return evictions.some(({ subject, kept }) => subject === key && !kept.includes(admitted));
+  });

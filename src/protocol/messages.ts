@@ -24,6 +24,7 @@ import {
   MalformedMessage,
   bytes,
   type Field,
+  type FieldReader,
   listOf,
   bucket,
   checked,
@@ -69,24 +70,23 @@ import type { VersionVector } from '../model/vector/version-vector.js';
  * that no write occurs twice.
  */
 export const frames: Field<readonly Frame[]> = {
-  write: (list, to) => void to.push(list.map((frame) => frame.bytes)),
+  write: (list, to) => to.push(list.map((frame) => frame.bytes)),
   read(from) {
     const latest = new Map<WriterId, number>();
     let count = 0;
-    const next = (opened: Frame): Frame => {
+    const readFrame = (list: FieldReader): Frame => {
+      const opened = Frame.open(bytes.read(list));
       validateFrame(opened);
       count += opened.count;
       if (count > MAX_OPERATIONS) throw new MalformedMessage('message has too many writes');
-      if (opened.first <= (latest.get(opened.writerId) ?? 0)) {
+      const previousSeq = latest.get(opened.writerId) ?? 0;
+      if (opened.first <= previousSeq) {
         throw new MalformedMessage('frames are out of order');
       }
       latest.set(opened.writerId, opened.last);
       return opened;
     };
-    const frame: Field<Frame> = {
-      write: () => undefined,
-      read: (list) => next(Frame.open(bytes.read(list))),
-    };
+    const frame: Field<Frame> = { write: () => undefined, read: readFrame };
     return listOf(frame, MAX_OPERATIONS).read(from);
   },
 };
@@ -97,8 +97,8 @@ const byBucket = <T>(item: Field<T>): Field<readonly (readonly [BucketName, T])[
   uniqueList(pair(bucket, item), MAX_BUCKETS, 'a bucket', ([name]) => name);
 const eachMember = <T extends { readonly peer: string }>(item: Field<T>): Field<readonly T[]> =>
   uniqueList(item, MAX_MEMBERS, 'a member', (member) => member.peer);
-const eachWriterId = (name: Field<WriterId>, max: number): Field<readonly WriterId[]> =>
-  uniqueList(name, max, 'a writer id', (each) => each);
+const eachWriterId = (idField: Field<WriterId>, max: number): Field<readonly WriterId[]> =>
+  uniqueList(idField, max, 'a writer id', (id) => id);
 
 const vectors = byBucket(vector);
 /** The state of a bucket at the start of a repair. */
@@ -111,6 +111,10 @@ export interface RepairStart {
    */
   readonly consistentFrom?: number | undefined;
 }
+
+const repairStart = inList(
+  record<RepairStart>({ vector, gcWatermark: vector, consistentFrom: orElse(uint, undefined) }),
+);
 
 /** Marks one vector in a message as a patch against the previous vector sent on the link. */
 export interface PatchRef {
@@ -129,12 +133,13 @@ const withPatches = <T extends object>(fields: Field<T>) => withOptional(fields,
 
 const digest = record({ bucket, vectorHash: hash, stateHash: orNull(hash) });
 const address = record({ url: text, id: peer, name: text });
-const listedEntry = (name: Field<WriterId>) => record({ writerId: name, seq, stamp, key, check: uint32 });
+const listedEntry = (idField: Field<WriterId>) =>
+  record({ writerId: idField, seq, stamp, key, check: uint32 });
 
-const removal = (name: Field<WriterId>) => record({ writerId: name, seq, stamp, key, expiredAt: uint });
+const removal = (idField: Field<WriterId>) => record({ writerId: idField, seq, stamp, key, expiredAt: uint });
 const removalList = inList(
   record<RemovalList>({
-    removals: withWriterIds((name) => listOf(removal(name), MAX_REMOVALS)),
+    removals: withWriterIds((idField) => listOf(removal(idField), MAX_REMOVALS)),
     forgotten: record({ dots: vector, expiredUpTo: uint }),
   }),
 );
@@ -147,14 +152,14 @@ const statusStamps = {
   readmittedAt: compactStamp,
 };
 
-const memberRecord = (name: Field<WriterId>): Field<MemberRecord> =>
+const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
   withOptional(
     record<Omit<MemberRecord, 'copies' | 'labels' | 'isVacating'>>({
       peer,
       name: text,
       number: stamp,
-      writerIds: eachWriterId(name, MAX_MEMBER_WRITER_IDS),
-      vectors: byBucket(vectorField(name)),
+      writerIds: eachWriterId(idField, MAX_MEMBER_WRITER_IDS),
+      vectors: byBucket(vectorField(idField)),
       url: orNull(text),
       ...statusStamps,
     }),
@@ -169,7 +174,7 @@ const requestedWrites = uniqueList(
   record({ bucket, writerId, from: seq }),
   MAX_BUCKETS,
   'a writer id of a bucket',
-  (each) => `${each.bucket} ${each.writerId}`,
+  (row) => `${row.bucket} ${row.writerId}`,
 );
 
 /** The versions requested by a graft. Their number is limited, because the receiver reads them from disk. */
@@ -264,9 +269,7 @@ export const MESSAGE_TABLE = {
       request: uint,
       n: uint,
       blocks: indexList(MAX_BLOCKS),
-      start: orNull(
-        inList(record<RepairStart>({ vector, gcWatermark: vector, consistentFrom: orElse(uint, undefined) })),
-      ),
+      start: orNull(repairStart),
     }),
   ],
   listing: [
@@ -275,7 +278,9 @@ export const MESSAGE_TABLE = {
       request: uint,
       n: uint,
       bucket,
-      items: withWriterIds((name) => uniqueList(listedEntry(name), MAX_LISTED_ENTRIES, 'a dot', dotToText)),
+      items: withWriterIds((idField) =>
+        uniqueList(listedEntry(idField), MAX_LISTED_ENTRIES, 'a dot', dotToText),
+      ),
     }),
   ],
   answer: [
@@ -289,7 +294,10 @@ export const MESSAGE_TABLE = {
       members: eachMember(record({ peer, number: stamp, ...statusStamps })),
     }),
   ],
-  members: [21, withPatches(record({ records: withWriterIds((name) => eachMember(memberRecord(name))) }))],
+  members: [
+    21,
+    withPatches(record({ records: withWriterIds((idField) => eachMember(memberRecord(idField))) })),
+  ],
   have: [22, record({ buckets: vectors, onRequest: flag, lossTimeoutMs: uint })],
   graft: [23, record({ buckets: graftDots, eager: flag })],
   prune: [24, withOptional(record({ writerIds: eachWriterId(writerId, MAX_WRITER_IDS) }), { bucket })],

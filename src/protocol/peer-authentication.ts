@@ -14,6 +14,7 @@ import {
   parseAs,
   type StatementOf,
 } from '../model/security/trust-statement-schemas.js';
+import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
 export const MAX_SECRETS = 4;
@@ -26,8 +27,8 @@ export const MAX_HANDSHAKE_BYTES = 2 ** 18;
 const MAX_FORMATION_MS = 600_000;
 
 const proof = z.object({
-  key: z.string().max(200),
-  signature: z.string().max(200),
+  key: z.string().max(MAX_KEY_TEXT_LENGTH),
+  signature: z.string().max(MAX_KEY_TEXT_LENGTH),
   clock: z.int(),
   /** Evictions that the receiver may lack. See `applyAppeal`. */
   appeal: failFastList(z.string())
@@ -207,12 +208,16 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   const credential = findCredential(context, 'listener', key, claimed);
   const by = invited ? 'invitation' : yield* authorize(context, key, claimed, credential);
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
-  const result = toResult(key, by, yield* receive(profile));
+  const remoteProfile = yield* receive(profile);
+  const result = toResult(key, by, remoteProfile);
   const { welcome, root } = result.profile;
   if (invited && welcome?.admission !== undefined) {
     trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
   }
-  yield* admit(context, result, invited ? { url: invited.url, root } : credential && {});
+  let fields: AdmissionFields | undefined;
+  if (invited) fields = { url: invited.url, root };
+  else if (credential) fields = {};
+  yield* admit(context, result, fields);
   return result;
 }
 
@@ -224,17 +229,24 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   const { key } = yield* prove(context, 'listener', 'dialer');
   const claimed = yield* receive(claim);
   const { invitation } = claimed;
-  const rejection = invitation === undefined ? undefined : redeemer.redeem(invitation, key);
-  if (rejection) return yield* refuse(rejection);
-  const access = invitation === undefined ? undefined : redeemer.getAccess(invitation);
+  let access: PeerAccess | undefined;
+  if (invitation !== undefined) {
+    const rejection = redeemer.redeem(invitation, key);
+    if (rejection) return yield* refuse(rejection);
+    access = redeemer.getAccess(invitation);
+  }
+  // An admission without a role admits an admin.
   const role = access?.role === 'member' ? access.role : undefined;
   if (role && context.trustStore.state.getRole(key) === 'admin') return yield* refuse('demotion');
   if (role && claimed.mustStayAdmin) return yield* refuse('established');
   const credential = findCredential(context, 'dialer', key, claimed);
   const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
   yield JSON.stringify(buildClaim(context, 'listener', key));
-  const result = toResult(key, by, yield* receive(profile));
-  const fields = access ? { role, labels: access.labels, root: proposeRoot(context) } : credential && {};
+  const remoteProfile = yield* receive(profile);
+  const result = toResult(key, by, remoteProfile);
+  let fields: AdmissionFields | undefined;
+  if (access) fields = { role, labels: access.labels, root: proposeRoot(context) };
+  else if (credential) fields = {};
   const admission = yield* admit(context, result, fields);
   const welcome = access && { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context), welcome } satisfies PeerProfile);
@@ -264,7 +276,8 @@ function* prove(
   }
   const key = computeFingerprint(received.key);
   applyAppeal(context.trustStore, key, received.appeal ?? []);
-  return context.trustStore.state.isEvicted(key) ? yield* refuse('evicted') : { key, clock: received.clock };
+  if (context.trustStore.state.isEvicted(key)) return yield* refuse('evicted');
+  return { key, clock: received.clock };
 }
 
 /**
@@ -274,7 +287,8 @@ function* prove(
 function buildClaim(context: HandshakeContext, role: HandshakeRole, to: string): z.output<typeof claim> {
   const { state, self } = context.trustStore;
   const path = state.isMember(to) ? state.path(to, self) : [];
-  return { path: path.map(({ json }) => json), macs: [...context.macs(buildSignedText(context, role))] };
+  const macs = context.macs(buildSignedText(context, role));
+  return { path: path.map(({ json }) => json), macs: [...macs] };
 }
 
 /** A credential admits an admin, so a peer with the role `member` accepts none. */
@@ -288,9 +302,9 @@ function findCredential(
   if (context.trusts(key)) return 'config';
   // No constant-time comparison is needed. The MACs differ on every connection, and an attacker gets only one
   // attempt per connection.
-  return context.macs(buildSignedText(context, role)).some((mac) => macs.includes(mac))
-    ? 'secret'
-    : undefined;
+  const expectedMacs = context.macs(buildSignedText(context, role));
+  const knowsSecret = expectedMacs.some((mac) => macs.includes(mac));
+  return knowsSecret ? 'secret' : undefined;
 }
 
 function* authorize(
@@ -300,7 +314,9 @@ function* authorize(
   credential: 'config' | 'secret' | undefined,
 ): HandshakeSteps<HandshakeResult['by']> {
   if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
-  return trustStore.state.isMember(key) ? 'record' : (credential ?? (yield* refuse('stranger')));
+  if (trustStore.state.isMember(key)) return 'record';
+  if (credential) return credential;
+  return yield* refuse('stranger');
 }
 
 /** Returns the root that this peer proposes. Before its first admission, that is its own key. */
@@ -311,10 +327,12 @@ const proposeRoot = ({ trustStore: { state, self }, clock }: HandshakeContext): 
 function chooseRoot(context: HandshakeContext, theirs: PeerProfile): ClusterRoot | undefined {
   const own = proposeRoot(context);
   if (context.profile.temporary) return theirs.root;
-  return context.clock - own.at < MAX_FORMATION_MS && !theirs.temporary
-    ? findOldestRoot([own, theirs.root])
-    : own;
+  if (theirs.temporary) return own;
+  const isForming = context.clock - own.at < MAX_FORMATION_MS;
+  return isForming ? findOldestRoot([own, theirs.root]) : own;
 }
+
+type AdmissionFields = Partial<StatementOf<'admit'>>;
 
 /**
  * Signs the admission of the remote peer, if it needs one.
@@ -324,36 +342,41 @@ function chooseRoot(context: HandshakeContext, theirs: PeerProfile): ClusterRoot
 function* admit(
   context: HandshakeContext,
   { key, by, profile: theirs, isGuest }: HandshakeResult,
-  fields: Partial<StatementOf<'admit'>> | undefined,
+  fields: AdmissionFields | undefined,
 ): HandshakeSteps<string | undefined> {
   const { trustStore, clock } = context;
   const { cluster } = context.profile;
-  if (cluster !== null && (theirs.cluster ?? cluster) !== cluster) return yield* refuse('cluster');
+  const areBothNamed = cluster !== null && theirs.cluster !== null;
+  if (areBothNamed && theirs.cluster !== cluster) return yield* refuse('cluster');
   const { state } = trustStore;
-  if (isGuest) return state.isEvicted(key) ? yield* refuse('evicted') : undefined;
+  if (isGuest) {
+    if (state.isEvicted(key)) return yield* refuse('evicted');
+    return undefined;
+  }
   const root = fields?.root ?? chooseRoot(context, theirs);
   const adoptsRoot = state.getRole(key) === 'admin' && root !== undefined && root.key !== state.root?.key;
+  const isNewcomer = by !== 'record' && !state.isMember(key);
+  const isNeededForCredential = fields !== undefined && (isNewcomer || adoptsRoot);
   // A dialer with an invitation gets a new admission record even if its public key already belongs to a
   // member. This changes its labels, or reconnects two groups of members that an eviction has separated.
-  const isNeeded =
-    by === 'invitation' || (fields && (adoptsRoot || (by !== 'record' && !state.isMember(key))));
+  const isNeeded = by === 'invitation' || isNeededForCredential;
   const at = Math.max(clock, state.getInvitationTime(key) + 1);
   const record = isNeeded
     ? trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, at, ...fields, root })
     : undefined;
   // An eviction may have arrived during the handshake.
-  return trustStore.state.isMember(key) ? record : yield* refuse('evicted');
+  if (!trustStore.state.isMember(key)) return yield* refuse('evicted');
+  return record;
 }
 
-const toResult = (key: string, by: HandshakeResult['by'], theirs: PeerProfile): HandshakeResult => ({
-  key,
-  by,
-  profile: theirs,
-  ...(theirs.temporary && (by === 'secret' || by === 'config') && { isGuest: true }),
-});
+function toResult(key: string, by: HandshakeResult['by'], theirs: PeerProfile): HandshakeResult {
+  const result = { key, by, profile: theirs };
+  const isByCredential = by === 'secret' || by === 'config';
+  return theirs.temporary && isByCredential ? { ...result, isGuest: true } : result;
+}
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
-  [...trustStore.state.members].flatMap(([other, name]) => (other === key ? [] : name));
+  [...trustStore.state.members].filter(([memberKey]) => memberKey !== key).map(([, name]) => name);
 
 function* receive<T>(shape: z.ZodType<T>): HandshakeSteps<T> {
   const line = yield undefined;
@@ -384,11 +407,11 @@ function createRejectionError(
  * Creates the error for a joining peer whose clock is too far off. The handshake itself would succeed, but
  * the new member would be unable to write.
  */
-const createClockDriftError = (leadMs: number): RumeurError =>
-  new RumeurError(
-    'CLOCK_DRIFT',
-    `the local clock is ${Math.round(Math.abs(leadMs) / 1000)} s ${leadMs > 0 ? 'ahead of' : 'behind'} the inviting peer's clock`,
-    {
-      hint: 'correct the wrong clock (timedatectl set-ntp true) and join again; the invitation is still valid',
-    },
-  );
+function createClockDriftError(leadMs: number): RumeurError {
+  const seconds = Math.round(Math.abs(leadMs) / 1000);
+  const direction = leadMs > 0 ? 'ahead of' : 'behind';
+  const message = `the local clock is ${seconds} s ${direction} the inviting peer's clock`;
+  const hint =
+    'correct the wrong clock (timedatectl set-ntp true) and join again; the invitation is still valid';
+  return new RumeurError('CLOCK_DRIFT', message, { hint });
+}

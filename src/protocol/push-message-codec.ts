@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer';
 import { type Intervals, NO_INTERVALS, union } from '../model/base/intervals.js';
 import type { Frame } from './frame/frame.js';
-import { FIXED_HEADER_BYTES } from './frame/layout.js';
+import { FIXED_HEADER_BYTES, LENGTH_OFFSET, readUint32 } from './frame/layout.js';
 import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';
 import type { Push } from './messages.js';
@@ -29,19 +29,26 @@ export const countBytes = (frames: PushFrames): number => frames.reduce((sum, { 
 export function groupIntoPushes(frames: Iterable<Frame>): PushFrames[] {
   const pushes: [Frame, ...Frame[]][] = [];
   for (const frame of frames) {
-    const push = pushes.at(-1);
-    const previous = push?.at(-1);
-    const open = previous?.batch(previous.count - 1);
-    const isContinued = open !== undefined && open.first === frame.batch(0)?.first;
-    if (push && isContinued && push.length < MAX_PUSH_FRAMES) push.push(frame);
+    const current = pushes.at(-1);
+    if (current && belongsToPush(current, frame)) current.push(frame);
     else pushes.push([frame]);
   }
   return pushes;
 }
 
+/** Whether the frame continues the atomic batch at the end of a push message that still has room. */
+function belongsToPush(frames: PushFrames, frame: Frame): boolean {
+  if (frames.length >= MAX_PUSH_FRAMES) return false;
+  const previous = frames.at(-1) as Frame;
+  const lastBatch = previous.batch(previous.count - 1);
+  return lastBatch !== undefined && lastBatch.first === frame.batch(0)?.first;
+}
+
 export function encodePush(frames: PushFrames, hops: number): Uint8Array {
   const first = frames[0].withHops(hops);
-  return frames.length === 1 ? first : Buffer.concat([first, ...frames.slice(1).map(({ bytes }) => bytes)]);
+  if (frames.length === 1) return first;
+  const rest = frames.slice(1).map(({ bytes }) => bytes);
+  return Buffer.concat([first, ...rest]);
 }
 
 /** @throws MalformedMessage */
@@ -51,13 +58,17 @@ export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8A
   const frame = open(bytes.subarray(0, length));
   const moreFrames: Frame[] = [];
   let { count, last } = frame;
-  for (let at = length; at < bytes.length;) {
-    const next = open(bytes.subarray(at, at + readFrameLength(bytes, at)));
-    if (next.bucket !== frame.bucket || next.writerId !== frame.writerId || next.first <= last) {
+  let at = length;
+  while (at < bytes.length) {
+    const end = at + readFrameLength(bytes, at);
+    const next = open(bytes.subarray(at, end));
+    const hasSameSource = next.bucket === frame.bucket && next.writerId === frame.writerId;
+    if (!hasSameSource || next.first <= last) {
       throw new MalformedMessage('frames of a push must ascend and share a bucket and writer id');
     }
     count += next.count;
-    if (moreFrames.push(next) >= MAX_PUSH_FRAMES || count > MAX_OPERATIONS) {
+    moreFrames.push(next);
+    if (moreFrames.length >= MAX_PUSH_FRAMES || count > MAX_OPERATIONS) {
       throw new MalformedMessage('push has too many frames or writes');
     }
     last = next.last;
@@ -70,7 +81,6 @@ export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8A
 function readFrameLength(bytes: Uint8Array, at: number): number {
   const rest = bytes.length - at;
   if (rest <= FIXED_HEADER_BYTES) return rest;
-  let length = 0;
-  for (let i = 11; i >= 8; i--) length = 256 * length + (bytes[at + i] as number);
+  const length = readUint32(bytes, at + LENGTH_OFFSET);
   return Math.min(length, rest);
 }

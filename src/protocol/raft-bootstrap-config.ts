@@ -47,17 +47,16 @@ export interface BootstrapConfig {
 }
 
 const voter = record<Omit<Voter, 'replaces'>>({ peer, voterId: text, name: text, url: orNull(text) });
+const distinctVoters = uniqueList(voter, MAX_VOTERS, 'a voter', (listed) => listed.peer);
+const voters = checked(distinctVoters, ({ length }) => {
+  if (length === 0) throw new MalformedMessage('bootstrap config must have at least one voter');
+});
 
 export const bootstrapConfig = inList<BootstrapConfig>(
   withOptional(
     record<Omit<BootstrapConfig, 'baseIndex' | 'tokenOffset'>>({
       writerId,
-      voters: checked(
-        uniqueList(voter, MAX_VOTERS, 'a voter', (one) => one.peer),
-        ({ length }) => {
-          if (length === 0) throw new MalformedMessage('bootstrap config must have at least one voter');
-        },
-      ),
+      voters,
       recoveries: listOf(record({ id: text, upTo: uint }), MAX_RECOVERIES),
     }),
     { baseIndex: uint, tokenOffset: uint },

@@ -52,7 +52,7 @@ export function mapVectors(
     case 'members':
       return {
         ...message,
-        records: message.records.map((one) => ({ ...one, vectors: mapAll(one.vectors) })),
+        records: message.records.map((record) => ({ ...record, vectors: mapAll(record.vectors) })),
       };
   }
 }

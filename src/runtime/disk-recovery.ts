@@ -80,7 +80,8 @@ export class DiskRecovery {
   failed(error: RumeurError, now: number, wall: number): RecoveryAction {
     // Back off if the disk fails again soon after recovering, because the peer needs a new writer id each
     // time it reopens the store.
-    this.#attempts = now - this.#begunAt < HEALTHY_MS ? this.#attempts + 1 : 0;
+    const wasHealthy = now - this.#begunAt >= HEALTHY_MS;
+    this.#attempts = wasHealthy ? 0 : this.#attempts + 1;
     this.#error = error;
     this.#since = wall;
     return this.#perform({ kind: 'close' });
@@ -133,8 +134,10 @@ export class DiskRecovery {
    */
   #canBegin(space: DiskSpace | undefined): boolean {
     if (!space) return true;
-    const hasSpace = space.freeBytes >= Math.min(MIN_FREE_BYTES, space.totalBytes * MIN_FREE_SHARE);
-    return space.isWritable && (hasSpace || !this.#isFull);
+    if (!space.isWritable) return false;
+    // Free space matters only if the lack of it caused the failure.
+    if (!this.#isFull) return true;
+    return space.freeBytes >= Math.min(MIN_FREE_BYTES, space.totalBytes * MIN_FREE_SHARE);
   }
 
   get #isFull(): boolean {
@@ -144,7 +147,7 @@ export class DiskRecovery {
   /** Runs the first attempt immediately, and later attempts after 1, 2, 4 seconds and so on. */
   #waitBefore(action: RecoveryAction): RecoveryAction {
     if (this.#attempts === 0) return this.#perform(action);
-    const maxWaitMs = MAX_WAIT_MS[this.#isFull ? 'full' : 'failed'];
+    const maxWaitMs = this.#isFull ? MAX_WAIT_MS.full : MAX_WAIT_MS.failed;
     const waitMs = getBackoffMs({ firstMs: 1000, maxMs: maxWaitMs }, this.#attempts);
     return this.#wait(waitMs, action);
   }

@@ -15,7 +15,9 @@ export interface JsHeap {
   collect(): Promise<void>;
 }
 
-const MIB = 2 ** 20;
+export const MIB = 2 ** 20;
+/** The size of V8's young generation, in semi-spaces. */
+const YOUNG_SEMI_SPACES = 3;
 /** With V8's default sizes, the old generation is at least this fraction of the whole heap. */
 const DEFAULT_OLD_SHARE = 0.95;
 /** The fraction of the memory that the heap may use on Bun. V8 chooses the same by default. */
@@ -60,7 +62,9 @@ export const processHeap: JsHeap = {
 function readHeapLimit(): number {
   if (!('bun' in process.versions)) return getHeapStatistics().heap_size_limit;
   // Bun has no heap limit, and reports a number that grows with its memory use.
-  return BUN_HEAP_SHARE * Math.min(totalmem(), process.constrainedMemory() || Infinity);
+  // `constrainedMemory` returns 0 if the process has no limit.
+  const processLimit = process.constrainedMemory() || Infinity;
+  return BUN_HEAP_SHARE * Math.min(totalmem(), processLimit);
 }
 
 /**
@@ -69,13 +73,15 @@ function readHeapLimit(): number {
  * @param flags the Node.js command-line flags; if a flag is repeated, the last occurrence wins
  * @param workerMib the limit of a worker thread; `--max-old-space-size` overrides it
  */
-export function findOldGenerationLimit(flags: string, heapBytes: number, workerMib?: number): number {
+export function findOldGenerationLimit(flags: string, heapBytes: number, workerMib = 0): number {
   const readFlag = (space: string): number => {
-    const matches = [...flags.matchAll(new RegExp(`--max[-_]${space}[-_]space[-_]size=(\\d+)`, 'g'))];
-    return Number(matches.at(-1)?.[1] ?? 0) * MIB;
+    // V8 accepts both dashes and underscores in the name of a flag.
+    const pattern = new RegExp(`--max[-_]${space}[-_]space[-_]size=(\\d+)`, 'g');
+    const lastMatch = [...flags.matchAll(pattern)].at(-1);
+    return lastMatch ? Number(lastMatch[1]) * MIB : 0;
   };
-  const configured = readFlag('old') || (workerMib ?? 0) * MIB;
+  const configured = readFlag('old') || workerMib * MIB;
   if (configured > 0 && configured < heapBytes) return configured;
-  // The young generation is three times the semi-space size.
-  return Math.floor(Math.min(heapBytes - 3 * readFlag('semi'), DEFAULT_OLD_SHARE * heapBytes));
+  const youngBytes = YOUNG_SEMI_SPACES * readFlag('semi');
+  return Math.floor(Math.min(heapBytes - youngBytes, DEFAULT_OLD_SHARE * heapBytes));
 }

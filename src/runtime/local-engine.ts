@@ -13,12 +13,12 @@ import type { ReplicaCore } from '../replica/core/replica-core.js';
 import type { CellUpdate, ChangeList, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import { ConsensusState } from './inspection/consensus-state.js';
 import type { Engine, EngineListener, ReadableState } from './replica-engine-interface.js';
-import type { Incarnation } from './replica-instance.js';
+import type { Incarnation } from './incarnation.js';
 import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';
 import { listUserBuckets } from './inspection/bucket-status.js';
 import { closedError, type ReplicaLoop } from './replica-loop.js';
-import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
+import type { ReplicaRequest, ReplyTo } from './pending-requests.js';
 import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
 import { createNotServingError } from '../model/placement/not-serving-error.js';
 import { toUserName } from '../model/placement/stored-names.js';
@@ -152,7 +152,9 @@ export class LocalEngine implements Engine {
     if (!loop) return Promise.reject(this.failure ?? closedError());
     if (this.writeRefusal && ops.length > 0) return Promise.reject(this.writeRefusal);
     const after = this.#dependencies.size > 0 ? this.#dependencies.get(bucket) : undefined;
-    return loop.writeAndMap(bucket, after ? ops.map((op) => Object.assign({}, op, { after })) : ops, map);
+    if (!after) return loop.writeAndMap(bucket, ops, map);
+    const dependentOps = ops.map((op) => Object.assign({}, op, { after }));
+    return loop.writeAndMap(bucket, dependentOps, map);
   }
 
   writeDespiteRefusal(bucket: BucketName, ops: readonly LocalOp[]): Promise<void> {
@@ -225,9 +227,15 @@ export class LocalEngine implements Engine {
 }
 
 /** Whether readers can notice the change. */
-const isVisible = (change: CellUpdate): boolean =>
-  !isGarbageCollection(change) && (change.cell.some(hasValue) || change.before.some(hasValue));
+function isVisible(change: CellUpdate): boolean {
+  if (isGarbageCollection(change)) return false;
+  return change.cell.some(hasValue) || change.before.some(hasValue);
+}
 
 /** Whether the change only removes an expired value. */
-const isGarbageCollection = ({ entry, cell, from }: CellUpdate): boolean =>
-  !from && !isLive(entry) && hasValue(entry) && !cell.includes(entry);
+function isGarbageCollection({ entry, cell, from }: CellUpdate): boolean {
+  // Each peer collects its own garbage.
+  if (from) return false;
+  const hasTtl = !isLive(entry) && hasValue(entry);
+  return hasTtl && !cell.includes(entry);
+}

@@ -2,21 +2,25 @@ import { type Logger, pino } from 'pino';
 import type { LogConfig } from '../config/config.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 
+const STDERR_FD = 2;
+
 /**
  * Creates a peer's logger. It writes to stderr, because stdout is for results. The default format is pretty
  * on a terminal, and JSON lines elsewhere.
  */
 export async function createLogger(name: string, config: LogConfig): Promise<Logger> {
-  const isPretty = config.format === 'pretty' || (config.format === undefined && process.stderr.isTTY);
-  const stream = isPretty
-    ? (await import('pino-pretty')).default({
-        destination: 2,
-        sync: true,
-        colorize: process.stderr.isTTY,
-        ignore: 'pid,hostname,name,event',
-      })
-    : pino.destination({ dest: 2, sync: true });
-  return pino({ name, level: config.level }, stream);
+  const { isTTY } = process.stderr;
+  const options = { name, level: config.level };
+  const isPretty = config.format === undefined ? isTTY : config.format === 'pretty';
+  if (!isPretty) return pino(options, pino.destination({ dest: STDERR_FD, sync: true }));
+  const { default: pretty } = await import('pino-pretty');
+  const stream = pretty({
+    destination: STDERR_FD,
+    sync: true,
+    colorize: isTTY,
+    ignore: 'pid,hostname,name,event',
+  });
+  return pino(options, stream);
 }
 
 export function writeLogEvent(logger: Logger, { level, event, message, fields }: LogEvent): void {

@@ -8,7 +8,7 @@ import {
 } from '../model/heap-pressure-levels.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Store } from '../storage/store-types.js';
-import type { JsHeap } from './js-heap.js';
+import { type JsHeap, MIB } from './js-heap.js';
 
 /**
  * The heap usage at which each memory state begins. Each value is an offset from `limits.heapPercent`, in
@@ -122,17 +122,15 @@ export class MemoryMonitor {
   /** Recomputes the memory state from the size of the store's index. This method makes no system call. */
   update(): void {
     const used = this.#usedBytes;
-    const rank = MEMORY_STATES.indexOf(this.state);
-    const state = MEMORY_STATES.findLast(
-      (one, i) => used >= this.#toBytes(THRESHOLDS[one] - (i <= rank ? HYSTERESIS : 0)),
-    ) as MemoryState;
+    const state = this.#findState(used);
     if (state !== this.state) {
       this.state = state;
       this.#scheduleMeasurement();
       this.#options.onChange(buildStateEvent(this.status));
     }
     const growth = used - this.#measuredBytes;
-    const next = THRESHOLDS[state === 'ok' || state === 'warning' ? 'full' : 'critical'];
+    const acceptsNewKeys = state === 'ok' || state === 'warning';
+    const next = acceptsNewKeys ? THRESHOLDS.full : THRESHOLDS.critical;
     const mayReachNext = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(next);
     if (mayReachNext && growth >= MIN_GROWTH_POINTS * this.#pointBytes) void this.#collect();
     // A compaction rewrites the whole log, which is expensive. Start one only if the memory that it would
@@ -142,6 +140,15 @@ export class MemoryMonitor {
       this.#toBytes(THRESHOLDS.warning) - used,
     );
     if (this.#store.reclaimableBytes >= minReclaimBytes) void this.#compact();
+  }
+
+  #findState(usedBytes: number): MemoryState {
+    const currentRank = MEMORY_STATES.indexOf(this.state);
+    const reached = MEMORY_STATES.findLast((state, rank) => {
+      const margin = rank <= currentRank ? HYSTERESIS : 0;
+      return usedBytes >= this.#toBytes(THRESHOLDS[state] - margin);
+    });
+    return reached ?? 'ok';
   }
 
   #scheduleMeasurement(): void {
@@ -185,9 +192,8 @@ export class MemoryMonitor {
  * the initial memory state. Call it after loading the store.
  */
 export async function settleHeap(heap: JsHeap, heapPercent: number): Promise<void> {
-  if (heap.readUsedBytes() >= ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100) {
-    await heap.collect();
-  }
+  const warningBytes = ((heapPercent + THRESHOLDS.warning) * heap.maxBytes) / 100;
+  if (heap.readUsedBytes() >= warningBytes) await heap.collect();
 }
 
 /**
@@ -201,9 +207,8 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
   return async (indexBytes) => {
     // Use the larger of the measured and the estimated size. The measurement misses the newest keys, which
     // are still in V8's young generation.
-    if (Math.max(heap.readUsedBytes(), otherBytes + indexBytes) < toBytes(OPEN_THRESHOLD + HYSTERESIS)) {
-      return;
-    }
+    const usedBytes = Math.max(heap.readUsedBytes(), otherBytes + indexBytes);
+    if (usedBytes < toBytes(OPEN_THRESHOLD + HYSTERESIS)) return;
     await heap.collect();
     otherBytes = heap.readUsedBytes() - indexBytes;
     if (otherBytes + indexBytes < toBytes(OPEN_THRESHOLD)) return;
@@ -227,4 +232,4 @@ function buildStateEvent({ state, ...fields }: MemoryStatus): LogEvent {
   return { level: state === 'warning' ? 'warn' : 'error', event, message, fields };
 }
 
-const toMib = (bytes: number): number => Math.round(bytes / 2 ** 20);
+const toMib = (bytes: number): number => Math.round(bytes / MIB);

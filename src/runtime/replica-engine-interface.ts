@@ -17,7 +17,7 @@ import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../replica/state/store-interface.js';
 import type { ReplicaInspector, ReplicationStatus } from './inspection/replica-inspector.js';
-import type { ReplicaRequest, ReplyTo } from './loop-queues.js';
+import type { ReplicaRequest, ReplyTo } from './pending-requests.js';
 import type { ConsensusState } from './inspection/consensus-state.js';
 import type { Stamp } from '../model/timestamp.js';
 

@@ -21,7 +21,8 @@ import type { Store } from '../storage/store-types.js';
 import type { Transport } from '../net/transport.js';
 import { DiskBacklog } from './disk-backlog.js';
 import { buildSlowDiskEvent, stalledError } from './disk-failure-messages.js';
-import { Inbox, PendingRequests, type ReplicaRequest, type ReplyTo } from './loop-queues.js';
+import { Inbox } from './inbox.js';
+import { PendingRequests, type ReplicaRequest, type ReplyTo } from './pending-requests.js';
 import type { MemoryMonitor } from './memory-monitor.js';
 
 /** Creates the error for a call to a closed peer. */
@@ -32,6 +33,8 @@ export const closedError = (): RumeurError =>
 const OVERDUE_MS = 50;
 /** How long the loop runs before it yields to timers and sockets. */
 const SLICE_MS = 8;
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** A disk stall, which temporarily blocks writes. */
 export interface Stall {
@@ -103,7 +106,9 @@ export class ReplicaLoop {
     this.#backlog = new DiskBacklog(storage, {
       drained: () => this.#resume(),
       slow: (ms) => this.#stall(ms),
-      caughtUp: () => (this.#stalled = undefined),
+      caughtUp: () => {
+        this.#stalled = undefined;
+      },
     });
     // Listen for store failures even when no caller is waiting for the disk, because writes must not be
     // acknowledged after the store has failed.
@@ -250,9 +255,13 @@ export class ReplicaLoop {
     if (state !== this.#replica.core.memory) return { kind: 'memory', state };
     const dueAt = Math.max(this.#wakeAt, this.#wokenAt);
     const isOverdue = this.#isDue() && performance.now() - dueAt > OVERDUE_MS;
-    const input = (isOverdue ? undefined : this.#inbox.take()) ?? (this.#isDue() ? WAKE : undefined);
-    if (input === WAKE) this.#wokenAt = performance.now();
-    return input;
+    if (!isOverdue) {
+      const queued = this.#inbox.take();
+      if (queued) return queued;
+    }
+    if (!this.#isDue()) return undefined;
+    this.#wokenAt = performance.now();
+    return WAKE;
   }
 
   #now(): Now {
@@ -274,10 +283,11 @@ export class ReplicaLoop {
    * is simply set again. That is cheaper than resetting the timer after every `ReplicaInput`.
    */
   #setTimer(): void {
-    if (this.#failure || !this.#transport || this.#timerDueAt <= this.#wakeAt) return;
+    if (this.#failure || !this.#transport) return;
+    if (this.#timerDueAt <= this.#wakeAt) return;
     clearTimeout(this.#timer);
     const now = performance.now();
-    const delay = Math.min(Math.max(1, this.#wakeAt - now), 2 ** 31 - 1);
+    const delay = Math.min(Math.max(1, this.#wakeAt - now), MAX_TIMER_MS);
     this.#timerDueAt = now + delay;
     this.#timer = setTimeout(() => {
       this.#timerDueAt = Infinity;
@@ -319,7 +329,10 @@ export class ReplicaLoop {
     const group = this.#requests.recordOutcomes(written);
     if (!group) return;
     const { durability } = this.#options;
-    if (durability === 'memory') return this.#requests.settle(group);
+    if (durability === 'memory') {
+      this.#requests.settle(group);
+      return;
+    }
     const durable = durability === 'fsync' ? this.#storage.flushed() : this.#storage.committed();
     durable.then(
       () => this.#requests.settle(group),

@@ -10,7 +10,7 @@ import {
 } from './disk-failure-messages.js';
 import type { Config } from '../config/config.js';
 import type { InitialStore, StoreOpener } from './store-opener.js';
-import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './replica-instance.js';
+import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from './incarnation.js';
 import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.js';
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
 
@@ -65,12 +65,14 @@ export class Supervisor {
   constructor(first: InitialStore, options: SupervisorOptions) {
     this.#options = options;
     const handle: StoreHandle = { closeReason: undefined };
-    this.#sizes = ('storage' in first ? first.storage : first.store).sizes();
     if ('storage' in first) {
-      this.incarnation = this.#running = this.#begin(first.storage, handle);
+      this.#sizes = first.storage.sizes();
+      this.#running = this.#begin(first.storage, handle);
+      this.incarnation = this.#running;
       return;
     }
     const { store, stored, failure } = first;
+    this.#sizes = store.sizes();
     this.#store = store;
     this.incarnation = createReadOnlyIncarnation(options, stored, store.view, handle, failure);
     options.onLog(buildFailureEvent(failure));
@@ -78,11 +80,11 @@ export class Supervisor {
   }
 
   get disk(): DiskState {
-    const { error, since } = this.#recovery.error
-      ? this.#recovery
-      : (this.#running?.loop.stalled ?? NO_ERROR);
+    const stall = this.#running?.loop.stalled ?? NO_ERROR;
+    const { error, since } = this.#recovery.error ? this.#recovery : stall;
     if (!this.incarnation.handle.closeReason) {
-      this.#sizes = (this.#running ?? this.#store)?.sizes() ?? this.#sizes;
+      const openStore = this.#running ?? this.#store;
+      this.#sizes = openStore?.sizes() ?? this.#sizes;
     }
     return { error, since, sizes: this.#sizes, salvaged: this.#salvaged };
   }
@@ -137,7 +139,8 @@ export class Supervisor {
   async #run(first: RecoveryAction): Promise<void> {
     let action: RecoveryAction | undefined = first;
     while (action && !this.#closed) {
-      action = this.#recovery.next(await this.#perform(action), performance.now());
+      const outcome = await this.#perform(action);
+      action = this.#recovery.next(outcome, performance.now());
     }
   }
 
@@ -173,11 +176,13 @@ export class Supervisor {
 
   async #releaseStore(): Promise<void> {
     const former = this.#running ?? this.#store;
-    if (this.#running ?? this.#store?.stored) this.#formerBytes = this.#sizes?.fileBytes ?? 0;
+    const hadFiles = this.#running !== undefined || this.#store?.stored !== undefined;
+    if (hadFiles) this.#formerBytes = this.#sizes?.fileBytes ?? 0;
     if (this.#running) {
       this.#stopping = Promise.all([this.#stopping, this.#running.stop()]).then(() => undefined);
     }
-    this.#running = this.#store = undefined;
+    this.#running = undefined;
+    this.#store = undefined;
     try {
       await former?.close();
     } catch (thrown) {
@@ -188,10 +193,8 @@ export class Supervisor {
   }
 
   async #open(): Promise<void> {
-    const store = await this.#options.opener.open(
-      this.#formerBytes,
-      this.incarnation.failure?.code === 'IN_USE',
-    );
+    const hasRunningCopy = this.incarnation.failure?.code === 'IN_USE';
+    const store = await this.#options.opener.open(this.#formerBytes, hasRunningCopy);
     this.#formerBytes = 0;
     this.#store = store;
     const { failure } = this.incarnation;
@@ -221,10 +224,9 @@ export class Supervisor {
       throw error;
     }
     // If the reopened store was empty, `handle` still belongs to the failed store, so create a new handle.
-    this.incarnation = this.#running = this.#begin(
-      storage,
-      handle.closeReason ? { closeReason: undefined } : handle,
-    );
+    const openHandle = handle.closeReason ? { closeReason: undefined } : handle;
+    this.#running = this.#begin(storage, openHandle);
+    this.incarnation = this.#running;
     this.#options.onLog(buildResumedEvent(failure, this.#options.wallClock() - this.#recovery.since));
   }
 

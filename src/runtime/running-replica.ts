@@ -5,17 +5,12 @@ import type { StoreView } from '../replica/state/store-interface.js';
 import type { Store, StoreSizes } from '../storage/store-types.js';
 import { type LinkServer, SocketIoTransport } from '../net/socket-io-transport.js';
 import type { TransportWrapper, TransportFactory, Transport, TransportEvents } from '../net/transport.js';
-import {
-  type StoreHandle,
-  type Incarnation,
-  type IncarnationOptions,
-  createReplica,
-} from './replica-instance.js';
+import { type StoreHandle, type Incarnation, type IncarnationOptions, createReplica } from './incarnation.js';
 import type { SalvageResult } from './disk-failure-messages.js';
 import { processHeap } from './js-heap.js';
 import { type LoopOptions, ReplicaLoop } from './replica-loop.js';
 import { MemoryMonitor } from './memory-monitor.js';
-import { replaySalvage } from './submit-salvaged-writes.js';
+import { replaySalvage } from './replay-salvage.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
 import type { TableRegistry } from '../model/base/table-size-metrics.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';

@@ -52,8 +52,12 @@ export class ConfiguredStoreOpener implements StoreOpener {
       hasRunningCopy: hasRunningCopy && this.#claimNewIdentity(),
       isUnreliable: this.#isUnreliable,
       onCorruption: (error) => this.#onLog(buildCorruptionEvent(dataDir, error)),
-      onUnreliable: () => (this.#isUnreliable = true),
-      onBegun: () => (this.#isUnreliable = false),
+      onUnreliable: () => {
+        this.#isUnreliable = true;
+      },
+      onBegun: () => {
+        this.#isUnreliable = false;
+      },
       checkMemory: createLoadCheck(processHeap, limits.heapPercent),
     });
     await settleHeap(processHeap, limits.heapPercent);

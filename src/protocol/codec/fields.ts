@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_UINT32, MAX_VALUE_BYTES } from '../limits.js';
 import {
   type BucketName,
   isId,
@@ -34,10 +34,9 @@ const isPrintable = (text: string): boolean => text.search(UNPRINTABLE) < 0;
 function clipText(long: string): string {
   const text = long.toWellFormed().replace(UNPRINTABLE, ' ');
   if (Buffer.byteLength(text) <= MAX_TEXT_BYTES) return text;
-  return Buffer.from(text)
-    .subarray(0, MAX_TEXT_BYTES)
-    .toString()
-    .replace(/\ufffd+$/, '');
+  const clipped = Buffer.from(text).toString('utf8', 0, MAX_TEXT_BYTES);
+  // A character that was cut in two decodes as U+FFFD.
+  return clipped.replace(/\ufffd+$/, '');
 }
 
 /**
@@ -82,7 +81,7 @@ export interface Field<T> {
  * @param parse validates the element and converts it to the value
  */
 const scalar = <T>(parse: (element: unknown) => T): Field<T> => ({
-  write: (value, to) => void to.push(value),
+  write: (value, to) => to.push(value),
   read: (from) => parse(from.next()),
 });
 
@@ -114,7 +113,7 @@ export const uint = scalar((element) => {
 
 /** An unsigned integer of 32 bits. */
 export const uint32 = checked(uint, (number) => {
-  if (number > 0xffff_ffff) throw new MalformedMessage('expected a 32-bit integer');
+  if (number > MAX_UINT32) throw new MalformedMessage('expected a 32-bit integer');
 });
 
 export const seq = checked(uint, (number) => {
@@ -131,7 +130,7 @@ export const stamp = scalar((element): Stamp => {
 
 /** A timestamp that is usually zero. Zero is encoded in one byte instead of nine. */
 export const compactStamp: Field<Stamp> = {
-  write: (value, to) => void to.push(value === STAMP_ZERO ? 0 : value),
+  write: (value, to) => to.push(value === STAMP_ZERO ? 0 : value),
   read: (from) => stamp.read(from),
 };
 
@@ -172,13 +171,16 @@ export const text = checked(shortText, (value) => {
 
 /** A human-readable message. Unprintable characters are replaced with spaces. */
 export const reason: Field<string> = {
-  write: (value, to) => void to.push(clipText(value)),
+  write: (value, to) => to.push(clipText(value)),
   read: (from) => clipText(shortText.read(from)),
 };
 
 /** Encodes `null` as nil. */
 export const orNull = <T>(field: Field<T>): Field<T | null> => ({
-  write: (value, to) => (value === null ? void to.push(null) : field.write(value, to)),
+  write(value, to) {
+    if (value === null) to.push(null);
+    else field.write(value, to);
+  },
   read: (from) => (from.skipNil() ? null : field.read(from)),
 });
 
@@ -187,8 +189,14 @@ export const orNull = <T>(field: Field<T>): Field<T | null> => ({
  * A later protocol version can therefore append a field to any message.
  */
 export const orElse = <T, E>(field: Field<T>, otherwise: E): Field<T | E> => ({
-  write: (value, to) => (value === undefined ? void to.push(undefined) : field.write(value as T, to)),
-  read: (from) => (from.hasMore && !from.skipNil() ? field.read(from) : otherwise),
+  write(value, to) {
+    if (value === undefined) to.push(undefined);
+    else field.write(value as T, to);
+  },
+  read(from) {
+    if (!from.hasMore || from.skipNil()) return otherwise;
+    return field.read(from);
+  },
 });
 
 /** Removes the absent optional fields from the end of a list. MessagePack encodes the others as nil. */
@@ -198,14 +206,14 @@ export function trimAbsent(list: unknown[]): unknown[] {
 }
 
 /**
- * Appends optional fields, in the order of `members`. If the sender omits one, the decoded object does not have
- * that property.
+ * Appends optional fields, in the order of `properties`. If the sender omits one, the decoded object does not
+ * have that property.
  */
 export const withOptional = <T extends object, O extends object>(
   fields: Field<T>,
-  members: { readonly [K in keyof O]: Field<O[K]> },
+  properties: { readonly [K in keyof O]: Field<O[K]> },
 ): Field<T & Readonly<Partial<O>>> => {
-  const optional = Object.entries<Field<unknown>>(members).map(
+  const optional = Object.entries<Field<unknown>>(properties).map(
     ([name, field]) => [name, orElse(field, undefined)] as const,
   );
   return {
@@ -224,11 +232,11 @@ export const withOptional = <T extends object, O extends object>(
   };
 };
 
-/** Encodes the properties of an object as consecutive elements, in the order of `members`. */
-export function record<T extends object>(members: {
+/** Encodes the properties of an object as consecutive elements, in the order of `properties`. */
+export function record<T extends object>(properties: {
   readonly [K in keyof T]-?: Field<T[K]>;
 }): Field<Readonly<T>> {
-  const fields = Object.entries(members) as [keyof T, Field<T[keyof T]>][];
+  const fields = Object.entries(properties) as [keyof T, Field<T[keyof T]>][];
   return {
     write(value, to) {
       for (const [name, field] of fields) field.write(value[name], to);
@@ -263,7 +271,7 @@ export const inList = <T>(field: Field<T>): Field<T> => ({
 export const listOf = <T>(item: Field<T>, max: number): Field<readonly T[]> =>
   inList({
     write(items, to) {
-      for (const each of items) item.write(each, to);
+      for (const value of items) item.write(value, to);
     },
     read(from) {
       const items: T[] = [];
@@ -296,14 +304,16 @@ export function checkUnique(names: readonly string[], label: string): void {
 const deltaEncoded = (max: number): Field<readonly number[]> => {
   const steps = listOf(uint, max);
   return {
-    write: (numbers, to) =>
-      steps.write(
-        numbers.map((number, i) => number - (numbers[i - 1] ?? 0)),
-        to,
-      ),
+    write(numbers, to) {
+      const differences = numbers.map((number, i) => number - (numbers[i - 1] ?? 0));
+      steps.write(differences, to);
+    },
     read(from) {
       let last = 0;
-      return steps.read(from).map((step) => (last += step));
+      return steps.read(from).map((step) => {
+        last += step;
+        return last;
+      });
     },
   };
 };
@@ -312,7 +322,8 @@ const deltaEncoded = (max: number): Field<readonly number[]> => {
 export const indexList = (max: number): Field<readonly number[]> =>
   checked(deltaEncoded(max), (numbers) => {
     const isAscending = numbers.every((number, i) => i === 0 || number > (numbers[i - 1] as number));
-    if (!isAscending || (numbers.at(-1) ?? 0) >= max) throw new MalformedMessage('invalid list of indexes');
+    const highest = numbers.at(-1) ?? 0;
+    if (!isAscending || highest >= max) throw new MalformedMessage('invalid list of indexes');
   });
 
 /** A set of intervals, encoded as `[lo, length - 1, gap, length - 1, ...]`. */
@@ -321,13 +332,15 @@ const intervals: Field<Intervals> = checked(deltaEncoded(MAX_ELEMENTS), (set) =>
 });
 
 /** A version vector, encoded as `[writer id, intervals, writer id, intervals, ...]`. */
-export const vectorField = (name: Field<WriterId>): Field<VersionVector> => {
-  const list = listOf(pair(name, intervals), MAX_ELEMENTS);
+export const vectorField = (idField: Field<WriterId>): Field<VersionVector> => {
+  const list = listOf(pair(idField, intervals), MAX_ELEMENTS);
   return {
     write: (value, to) => list.write([...value.entries()], to),
     read(from) {
       const rows = list.read(from);
-      if (new Map(rows).size < rows.length || rows.some(([, set]) => set.length === 0)) {
+      const hasDuplicateWriter = new Map(rows).size < rows.length;
+      const hasEmptyRow = rows.some(([, set]) => set.length === 0);
+      if (hasDuplicateWriter || hasEmptyRow) {
         throw new MalformedMessage('invalid version vector');
       }
       return new VersionVector(rows);
@@ -339,20 +352,24 @@ export const vector = vectorField(writerId);
 
 const WRITER_IDS = listOf(writerId, MAX_ELEMENTS);
 
-/** Encodes a writer id as its index in `known`. If the id is not in `known` yet, the encoder appends it. */
-function writerIdIndex(known: WriterId[]): Field<WriterId> {
+/** Encodes a writer id as its index in `table`. If the id is not in `table` yet, the encoder appends it. */
+function writerIdIndex(table: WriterId[]): Field<WriterId> {
   let indexes: Map<WriterId, number> | undefined;
   return {
-    write(each, to) {
-      indexes ??= new Map(known.map((one, at) => [one, at]));
-      let index = indexes.get(each);
-      if (index === undefined) indexes.set(each, (index = known.push(each) - 1));
+    write(id, to) {
+      indexes ??= new Map(table.map((listed, at) => [listed, at]));
+      let index = indexes.get(id);
+      if (index === undefined) {
+        index = table.length;
+        table.push(id);
+        indexes.set(id, index);
+      }
       to.push(index);
     },
     read(from) {
-      const each = known[uint.read(from)];
-      if (each === undefined) throw new MalformedMessage('writer id index is out of range');
-      return each;
+      const id = table[uint.read(from)];
+      if (id === undefined) throw new MalformedMessage('writer id index is out of range');
+      return id;
     },
   };
 }
@@ -362,18 +379,21 @@ function writerIdIndex(known: WriterId[]): Field<WriterId> {
  * @param first writer ids that both peers already know. They get the lowest indexes and are not sent.
  */
 export const withWriterIds = <T>(
-  field: (name: Field<WriterId>) => Field<T>,
+  createField: (idField: Field<WriterId>) => Field<T>,
   first: readonly WriterId[] = [],
 ): Field<T> => ({
   write(value, to) {
-    const known: WriterId[] = [...first];
+    const table: WriterId[] = [...first];
     const rest: unknown[] = [];
-    field(writerIdIndex(known)).write(value, rest);
-    to.push(known.slice(first.length), ...rest);
+    const field = createField(writerIdIndex(table));
+    // Writing the value fills the table, which must precede it in the message.
+    field.write(value, rest);
+    to.push(table.slice(first.length), ...rest);
   },
   read(from) {
-    const known = [...first, ...WRITER_IDS.read(from)];
-    checkUnique(known, 'a writer id');
-    return field(writerIdIndex(known)).read(from);
+    const table = [...first, ...WRITER_IDS.read(from)];
+    checkUnique(table, 'a writer id');
+    const field = createField(writerIdIndex(table));
+    return field.read(from);
   },
 });

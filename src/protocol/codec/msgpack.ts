@@ -1,7 +1,35 @@
 import { Encoder } from '@msgpack/msgpack';
 import { Buffer, isUtf8 } from 'node:buffer';
 import { type Field, MalformedMessage, FieldReader, trimAbsent } from './fields.js';
-import { MAX_DEPTH, MAX_ELEMENTS } from '../limits.js';
+import { MAX_DEPTH, MAX_ELEMENTS, MAX_UINT32 } from '../limits.js';
+
+/** The first byte of each format, named as in the MessagePack specification. */
+const TAG = {
+  lastFixint: 0x7f,
+  fixarray: 0x90,
+  lastFixarray: 0x9f,
+  fixstr: 0xa0,
+  lastFixstr: 0xbf,
+  nil: 0xc0,
+  false: 0xc2,
+  true: 0xc3,
+  bin8: 0xc4,
+  bin16: 0xc5,
+  bin32: 0xc6,
+  uint8: 0xcc,
+  uint16: 0xcd,
+  uint32: 0xce,
+  uint64: 0xcf,
+  str8: 0xd9,
+  str16: 0xda,
+  str32: 0xdb,
+  array16: 0xdc,
+  array32: 0xdd,
+} as const;
+const UINT8_BYTES = 1;
+const UINT16_BYTES = 2;
+const UINT32_BYTES = 4;
+const UINT64_BYTES = 8;
 
 const encoder = new Encoder({ useBigInt64: true });
 
@@ -10,7 +38,7 @@ export const packList = (list: readonly unknown[]): Uint8Array => encoder.encode
 
 /** Converts numbers above 32 bits to bigints, because the encoder would write them as floats. */
 function widen(item: unknown): unknown {
-  if (typeof item === 'number') return item > 0xffff_ffff ? BigInt(item) : item;
+  if (typeof item === 'number') return item > MAX_UINT32 ? BigInt(item) : item;
   return Array.isArray(item) ? item.map(widen) : item;
 }
 
@@ -47,20 +75,44 @@ class Unpacker {
   /** @param depth the number of enclosing lists */
   next(depth: number): unknown {
     const tag = this.#bytes[this.#skip(1)] as number;
-    if (tag <= 0x7f) return tag;
-    if (tag >= 0x90 && tag <= 0x9f) return this.#readList(tag & 0x0f, depth);
-    if (tag >= 0xa0 && tag <= 0xbf) return this.#readText(tag & 0x1f);
-    if (tag === 0xc0) return null;
-    if (tag === 0xc2 || tag === 0xc3) return tag === 0xc3;
-    // In MessagePack, each type has a range of consecutive tags. A tag is followed by a number or a length,
-    // which takes one, two, four or eight bytes. The tag's position in its range determines which of these
-    // sizes is used.
-    if (tag >= 0xc4 && tag <= 0xc6) return this.#readBytes(this.#readUint(2 ** (tag - 0xc4)));
-    if (tag >= 0xcc && tag <= 0xce) return this.#readUint(2 ** (tag - 0xcc));
-    if (tag === 0xcf) return this.#bytes.readBigUInt64BE(this.#skip(8));
-    if (tag >= 0xd9 && tag <= 0xdb) return this.#readText(this.#readUint(2 ** (tag - 0xd9)));
-    if (tag === 0xdc || tag === 0xdd) return this.#readList(this.#readUint(2 ** (tag - 0xdb)), depth);
-    throw new MalformedMessage(`unexpected MessagePack type 0x${tag.toString(16)}`);
+    // The "fix" formats hold their value or length in the tag itself.
+    if (tag <= TAG.lastFixint) return tag;
+    if (tag >= TAG.fixarray && tag <= TAG.lastFixarray) return this.#readList(tag - TAG.fixarray, depth);
+    if (tag >= TAG.fixstr && tag <= TAG.lastFixstr) return this.#readText(tag - TAG.fixstr);
+    switch (tag) {
+      case TAG.nil:
+        return null;
+      case TAG.false:
+        return false;
+      case TAG.true:
+        return true;
+      case TAG.bin8:
+        return this.#readBytes(this.#readUint(UINT8_BYTES));
+      case TAG.bin16:
+        return this.#readBytes(this.#readUint(UINT16_BYTES));
+      case TAG.bin32:
+        return this.#readBytes(this.#readUint(UINT32_BYTES));
+      case TAG.uint8:
+        return this.#readUint(UINT8_BYTES);
+      case TAG.uint16:
+        return this.#readUint(UINT16_BYTES);
+      case TAG.uint32:
+        return this.#readUint(UINT32_BYTES);
+      case TAG.uint64:
+        return this.#bytes.readBigUInt64BE(this.#skip(UINT64_BYTES));
+      case TAG.str8:
+        return this.#readText(this.#readUint(UINT8_BYTES));
+      case TAG.str16:
+        return this.#readText(this.#readUint(UINT16_BYTES));
+      case TAG.str32:
+        return this.#readText(this.#readUint(UINT32_BYTES));
+      case TAG.array16:
+        return this.#readList(this.#readUint(UINT16_BYTES), depth);
+      case TAG.array32:
+        return this.#readList(this.#readUint(UINT32_BYTES), depth);
+      default:
+        throw new MalformedMessage(`unexpected MessagePack type 0x${tag.toString(16)}`);
+    }
   }
 
   /** Advances by `length` bytes, and returns the previous offset. */
@@ -92,7 +144,8 @@ class Unpacker {
 
   #readList(length: number, depth: number): unknown[] {
     this.#budget -= length;
-    if (this.#budget < 0 || (length > 0 && depth >= MAX_DEPTH)) {
+    const isTooDeep = length > 0 && depth >= MAX_DEPTH;
+    if (this.#budget < 0 || isTooDeep) {
       throw new MalformedMessage('lists are nested too deeply or have too many elements');
     }
     const list: unknown[] = [];

@@ -10,6 +10,12 @@ import { malformed } from './layout.js';
 
 const COUNT_BYTES = 4;
 const RUN_BYTES = 12;
+// A row starts with `from`. These are the offsets of its other fields.
+const TO_OFFSET = 4;
+/** The position of the row's first write within its batch. */
+const POSITION_OFFSET = 8;
+/** The batch's last sequence number minus its first. */
+const SPAN_OFFSET = 10;
 
 /** Consecutive writes of one batch within a frame, from index `from` (inclusive) to `to` (exclusive). */
 export interface BatchRun {
@@ -25,9 +31,11 @@ export function findBatchRuns(writes: readonly Entry[]): readonly BatchRun[] {
   for (let i = 0; i < writes.length; i++) {
     const { batch } = writes[i] as Entry;
     if (batch === undefined) continue;
-    const run = runs?.at(-1);
-    if (run?.to === i && run.batch.first === batch.first && run.batch.last === batch.last) run.to++;
-    else (runs ??= []).push({ from: i, to: i + 1, batch });
+    runs ??= [];
+    const run = runs.at(-1);
+    const isSameBatch = run?.batch.first === batch.first && run.batch.last === batch.last;
+    if (isSameBatch && run.to === i) run.to++;
+    else runs.push({ from: i, to: i + 1, batch });
   }
   return runs ?? NO_RUNS;
 }
@@ -58,15 +66,15 @@ export function readBatchTable(
   table: Buffer,
   frame: { readonly count: number; seq(i: number): number },
 ): BatchRun[] {
-  let end = 0;
+  let previousEnd = 0;
   return Array.from({ length: table.readUInt32LE(0) }, (_, i) => {
     const at = measureBatchTable(i);
     const from = table.readUInt32LE(at);
-    const to = table.readUInt32LE(at + 4);
-    if (from < end || to <= from || to > frame.count) throw malformed('an invalid batch table');
-    end = to;
-    const first = frame.seq(from) - table.readUInt16LE(at + 8);
-    const last = first + table.readUInt16LE(at + 10);
+    const to = table.readUInt32LE(at + TO_OFFSET);
+    if (from < previousEnd || to <= from || to > frame.count) throw malformed('an invalid batch table');
+    previousEnd = to;
+    const first = frame.seq(from) - table.readUInt16LE(at + POSITION_OFFSET);
+    const last = first + table.readUInt16LE(at + SPAN_OFFSET);
     if (first < 1 || last < frame.seq(to - 1) || !Number.isSafeInteger(last)) {
       throw malformed('a write outside its batch');
     }
@@ -76,6 +84,7 @@ export function readBatchTable(
 
 /** Returns the batch of the write at this index of the frame. */
 export function findBatch(runs: readonly BatchRun[], index: number): BatchRange | undefined {
-  const run = runs[lowerBound(runs.length, (i) => (runs[i] as BatchRun).to > index)];
+  const runIndex = lowerBound(runs.length, (i) => (runs[i] as BatchRun).to > index);
+  const run = runs[runIndex];
   return run && run.from <= index ? run.batch : undefined;
 }

@@ -24,7 +24,13 @@ function checkSize(context: VersionVector): void {
  * the frame's own writer id. The table is followed by one element per write: its context, or nil.
  */
 const contextList = (writerId: WriterId): Field<readonly (VersionVector | null)[]> =>
-  withWriterIds((name) => listOf(orNull(checked(vectorField(name), checkSize)), MAX_OPERATIONS), [writerId]);
+  withWriterIds(
+    (writerIdField) => {
+      const context = checked(vectorField(writerIdField), checkSize);
+      return listOf(orNull(context), MAX_OPERATIONS);
+    },
+    [writerId],
+  );
 
 /** Returns the context section of a frame. It is empty if no write has a context. */
 export function packContexts(

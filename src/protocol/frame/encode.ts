@@ -1,5 +1,4 @@
 import { Buffer } from 'node:buffer';
-import { crc32 } from 'node:zlib';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -7,17 +6,29 @@ import type { Entry } from '../../model/entry.js';
 import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.js';
 import { packContexts } from './causal-contexts.js';
 import {
-  CHECKSUM_START,
+  BUCKET_LENGTH_OFFSET,
+  CHECKSUM_OFFSET,
+  computeHeaderChecksum,
+  COUNT_OFFSET,
+  FIRST_SEQ_OFFSET,
+  FIRST_STAMP_OFFSET,
   FIXED_HEADER_BYTES,
+  FLAGS_OFFSET,
   FRAME_KIND,
   HAS_BATCHES,
   HAS_META,
   HOPS_OFFSET,
+  KEYS_END_OFFSET,
+  LENGTH_OFFSET,
   LISTED,
   LISTED_ROW_BYTES,
   META_PREFIX,
   ONE_STAMP,
   ROW_BYTES,
+  ROW_CHECKSUM_OFFSET,
+  ROW_STAMP_OFFSET,
+  VALUES_AT_OFFSET,
+  WRITER_ID_OFFSET,
 } from './layout.js';
 import { packMetas } from './entry-metadata-codec.js';
 
@@ -45,9 +56,13 @@ export function packTexts(values: readonly string[]): PackedValues {
   const text = values.join('');
   const isAscii = Buffer.byteLength(text) === text.length;
   let end = 0;
+  const ends = values.map((value) => {
+    end += isAscii ? value.length : Buffer.byteLength(value);
+    return end;
+  });
   return {
-    ends: values.map((value) => (end += isAscii ? value.length : Buffer.byteLength(value))),
-    copyTo: (bytes, at) => void bytes.write(text, at),
+    ends,
+    copyTo: (bytes, at) => bytes.write(text, at),
   };
 }
 
@@ -68,12 +83,13 @@ export function encodeFrame(
   const runs = findBatchRuns(writes);
   const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
   const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
-  const isListed =
-    hasGaps || (!hasOneStamp && writes.some(({ stamp }, i) => stamp !== firstStamp + BigInt(i)));
+  const hasRegularStamps = hasOneStamp || hasConsecutiveStamps(writes, firstStamp);
+  const isListed = hasGaps || !hasRegularStamps;
   const keys = JSON.stringify(columns.keys);
   const contexts = packContexts(writerId, writes);
   const rowsAt = FIXED_HEADER_BYTES + bucket.length;
-  const rowsEnd = rowsAt + (isListed ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES) * count;
+  const listedRowsAt = rowsAt + ROW_BYTES * count;
+  const rowsEnd = isListed ? listedRowsAt + LISTED_ROW_BYTES * count : listedRowsAt;
   const keysAt = runs.length === 0 ? rowsEnd : rowsEnd + measureBatchTable(runs.length);
   const keysEnd = keysAt + Buffer.byteLength(keys);
   const metas = packMetas(columns.metas);
@@ -84,35 +100,52 @@ export function encodeFrame(
   const bytes = Buffer.allocUnsafe(length);
   bytes.writeUInt32LE(FRAME_KIND, 0);
   bytes[HOPS_OFFSET] = hops;
-  bytes.writeUInt32LE(length, 8);
-  bytes.writeUInt32LE(valuesAt, 12);
-  bytes.writeUInt32LE(keysEnd, 16);
-  bytes.writeUInt32LE(count, 20);
-  bytes.writeDoubleLE(firstSeq, 24);
-  bytes.writeBigUInt64LE(firstStamp, 32);
-  bytes.write(writerId, 40, 'latin1');
-  bytes[61] =
-    (isListed ? LISTED : 0) |
-    (metas === '' ? 0 : HAS_META) |
-    (runs.length === 0 ? 0 : HAS_BATCHES) |
-    (hasOneStamp ? ONE_STAMP : 0);
-  bytes[62] = bucket.length;
+  bytes.writeUInt32LE(length, LENGTH_OFFSET);
+  bytes.writeUInt32LE(valuesAt, VALUES_AT_OFFSET);
+  bytes.writeUInt32LE(keysEnd, KEYS_END_OFFSET);
+  bytes.writeUInt32LE(count, COUNT_OFFSET);
+  bytes.writeDoubleLE(firstSeq, FIRST_SEQ_OFFSET);
+  bytes.writeBigUInt64LE(firstStamp, FIRST_STAMP_OFFSET);
+  bytes.write(writerId, WRITER_ID_OFFSET, 'latin1');
+  let flags = 0;
+  if (isListed) flags |= LISTED;
+  if (metas !== '') flags |= HAS_META;
+  if (runs.length > 0) flags |= HAS_BATCHES;
+  if (hasOneStamp) flags |= ONE_STAMP;
+  bytes[FLAGS_OFFSET] = flags;
+  bytes[BUCKET_LENGTH_OFFSET] = bucket.length;
   bytes.write(bucket, FIXED_HEADER_BYTES, 'latin1');
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
-  for (let i = 0, at = rowsAt; i < count; i++, at += ROW_BYTES) {
-    view.setUint32(at, values.ends[i] as number, true);
-    view.setUint32(at + 4, checks[i] as number, true);
-  }
-  for (let i = 0, at = rowsAt + ROW_BYTES * count; isListed && i < count; i++, at += LISTED_ROW_BYTES) {
-    const { seq, stamp } = writes[i] as Entry;
-    view.setUint32(at, seq - firstSeq, true);
-    view.setBigUint64(at + 4, stamp, true);
-  }
+  writeRows(view, rowsAt, columns);
+  if (isListed) writeListedRows(view, listedRowsAt, writes, firstSeq);
   if (runs.length > 0) writeBatchTable(bytes, rowsEnd, runs, writes);
   bytes.write(keys, keysAt);
-  if (metas !== '') bytes.writeUInt32LE(bytes.write(metas, keysEnd + META_PREFIX), keysEnd);
+  if (metas !== '') {
+    const metaBytes = bytes.write(metas, keysEnd + META_PREFIX);
+    bytes.writeUInt32LE(metaBytes, keysEnd);
+  }
   bytes.set(contexts, contextsAt);
   values.copyTo(bytes, valuesAt);
-  bytes.writeUInt32LE(crc32(bytes.subarray(CHECKSUM_START, valuesAt)), 4);
+  bytes.writeUInt32LE(computeHeaderChecksum(bytes, valuesAt), CHECKSUM_OFFSET);
   return bytes;
+}
+
+const hasConsecutiveStamps = (writes: readonly Entry[], first: Stamp): boolean =>
+  writes.every(({ stamp }, i) => stamp === first + BigInt(i));
+
+function writeRows(view: DataView, start: number, { values, checks }: FrameColumns): void {
+  for (let i = 0; i < checks.length; i++) {
+    const at = start + ROW_BYTES * i;
+    view.setUint32(at, values.ends[i] as number, true);
+    view.setUint32(at + ROW_CHECKSUM_OFFSET, checks[i] as number, true);
+  }
+}
+
+function writeListedRows(view: DataView, start: number, writes: readonly Entry[], firstSeq: number): void {
+  for (let i = 0; i < writes.length; i++) {
+    const { seq, stamp } = writes[i] as Entry;
+    const at = start + LISTED_ROW_BYTES * i;
+    view.setUint32(at, seq - firstSeq, true);
+    view.setBigUint64(at + ROW_STAMP_OFFSET, stamp, true);
+  }
 }

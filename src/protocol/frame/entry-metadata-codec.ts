@@ -19,6 +19,9 @@ const SAME_AS_PREVIOUS = 0;
 const MAX_EXPANDED_LENGTH = 32 * 2 ** 20;
 
 const MAX_HOST_LENGTH = 64;
+/** A dependency is `[writer id, first, last]`, and a version reference is `[stamp, writer id, seq]`. */
+const DEPENDENCY_LENGTH = 3;
+const VERSION_REF_LENGTH = 3;
 
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
 const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => boolean } = {
@@ -41,7 +44,8 @@ export function packMetas(metas: readonly (EntryMeta | undefined)[]): string {
   const elements = metas.map((meta) => {
     const text = meta === undefined ? 'null' : formatMeta(meta);
     if (text === previous) return SAME_AS_PREVIOUS;
-    return (previous = text);
+    previous = text;
+    return text;
   });
   return `[${elements.join(',')}]`;
 }
@@ -53,9 +57,11 @@ export function packMetas(metas: readonly (EntryMeta | undefined)[]): string {
 export function unpackMetas(text: string): (EntryMeta | undefined)[] {
   let previous: EntryMeta | undefined;
   try {
-    return (JSON.parse(text) as (EntryMeta | null | typeof SAME_AS_PREVIOUS)[]).map((element) =>
-      element === SAME_AS_PREVIOUS ? previous : (previous = element ?? undefined),
-    );
+    const elements = JSON.parse(text) as (EntryMeta | null | typeof SAME_AS_PREVIOUS)[];
+    return elements.map((element) => {
+      if (element !== SAME_AS_PREVIOUS) previous = element ?? undefined;
+      return previous;
+    });
   } catch {
     throw malformed('metadata that is not a JSON array');
   }
@@ -75,7 +81,10 @@ export function validateMetas(metas: readonly (EntryMeta | undefined)[]): void {
 function isValidMeta(meta: unknown): boolean {
   if (typeof meta !== 'object' || Array.isArray(meta)) return false;
   const fields = meta as Readonly<Record<string, unknown>>;
-  if (!FIELDS.every(([name, isValid]) => fields[name] === undefined || isValid(fields[name]))) return false;
+  const areFieldsValid = FIELDS.every(
+    ([name, isValid]) => fields[name] === undefined || isValid(fields[name]),
+  );
+  if (!areFieldsValid) return false;
   try {
     return formatMeta(fields).length <= MAX_META_LENGTH;
   } catch {
@@ -95,13 +104,13 @@ function isOwner(value: unknown): boolean {
 }
 
 function isDependency(value: unknown): boolean {
-  if (!Array.isArray(value) || value.length !== 3) return false;
+  if (!Array.isArray(value) || value.length !== DEPENDENCY_LENGTH) return false;
   const [writerId, ...bounds] = value as unknown[];
   return isId(writerId) && isIntervals(bounds);
 }
 
 function isVersionRef(value: unknown): boolean {
-  if (!Array.isArray(value) || value.length !== 3) return false;
+  if (!Array.isArray(value) || value.length !== VERSION_REF_LENGTH) return false;
   const [stamp, writerId, seq] = value as unknown[];
   return (
     typeof stamp === 'string' &&

@@ -13,7 +13,10 @@ export class FrameBuilder {
 
   add(bucket: BucketName, entry: Entry): void {
     let writerIds = this.#buckets.get(bucket);
-    if (writerIds === undefined) this.#buckets.set(bucket, (writerIds = new Map<WriterId, Entry[]>()));
+    if (writerIds === undefined) {
+      writerIds = new Map();
+      this.#buckets.set(bucket, writerIds);
+    }
     const entries = writerIds.get(entry.writerId);
     if (entries === undefined) writerIds.set(entry.writerId, [entry]);
     else entries.push(entry);
@@ -43,11 +46,10 @@ export class FrameBuilder {
  */
 function findSourceFrame(part: readonly Entry[]): Frame | undefined {
   const [first] = part;
-  const frame = first instanceof FrameEntry ? first.frame : undefined;
-  const isWhole =
-    frame?.isLoaded === true &&
-    frame.count === part.length &&
-    part.every((entry) => entry instanceof FrameEntry && entry.frame === frame);
+  if (!(first instanceof FrameEntry)) return undefined;
+  const { frame } = first;
+  if (!frame.isLoaded || frame.count !== part.length) return undefined;
+  const isWhole = part.every((entry) => entry instanceof FrameEntry && entry.frame === frame);
   return isWhole ? frame : undefined;
 }
 
@@ -75,11 +77,16 @@ export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
   for (let i = 0; i < writes.length; i++) {
     const write = writes[i] as Entry;
     const bytes = estimateSize(write);
-    let isFull = size + bytes > TARGET_FRAME_BYTES || write.seq - (part[0]?.seq ?? write.seq) >= FRAME_SPAN;
+    const firstSeq = part[0]?.seq ?? write.seq;
+    const exceedsSpan = write.seq - firstSeq >= FRAME_SPAN;
+    let isFull = exceedsSpan || size + bytes > TARGET_FRAME_BYTES;
     if (i >= batch.end) {
-      isFull ||= batch.isSeparate;
+      const previous = batch;
       batch = write.batch === undefined ? NO_BATCH : measureBatch(writes, i);
-      isFull ||= batch.isSeparate || size + batch.bytes > TARGET_FRAME_BYTES;
+      // A separate batch shares no frame with the writes before or after it.
+      if (previous.isSeparate || batch.isSeparate) isFull = true;
+      // Any other batch must fit in one frame.
+      if (size + batch.bytes > TARGET_FRAME_BYTES) isFull = true;
     }
     if (part.length > 0 && isFull) {
       yield part;

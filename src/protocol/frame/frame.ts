@@ -9,24 +9,35 @@ import type { EntryMeta } from '../../model/entry-metadata.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
-import { type BatchRun, findBatch, measureBatchTable, readBatchTable } from './batch-table.js';
+import { type BatchRun, findBatch, readBatchTable } from './batch-table.js';
 import { unpackContexts } from './causal-contexts.js';
 import { encodeFrame, type FrameColumns, type PackedValues, packTexts } from './encode.js';
 import {
+  COUNT_OFFSET,
+  FIRST_SEQ_OFFSET,
+  FIRST_STAMP_OFFSET,
   FIXED_HEADER_BYTES,
+  FLAGS_OFFSET,
   HAS_BATCHES,
-  HAS_META,
-  readHeaderSize,
   HOPS_OFFSET,
   isHeaderValid,
+  KEYS_END_OFFSET,
+  LENGTH_OFFSET,
   LISTED,
   LISTED_ROW_BYTES,
   malformed,
   META_PREFIX,
   ONE_STAMP,
+  readHeaderSize,
+  readUint32,
   ROW_BYTES,
+  ROW_CHECKSUM_OFFSET,
+  ROW_STAMP_OFFSET,
+  VALUES_AT_OFFSET,
+  WRITER_ID_OFFSET,
 } from './layout.js';
 import { unpackMetas } from './entry-metadata-codec.js';
+import { findContexts, findKeys, findRows, findRowsEnd } from './header-sections.js';
 
 /** Reads the bytes of a frame that is no longer in memory. */
 export interface FrameSource {
@@ -84,27 +95,25 @@ export class Frame {
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.length = bytes.readUInt32LE(8);
-    this.#valuesAt = bytes.readUInt32LE(12);
-    this.#flags = bytes[61] as number;
-    this.#keysEnd = bytes.readUInt32LE(16);
+    this.length = bytes.readUInt32LE(LENGTH_OFFSET);
+    this.#valuesAt = bytes.readUInt32LE(VALUES_AT_OFFSET);
+    this.#flags = bytes[FLAGS_OFFSET] as number;
+    this.#keysEnd = bytes.readUInt32LE(KEYS_END_OFFSET);
     this.#contextsAt = findContexts(bytes);
-    this.count = bytes.readUInt32LE(20);
-    this.first = bytes.readDoubleLE(24);
-    this.#stamp = bytes.readBigUInt64LE(32) as Stamp;
-    this.writerId = bytes.toString('latin1', 40, 61) as WriterId;
-    this.bucket = bytes.toString(
-      'latin1',
-      FIXED_HEADER_BYTES,
-      FIXED_HEADER_BYTES + (bytes[62] as number),
-    ) as BucketName;
-    if (((bytes[61] as number) & LISTED) === 0) return;
+    this.count = bytes.readUInt32LE(COUNT_OFFSET);
+    this.first = bytes.readDoubleLE(FIRST_SEQ_OFFSET);
+    this.#stamp = bytes.readBigUInt64LE(FIRST_STAMP_OFFSET) as Stamp;
+    this.writerId = bytes.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId;
+    this.bucket = bytes.toString('latin1', FIXED_HEADER_BYTES, findRows(bytes)) as BucketName;
+    if ((this.#flags & LISTED) === 0) return;
     const seqs = new Uint32Array(this.count);
     const stamps = new BigUint64Array(this.count);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    for (let i = 0, at = this.#getRowOffset(this.count); i < this.count; i++, at += LISTED_ROW_BYTES) {
+    const listedRowsAt = this.#getRowOffset(this.count);
+    for (let i = 0; i < this.count; i++) {
+      const at = listedRowsAt + LISTED_ROW_BYTES * i;
       seqs[i] = view.getUint32(at, true);
-      stamps[i] = view.getBigUint64(at + 4, true);
+      stamps[i] = view.getBigUint64(at + ROW_STAMP_OFFSET, true);
     }
     this.#seqs = seqs;
     this.#stamps = stamps;
@@ -122,9 +131,7 @@ export class Frame {
       seq,
       stamp,
       keys: writes.map(({ key }) => key),
-      values: writes.every(isInMemory)
-        ? packBytes(writes)
-        : packTexts(writes.map(({ value }) => value ?? '')),
+      values: packValues(writes),
       metas: writes.map(({ meta }) => meta),
       checks: writes.map(({ check }) => check),
     };
@@ -147,9 +154,8 @@ export class Frame {
   static open(message: Uint8Array): Frame {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.byteLength);
     const size = readHeaderSize(bytes);
-    if (size === undefined || size > bytes.length || bytes.readUInt32LE(8) !== bytes.length) {
-      throw malformed('a wrong length');
-    }
+    if (size === undefined || size > bytes.length) throw malformed('a wrong length');
+    if (bytes.readUInt32LE(LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');
     const frame = Frame.fromHeader(bytes);
     frame.#checkSeqs();
     return frame;
@@ -162,7 +168,8 @@ export class Frame {
   #checkSeqs(): void {
     const isValid = Number.isSafeInteger(this.first) && this.first > 0 && Number.isSafeInteger(this.last);
     if (!isValid || this.seq(0) !== this.first) throw malformed('an invalid sequence number');
-    for (let i = 1; i < this.count && !this.isDense; i++) {
+    if (this.isDense) return;
+    for (let i = 1; i < this.count; i++) {
       if (this.seq(i) <= this.seq(i - 1)) throw malformed('writes out of order');
     }
   }
@@ -173,13 +180,13 @@ export class Frame {
    * @throws MalformedMessage if the header is corrupt
    */
   static fromHeader(bytes: Buffer): Frame {
-    const valuesAt = bytes.readUInt32LE(12);
+    const valuesAt = bytes.readUInt32LE(VALUES_AT_OFFSET);
     if (!isHeaderValid(bytes, valuesAt)) throw malformed('a wrong checksum');
-    const keysEnd = bytes.readUInt32LE(16);
-    const count = bytes.readUInt32LE(20);
-    const isValid =
-      count > 0 && count <= MAX_OPERATIONS && findKeys(bytes) < keysEnd && findContexts(bytes) <= valuesAt;
-    if (!isValid) throw malformed('an invalid layout');
+    const keysEnd = bytes.readUInt32LE(KEYS_END_OFFSET);
+    const count = bytes.readUInt32LE(COUNT_OFFSET);
+    const hasValidCount = count > 0 && count <= MAX_OPERATIONS;
+    const areSectionsInOrder = findKeys(bytes) < keysEnd && findContexts(bytes) <= valuesAt;
+    if (!hasValidCount || !areSectionsInOrder) throw malformed('an invalid layout');
     return new Frame(bytes);
   }
 
@@ -208,10 +215,13 @@ export class Frame {
   #keepExpiries(): void {
     const metas = this.metas();
     const expiries = metas.map((meta) => meta?.expiresAt ?? Infinity);
-    this.#expiries = expiries.every((at) => at === expiries[0]) ? expiries[0] : new Float64Array(expiries);
-    this.#hasOnlyExpiries = metas.every(
-      (meta, i) => !meta || meta === metas[i - 1] || (meta.expiresAt && Object.keys(meta).length === 1),
-    );
+    const areAllEqual = expiries.every((at) => at === expiries[0]);
+    this.#expiries = areAllEqual ? expiries[0] : new Float64Array(expiries);
+    this.#hasOnlyExpiries = metas.every((meta, i) => {
+      // Metadata that is shared with the previous write has already been checked.
+      if (!meta || meta === metas[i - 1]) return true;
+      return meta.expiresAt !== undefined && Object.keys(meta).length === 1;
+    });
   }
 
   /** Whether the bytes are in memory. */
@@ -249,9 +259,13 @@ export class Frame {
 
   /** The sequence numbers of the writes. */
   get seqs(): Intervals {
+    if (this.isDense) return [this.first, this.last];
     const intervals = [this.first];
-    for (let i = 1; i < this.count && !this.isDense; i++) {
-      if (this.seq(i) > this.seq(i - 1) + 1) intervals.push(this.seq(i - 1), this.seq(i));
+    for (let i = 1; i < this.count; i++) {
+      const previous = this.seq(i - 1);
+      const seq = this.seq(i);
+      // A gap ends one interval and starts the next.
+      if (seq > previous + 1) intervals.push(previous, seq);
     }
     intervals.push(this.last);
     return intervals;
@@ -273,7 +287,8 @@ export class Frame {
   }
 
   seq(i: number): number {
-    return this.first + (this.#seqs === undefined ? i : (this.#seqs[i] as number));
+    if (this.#seqs === undefined) return this.first + i;
+    return this.first + (this.#seqs[i] as number);
   }
 
   /** Returns the index of the first write with at least this sequence number. */
@@ -284,17 +299,20 @@ export class Frame {
 
   stamp(i: number): Stamp {
     if (this.#stamps !== undefined) return this.#stamps[i] as Stamp;
-    return this.#flags & ONE_STAMP ? this.#stamp : ((this.#stamp + BigInt(i)) as Stamp);
+    if (this.#flags & ONE_STAMP) return this.#stamp;
+    return (this.#stamp + BigInt(i)) as Stamp;
   }
 
   /** The lowest timestamp. */
   get minStamp(): Stamp {
-    return (this.#stamps?.reduce((a, b) => (a < b ? a : b)) ?? this.#stamp) as Stamp;
+    if (!this.#stamps) return this.#stamp;
+    return this.#stamps.reduce((a, b) => (a < b ? a : b)) as Stamp;
   }
 
   /** The highest timestamp. */
   get maxStamp(): Stamp {
-    return (this.#stamps?.reduce((a, b) => (a > b ? a : b)) ?? this.stamp(this.count - 1)) as Stamp;
+    if (!this.#stamps) return this.stamp(this.count - 1);
+    return this.#stamps.reduce((a, b) => (a > b ? a : b)) as Stamp;
   }
 
   /** Whether each write's timestamp is exactly one higher than that of the previous write. */
@@ -312,11 +330,13 @@ export class Frame {
     if ((this.#flags & HAS_BATCHES) === 0) return [];
     if (this.#batchRuns !== undefined) return this.#batchRuns;
     const header = this.#readHeader();
-    return (this.#batchRuns = readBatchTable(header.subarray(findRowsEnd(header)), this));
+    const table = header.subarray(findRowsEnd(header));
+    this.#batchRuns = readBatchTable(table, this);
+    return this.#batchRuns;
   }
 
   check(i: number): number {
-    return readUint32(this.#readHeader(), this.#getRowOffset(i) + 4);
+    return readUint32(this.#readHeader(), this.#getRowOffset(i) + ROW_CHECKSUM_OFFSET);
   }
 
   /** Returns the offset in `values` at which value `i` ends and the next value starts. `i` may be -1. */
@@ -358,7 +378,9 @@ export class Frame {
     if (this.#bytes === undefined) {
       const source = this.#source as FrameSource;
       const value = source.read(this.#at + this.#valuesAt + start, end - start);
-      if (computeChecksum(value, this.context(i), this.meta(i)) !== (check ?? this.check(i))) {
+      const actual = computeChecksum(value, this.context(i), this.meta(i));
+      const expected = check ?? this.check(i);
+      if (actual !== expected) {
         source.reportCorruption(`the value of ${this.writerId}.${this.seq(i)}`);
       }
       return value.toString();
@@ -415,7 +437,8 @@ export class Frame {
   /** Whether every value matches its checksum. */
   verifyChecksums(): boolean {
     const { values } = this;
-    for (let i = 0, start = 0; i < this.count; i++) {
+    let start = 0;
+    for (let i = 0; i < this.count; i++) {
       const end = this.valueEnd(i);
       if (end < start || end > values.length) return false;
       const value = new Uint8Array(values.buffer, values.byteOffset + start, end - start);
@@ -456,61 +479,35 @@ let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | un
 
 const NONE: readonly undefined[] = [];
 
-/** Reads a u32 without the argument checks of `readUInt32LE`, which cost more than the read. */
-const readUint32 = (bytes: Buffer, at: number): number =>
-  ((bytes[at] as number) |
-    ((bytes[at + 1] as number) << 8) |
-    ((bytes[at + 2] as number) << 16) |
-    ((bytes[at + 3] as number) << 24)) >>>
-  0;
-
 const isInMemory = (write: Entry): write is FrameEntry => write instanceof FrameEntry && write.frame.isLoaded;
+
+function packValues(writes: readonly Entry[]): PackedValues {
+  if (writes.every(isInMemory)) return packBytes(writes);
+  return packTexts(writes.map(({ value }) => value ?? ''));
+}
 
 /** Packs values by copying their bytes from other frames. Adjacent values are copied together. */
 function packBytes(writes: readonly FrameEntry[]): PackedValues {
   let end = 0;
+  const ends = writes.map(({ valueBytes }) => {
+    end += valueBytes;
+    return end;
+  });
   return {
-    ends: writes.map(({ valueBytes }) => (end += valueBytes)),
+    ends,
     copyTo(bytes, at) {
-      for (let i = 0; i < writes.length;) {
-        const { frame, valueStart } = writes[i] as FrameEntry;
-        let valueEnd = valueStart;
-        for (
-          let next = writes[i];
-          next?.frame === frame && next.valueStart === valueEnd;
-          next = writes[++i]
-        ) {
-          valueEnd = next.valueEnd;
-        }
-        at += frame.values.copy(bytes, at, valueStart, valueEnd);
+      let runStart: number | undefined;
+      for (let i = 0; i < writes.length; i++) {
+        const { frame, valueStart, valueEnd } = writes[i] as FrameEntry;
+        runStart ??= valueStart;
+        const next = writes[i + 1];
+        const isNextAdjacent = next?.frame === frame && next.valueStart === valueEnd;
+        if (isNextAdjacent) continue;
+        at += frame.values.copy(bytes, at, runStart, valueEnd);
+        runStart = undefined;
       }
     },
   };
-}
-
-function findRowsEnd(header: Buffer): number {
-  const row = (header[61] as number) & LISTED ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES;
-  return FIXED_HEADER_BYTES + (header[62] as number) + row * header.readUInt32LE(20);
-}
-
-/**
- * Returns the offset of the keys, after the rows and the batch table. `Infinity` if the header is truncated.
- */
-function findKeys(header: Buffer): number {
-  const rowsEnd = findRowsEnd(header);
-  if (((header[61] as number) & HAS_BATCHES) === 0) return rowsEnd;
-  if (rowsEnd + measureBatchTable(0) > header.length) return Infinity;
-  return rowsEnd + measureBatchTable(header.readUInt32LE(rowsEnd));
-}
-
-/**
- * Returns the offset of the contexts, after the keys and the metadata. `Infinity` if the header is truncated.
- */
-function findContexts(header: Buffer): number {
-  const keysEnd = header.readUInt32LE(16);
-  if (((header[61] as number) & HAS_META) === 0) return keysEnd;
-  const metasAt = keysEnd + META_PREFIX;
-  return metasAt > header.length ? Infinity : metasAt + header.readUInt32LE(keysEnd);
 }
 
 /** A write in a frame. Its value, context and metadata are read lazily. */
@@ -547,7 +544,8 @@ export class FrameEntry implements Entry {
   }
 
   get stamp(): Stamp {
-    return (this.#stamp ??= this.frame.stamp(this.#i));
+    this.#stamp ??= this.frame.stamp(this.#i);
+    return this.#stamp;
   }
 
   get value(): string | null {

@@ -3,10 +3,12 @@ import { Buffer, isUtf8 } from 'node:buffer';
 import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
-import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_KEYS_BYTES, MAX_UTF8_EXPANSION, MAX_VALUE_BYTES } from '../limits.js';
 import type { Frame } from './frame.js';
-import { FIXED_HEADER_BYTES, malformed, ROW_BYTES } from './layout.js';
+import { FIXED_HEADER_BYTES, malformed, ROW_BYTES, ROW_CHECKSUM_OFFSET, VALUES_AT_OFFSET } from './layout.js';
 import { validateMetas } from './entry-metadata-codec.js';
+
+const MAX_UINT64 = 2n ** 64n - 1n;
 
 /**
  * Fully validates an untrusted frame. A second call does nothing.
@@ -17,7 +19,7 @@ export function validateFrame(frame: Frame): void {
   if (!isId(frame.writerId) || !isStoredName(frame.bucket)) {
     throw malformed('an invalid writer id or bucket name');
   }
-  if (frame.stamp(frame.count - 1) >= 1n << 64n) throw malformed('an invalid stamp');
+  if (frame.stamp(frame.count - 1) > MAX_UINT64) throw malformed('an invalid stamp');
   // Reading any one batch has the side effect of validating the frame's whole table of atomic batches.
   frame.batch(0);
   checkKeys(frame);
@@ -31,14 +33,15 @@ export function validateFrame(frame: Frame): void {
  * @throws MalformedMessage
  */
 export function checkStampsRise(frame: Frame): void {
-  for (let i = 1; i < frame.count && !frame.hasConsecutiveStamps; i++) {
+  if (frame.hasConsecutiveStamps) return;
+  for (let i = 1; i < frame.count; i++) {
     const previous = frame.stamp(i - 1);
     const stamp = frame.stamp(i);
     if (stamp > previous) continue;
     const batch = frame.batch(i);
-    if (stamp < previous || batch === undefined || batch !== frame.batch(i - 1)) {
-      throw malformed('stamps out of order');
-    }
+    // Only the writes of one atomic batch may have the same timestamp.
+    const isSameBatch = batch !== undefined && batch === frame.batch(i - 1);
+    if (stamp < previous || !isSameBatch) throw malformed('stamps out of order');
   }
 }
 
@@ -65,11 +68,13 @@ function checkKeys(frame: Frame): void {
   }
 }
 
-const isKey = (key: unknown): boolean =>
-  typeof key === 'string' &&
-  key.length > 0 &&
-  (3 * key.length <= MAX_KEY_BYTES || Buffer.byteLength(key) <= MAX_KEY_BYTES) &&
-  key.isWellFormed();
+function isKey(key: unknown): boolean {
+  if (typeof key !== 'string' || key.length === 0) return false;
+  if (!key.isWellFormed()) return false;
+  // A short key fits without being measured.
+  if (MAX_UTF8_EXPANSION * key.length <= MAX_KEY_BYTES) return true;
+  return Buffer.byteLength(key) <= MAX_KEY_BYTES;
+}
 
 function checkValues(frame: Frame): void {
   const { bytes, count } = frame;
@@ -78,17 +83,19 @@ function checkValues(frame: Frame): void {
   const metas = frame.metas();
   if (frame.hasMeta && metas.length !== count) throw malformed('metadata for the wrong number of writes');
   validateMetas(metas);
-  const values = bytes.subarray(bytes.readUInt32LE(12));
+  const values = bytes.subarray(bytes.readUInt32LE(VALUES_AT_OFFSET));
   if (!isUtf8(values)) throw malformed('a value that is not UTF-8');
   let start = 0;
-  for (let i = 0, at = FIXED_HEADER_BYTES + frame.bucket.length; i < count; i++, at += ROW_BYTES) {
+  const rowsAt = FIXED_HEADER_BYTES + frame.bucket.length;
+  for (let i = 0; i < count; i++) {
+    const at = rowsAt + ROW_BYTES * i;
     const end = bytes.readUInt32LE(at);
     if (end < start || end > values.length || end - start > MAX_VALUE_BYTES) {
       throw malformed('a value with an invalid size');
     }
     const value = frame.value(i);
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + 4)) {
+    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + ROW_CHECKSUM_OFFSET)) {
       throw malformed('a value with a wrong checksum');
     }
     start = end;

@@ -209,7 +209,7 @@ export class FailureDetector implements Liveness {
       turn.log(
         'info',
         'link-broken',
-        `the link to ${name} is silent, but suspectLink peers still reach it; redialling`,
+        `the link to ${name} is silent, but other peers still reach it; redialling`,
         { peer },
       );
       turn.close(link, 'link is broken: other peers still reach the peer');
@@ -321,7 +321,7 @@ export class FailureDetector implements Liveness {
     // If other peers have already detected and logged this failure, log it only at `debug` level. The failure
     // may be old enough that those peers no longer remember the suspect.
     if (wasKnown) {
-      turn.log('debug', 'peer-down', `${message}; already reported by suspectLink peers`, fields);
+      turn.log('debug', 'peer-down', `${message}; already reported by other peers`, fields);
     } else if (isConfirmed) {
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstone collection waits for it' : '';

@@ -11,6 +11,7 @@ import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
 import type { BucketInfo, BucketStatus, GcBlocker } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { stampMillis } from '../../model/timestamp.js';
+import { pairs } from '../../model/base/intervals.js';
 
 /** The number of writer ids that `status` shows for a large version vector. */
 const MAX_SHOWN_WRITERS = 10;
@@ -33,31 +34,26 @@ export function buildBucketStatuses(
   view: StoreView | undefined,
 ): Record<string, BucketStatus> {
   const isDisconnected = hasStopped || isCutOff(core, links);
-  return Object.fromEntries(
-    listUserBuckets(core).map((bucket) => {
-      // A peer with the role `member` replicates only the buckets that have a definition.
-      const isLocalOnly =
-        core.options.trustStore?.state.isRestricted === true &&
-        !core.placement.catalog.findOwner(bucket.name);
-      const inSync =
-        !isDisconnected &&
-        bucket.copy !== 'joining' &&
-        !isCopyIsolated(core, links, bucket.name) &&
-        links.every((link) => isInSync(core, bucket, link));
-      return [
-        bucket.name,
-        {
-          ...buildBucketInfo(bucket),
-          tombstones: bucket.tombstones,
-          hash: bucket.stateHash.toText(),
-          ...describeVectors(bucket),
-          gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
-          inSync: inSync || isLocalOnly,
-          ...(isLocalOnly && { localOnly: true }),
-        },
-      ];
-    }),
-  );
+  const hasMemberRole = core.options.trustStore?.state.isRestricted ?? false;
+  const isBucketInSync = (bucket: BucketState): boolean => {
+    if (isDisconnected || bucket.copy === 'joining') return false;
+    if (isCopyIsolated(core, links, bucket.name)) return false;
+    return links.every((link) => isInSync(core, bucket, link));
+  };
+  const buildStatus = (bucket: BucketState): BucketStatus => {
+    // A peer with the role `member` replicates only the buckets that have a definition.
+    const isLocalOnly = hasMemberRole && !core.placement.catalog.findOwner(bucket.name);
+    return {
+      ...buildBucketInfo(bucket),
+      tombstones: bucket.tombstones,
+      hash: bucket.stateHash.toText(),
+      ...describeVectors(bucket),
+      gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
+      inSync: isLocalOnly || isBucketInSync(bucket),
+      ...(isLocalOnly && { localOnly: true }),
+    };
+  };
+  return Object.fromEntries(listUserBuckets(core).map((bucket) => [bucket.name, buildStatus(bucket)]));
 }
 
 /** Whether this peer knows of other permanent peers, but has no link to any of them. */
@@ -65,18 +61,21 @@ export function isCutOff({ addresses, members, self }: ReplicaCore, links: reado
   if (links.some(({ hello }) => !hello?.temporary)) return false;
   // A member has no address here if it only dialled in, or has left DNS.
   if (members.listActive().some(({ peer }) => peer !== self.peer)) return true;
-  return [...addresses.active()].some(
-    ({ record: { id, temporary } }) => !temporary && !(id && members.isBanned(id)),
-  );
+  return [...addresses.active()].some(({ record }) => {
+    const isBanned = record.id !== undefined && members.isBanned(record.id);
+    return !record.temporary && !isBanned;
+  });
 }
 
 /** Whether other members hold a stored bucket, but no link replicates this peer's copy of it. */
-export const isCopyIsolated = (core: ReplicaCore, links: readonly Link[], stored: BucketName): boolean =>
-  core.buckets.has(stored) &&
-  !links.some(({ shared, hello }) => shared.has(stored) && !hello?.temporary) &&
-  [...core.placement.listAssigned(stored), ...core.placement.listCopies(stored).map(({ peer }) => peer)].some(
-    (peer) => peer !== core.self.peer,
-  );
+export function isCopyIsolated(core: ReplicaCore, links: readonly Link[], stored: BucketName): boolean {
+  const { buckets, placement, self } = core;
+  if (!buckets.has(stored)) return false;
+  const isReplicated = links.some(({ shared, hello }) => shared.has(stored) && !hello?.temporary);
+  if (isReplicated) return false;
+  if (placement.listAssigned(stored).some((peer) => peer !== self.peer)) return true;
+  return placement.listCopies(stored).some(({ peer }) => peer !== self.peer);
+}
 
 /** @param expiring the number of values with a TTL. The replica's own key count excludes them. */
 export const buildBucketInfo = ({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo => ({
@@ -95,10 +94,11 @@ function describeVectors({
   recentWriters,
 }: BucketState): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
   const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
-  const show = (all: VersionVector): Record<string, string> =>
-    formatIntervals(
-      recent ? new VersionVector(recent.map((writerId) => [writerId, all.get(writerId)])) : all,
-    );
+  const show = (all: VersionVector): Record<string, string> => {
+    if (!recent) return formatIntervals(all);
+    const shown = new VersionVector(recent.map((writerId) => [writerId, all.get(writerId)]));
+    return formatIntervals(shown);
+  };
   return {
     vector: show(vector),
     ...(gcWatermark.size > 0 && { gcWatermark: show(gcWatermark) }),
@@ -108,8 +108,7 @@ function describeVectors({
 
 function formatIntervals(vector: VersionVector): Record<string, string> {
   const rows = [...vector.entries()].map(([writerId, set]) => {
-    const parts: string[] = [];
-    for (let i = 0; i < set.length; i += 2) parts.push(`${set[i] ?? 0}-${set[i + 1] ?? 0}`);
+    const parts = Array.from(pairs(set), ([first, last]) => `${first}-${last}`);
     return [writerId, parts.join(',')] as const;
   });
   return Object.fromEntries(rows);
@@ -122,7 +121,8 @@ function formatIntervals(vector: VersionVector): Record<string, string> {
 export function findDeferredUntil(core: ReplicaCore): Record<BucketName, number> {
   const deferredUntil: Record<BucketName, number> = {};
   for (const { name, deferred: byLink } of core.buckets.values()) {
-    if (byLink.size > 0) deferredUntil[name] = Math.min(...[...byLink.values()].map(({ until }) => until));
+    const times = Array.from(byLink.values(), ({ until }) => until);
+    if (times.length > 0) deferredUntil[name] = Math.min(...times);
   }
   return deferredUntil;
 }
@@ -181,9 +181,10 @@ function hasTombstone(
   budget: { ranges: number },
 ): boolean {
   for (const [writerId, set] of dots.entries()) {
-    for (let i = 0; i < set.length; i += 2) {
-      if (budget.ranges-- <= 0) return true;
-      const [first] = view.tombstones(bucket.name, writerId, set[i] as number, set[i + 1] as number);
+    for (const [lo, hi] of pairs(set)) {
+      if (budget.ranges === 0) return true;
+      budget.ranges--;
+      const [first] = view.tombstones(bucket.name, writerId, lo, hi);
       if (first) return true;
     }
   }

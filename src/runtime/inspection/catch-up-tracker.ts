@@ -31,18 +31,23 @@ export class CatchUpTracker {
     const { core, liveness } = replica;
     const links = allLinks.filter(({ hello }) => !hello?.temporary);
     const buckets = [...core.buckets.values()];
-    // Visit every bucket, so that all targets are fixed at the first opportunity.
-    const ahead = links.filter((link) => buckets.filter((one) => this.#isBehind(link, one)).length > 0);
+    const ahead = links.filter((link) => {
+      // Visit every bucket, so that all targets are fixed at the first opportunity.
+      const laggingBuckets = buckets.filter((bucket) => this.#isBehind(link, bucket));
+      return laggingBuckets.length > 0;
+    });
     const source = ahead.find(({ hello }) => hello && !liveness.isSuspect(hello.peer));
     const others = listPeers(core, allLinks, replica).filter(({ temporary }) => !temporary);
-    const isDialling = others.some(
-      ({ direction, url }) => direction === null && core.addresses.get(url ?? '')?.failures === 0,
-    );
+    const unlinked = others.filter(({ direction }) => direction === null);
+    const isDialling = unlinked.some(({ url }) => url !== null && core.addresses.get(url)?.failures === 0);
+    // A partial view never dials most of its addresses.
+    const awaitsDial = isDialling && !core.isPartialView;
     // Until DNS has returned an address, assume that the name lists other peers.
-    const expectsOthers = others.length > 0 || (core.options.usesDns === true && core.addresses.size === 0);
+    const awaitsDns = core.options.usesDns === true && core.addresses.size === 0;
+    const expectsOthers = others.length > 0 || awaitsDns;
     return {
       source: source?.hello?.name,
-      isWaiting: ahead.length > 0 || (isDialling && !core.isPartialView),
+      isWaiting: ahead.length > 0 || awaitsDial,
       isIsolated: links.length === 0 && expectsOthers,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };
@@ -53,6 +58,7 @@ export class CatchUpTracker {
     if (!link.completeVectors.has(bucket.name)) return true;
     const missing = findMissingDots(link, bucket);
     const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
-    return getOrCreate(targets, bucket.name, () => missing).intersect(missing).size > 0;
+    const target = getOrCreate(targets, bucket.name, () => missing);
+    return target.intersect(missing).size > 0;
   }
 }

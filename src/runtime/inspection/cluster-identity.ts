@@ -15,11 +15,12 @@ export function describeCluster({ core, members }: Replica, links: readonly Link
   const expectsOthers = addresses.length > 0 || core.options.usesDns === true;
   const hasStoredData = core.options.durable && listUserBuckets(core).some(({ vector }) => vector.size > 0);
   const isJoining = peerIds.length === 1 && expectsOthers && !hasStoredData;
+  const hasDurablePeer = core.options.durable || members.listActive().length > 0;
   return {
     name: core.self.cluster,
     generation: core.generation?.id,
     peerIds,
-    isDurable: !isJoining && (core.options.durable || members.listActive().length > 0),
+    isDurable: !isJoining && hasDurablePeer,
     isJoining,
   };
 }

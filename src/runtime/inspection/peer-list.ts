@@ -6,7 +6,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { ReplicaCore } from '../../replica/core/replica-core.js';
 import type { Liveness } from '../../replica/overlay/failure-detector.js';
 import type { MemberTable } from '../../replica/membership/member-table.js';
-import { isReplaced } from '../../protocol/member-records.js';
+import { isReplaced, type MemberRecord } from '../../protocol/member-records.js';
 import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/schemas/status.js';
 
 /** A peer is reported as down after this many failed connection attempts. */
@@ -33,19 +33,16 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   const linkedAt = new Set<string | null | undefined>(links.flatMap(({ url, hello }) => [url, hello?.url]));
   const addresses = [...core.addresses.active()].sort((a, b) => rankAddress(b, byId) - rankAddress(a, byId));
   const membersByUrl = new Map(membership.members.listActive().map((member) => [member.url, member]));
-  for (const known of addresses) {
-    const { url } = known.record;
-    if (known.record.temporary || (known.record.id === undefined && linkedAt.has(url))) continue;
-    // An address record gets an id only after a successful outgoing connection. Until then, look the peer up
-    // by URL in the member table. An in-memory peer is not a member, so only its own report identifies it.
-    const owner = known.record.id === undefined ? (membersByUrl.get(url) ?? known.claimedBy) : undefined;
-    const address =
-      owner && owner.peer !== core.self.peer && !byId.has(owner.peer)
-        ? { ...known, record: { ...known.record, id: owner.peer, name: owner.name } }
-        : known;
+  for (const stored of addresses) {
+    const { record } = stored;
+    if (record.temporary) continue;
+    if (record.id === undefined && linkedAt.has(record.url)) continue;
+    const address = withPresumedPeer(core, stored, membersByUrl, byId);
     const { id } = address.record;
-    if (id !== undefined && (listed.has(id) || core.members.isBanned(id))) continue;
-    if (id !== undefined) listed.add(id);
+    if (id !== undefined) {
+      if (listed.has(id) || core.members.isBanned(id)) continue;
+      listed.add(id);
+    }
     const link = id === undefined ? undefined : byId.get(id);
     const row = describeAddress(address, link, membership);
     const failure = link ? undefined : explainLastFailure(core, address);
@@ -64,26 +61,46 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
 }
 
+/** Fills in the peer of an address. The record itself gets an id only after a successful dial. */
+function withPresumedPeer(
+  { self }: ReplicaCore,
+  address: KnownAddress,
+  membersByUrl: ReadonlyMap<string | null, MemberRecord>,
+  linksByPeer: ReadonlyMap<PeerId | undefined, Link>,
+): KnownAddress {
+  const { record, claimedBy } = address;
+  if (record.id !== undefined) return address;
+  // An in-memory peer is not a member, so only its own report identifies it.
+  const owner = membersByUrl.get(record.url) ?? claimedBy;
+  if (!owner || owner.peer === self.peer) return address;
+  // The peer is linked at another address.
+  if (linksByPeer.has(owner.peer)) return address;
+  return { ...address, record: { ...record, id: owner.peer, name: owner.name } };
+}
+
 /** Returns the result of the last attempt to link to an address, or `undefined` while there is none. */
 export function findLinkOutcome(
   core: ReplicaCore,
   links: readonly Link[],
   url: string,
 ): LinkOutcome | undefined {
-  const known = core.addresses.get(url);
+  const address = core.addresses.get(url);
   // The other peer can still reject a link after its `hello`. Only its first pong shows that it has not.
   const confirmed = links.filter(({ rttMs }) => rttMs !== null);
-  if (confirmed.some(({ hello }) => hello?.peer === known?.record.id || hello?.url === url)) {
-    return { connected: true };
-  }
-  const failure = known && explainLastFailure(core, known);
+  const peer = address?.record.id;
+  const isConnected = confirmed.some(({ hello }) => hello?.peer === peer || hello?.url === url);
+  if (isConnected) return { connected: true };
+  const failure = address && explainLastFailure(core, address);
   return failure && { connected: false, failure };
 }
 
 /** Cached, because `localeCompare` with options creates a collator for each comparison. */
 let collator: Intl.Collator | undefined;
-const compareNaturally = (a: string, b: string): number =>
-  (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b);
+
+function compareNaturally(a: string, b: string): number {
+  collator ??= new Intl.Collator('en', { numeric: true });
+  return collator.compare(a, b);
+}
 
 /**
  * Ranks the addresses of one peer. The highest rank goes to the address that is used or advertised on the
@@ -92,8 +109,11 @@ const compareNaturally = (a: string, b: string): number =>
  */
 function rankAddress({ record }: KnownAddress, links: ReadonlyMap<PeerId | undefined, Link>): number {
   const link = record.id === undefined ? undefined : links.get(record.id);
-  const isPrimary = (link?.url ?? link?.hello?.url) === record.url;
-  return (isPrimary ? 2 : 0) + (record.source === 'gossip' ? 0 : 1);
+  const linkedUrl = link?.url ?? link?.hello?.url;
+  let rank = 0;
+  if (linkedUrl === record.url) rank += 2;
+  if (record.source !== 'gossip') rank += 1;
+  return rank;
 }
 
 function describeAddress(
@@ -155,7 +175,8 @@ function listUnaddressedMembers(
 ): PeerInfo[] {
   return members.listActive().flatMap(({ peer, name, url }): PeerInfo[] => {
     if (peer === core.self.peer || listed.has(peer) || core.addresses.isRemoved(null, peer)) return [];
-    const state = getSuspicion(peer, liveness) ?? (isPartialView ? 'alive' : 'suspect');
+    const presumedState = isPartialView ? 'alive' : 'suspect';
+    const state = getSuspicion(peer, liveness) ?? presumedState;
     return [{ url, id: peer, name, state, rttMs: null, direction: null, discoveredVia: 'gossip' }];
   });
 }
@@ -170,10 +191,13 @@ export function describeOverlay(
   membership: MembershipView & { readonly activeView: Status['activeView'] },
 ): Pick<Status, 'unreachedSeeds' | 'activeView'> {
   const unreachedSeeds = listPeers(core, links, membership).flatMap(({ id, url, state }) =>
-    id !== null || url === null ? [] : [{ url, state }],
+    id === null && url !== null ? [{ url, state }] : [],
   );
   const { activeView } = membership;
-  return { ...(unreachedSeeds.length > 0 ? { unreachedSeeds } : {}), ...(activeView ? { activeView } : {}) };
+  return {
+    ...(unreachedSeeds.length > 0 && { unreachedSeeds }),
+    ...(activeView && { activeView }),
+  };
 }
 
 /**
@@ -191,11 +215,12 @@ export function listReplacedMembers(
   }
   // Do not report a member as replaced while the address book still has an address for it. Such a member
   // appears in the peer list instead.
-  const known = new Set([...core.addresses.active()].map(({ record }) => record.id));
+  const addressed = new Set([...core.addresses.active()].map(({ record }) => record.id));
   const locations = [...running.values()];
   const replacedMembers = members
     .listActive()
-    .filter((member) => !running.has(member.peer) && !known.has(member.peer) && isReplaced(member, locations))
+    .filter((member) => !running.has(member.peer) && !addressed.has(member.peer))
+    .filter((member) => isReplaced(member, locations))
     .slice(0, MAX_REPLACED_MEMBERS)
     .map(({ peer: id, name }) => ({ id, name }));
   return replacedMembers.length > 0 ? { replacedMembers } : {};
@@ -216,13 +241,19 @@ export function describeLabels(
 
 /** Adds the peers of other generations, with the reason for their refusal. */
 export function addRefusedPeers({ refusedPeers }: ReplicaCore, rows: PeerInfo[]): PeerInfo[] {
-  return refusedPeers.reduce((all, { id, name, url, reason }): PeerInfo[] => {
-    const isSame = (row: PeerInfo): boolean =>
-      row.direction === null && (row.id === id || (url !== null && row.url === url));
-    const known = all.find(isSame) ?? { url, rttMs: null, direction: null, discoveredVia: 'inbound' };
-    const failure = explainGenerationMismatch(reason);
-    return [...all.filter((row) => !isSame(row)), { ...known, id, name, state: 'down', failure }];
-  }, rows);
+  let result = rows;
+  for (const { id, name, url, reason } of refusedPeers) {
+    const isSame = (row: PeerInfo): boolean => {
+      // A linked peer has not been refused.
+      if (row.direction !== null) return false;
+      if (row.id === id) return true;
+      return url !== null && row.url === url;
+    };
+    const base = result.find(isSame) ?? { url, rttMs: null, direction: null, discoveredVia: 'inbound' };
+    result = result.filter((row) => !isSame(row));
+    result.push({ ...base, id, name, state: 'down', failure: explainGenerationMismatch(reason) });
+  }
+  return result;
 }
 
 export const describeGeneration = ({

@@ -1,8 +1,8 @@
 import type { BucketName, LinkId } from '../../model/base/ids.js';
-import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import type { Link } from '../../protocol/link-state.js';
 import { activeLinks } from '../../replica/core/replica-core.js';
 import type { Replica } from '../../replica/replica.js';
+import { isRestricted } from '../../replica/core/restricted-links.js';
 
 /** Calls avoid a link that may be replaced only for this long, because the second link may never open. */
 const MAX_DUPLICATE_WAIT_MS = 2_000;
@@ -34,11 +34,12 @@ export class RelayLinks {
     const { links, addresses } = this.#replica.core;
     const { hello } = link;
     if (!hello || performance.now() - link.openedAt > MAX_DUPLICATE_WAIT_MS) return false;
-    const isRival = (other: Link): boolean =>
-      other !== link &&
-      !other.closing &&
-      (other.hello ? other.hello.peer === hello.peer : other.url === hello.url);
-    return [...links.values()].some(isRival) || addresses.get(hello.url ?? '')?.dialing === true;
+    if (hello.url !== null && addresses.get(hello.url)?.dialing) return true;
+    return [...links.values()].some((second) => {
+      if (second === link || second.closing) return false;
+      // Until its handshake, only the URL shows where a link leads.
+      return second.hello ? second.hello.peer === hello.peer : second.url === hello.url;
+    });
   }
 
   /**
@@ -47,7 +48,8 @@ export class RelayLinks {
    */
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
-    if (link?.remoteBuckets.get(stored)?.copy !== 'serving' || link.hello?.temporary) return false;
+    if (!link || link.hello?.temporary) return false;
+    if (link.remoteBuckets.get(stored)?.copy !== 'serving') return false;
     return this.isResponsive(id) && this.mayUse(id, stored);
   }
 
@@ -60,22 +62,16 @@ export class RelayLinks {
 
   /** Whether this peer may read and write a stored bucket. Only a peer with the role `member` may not. */
   maySelfUse(stored: BucketName): boolean {
-    const {
-      options: { trustStore },
-      placement,
-    } = this.#replica.core;
-    return !trustStore?.state.isRestricted || placement.mayHold({ key: trustStore.self }, stored);
+    const { options, placement } = this.#replica.core;
+    if (!options.trustStore?.state.isRestricted) return true;
+    return placement.mayHold({ key: options.trustStore.self }, stored);
   }
 
   /** Whether the neighbour on an open link is not restricted by a role. */
   isAdmin(id: LinkId): boolean {
-    const {
-      links,
-      options: { trustStore },
-    } = this.#replica.core;
-    const link = links.get(id);
-    if (!link?.identity || !trustStore) return link !== undefined;
-    return getAccess(trustStore.state, link.identity)?.role === 'admin';
+    const { core } = this.#replica;
+    const link = core.links.get(id);
+    return link !== undefined && !isRestricted(core, link);
   }
 
   isResponsive(id: LinkId): boolean {
@@ -89,6 +85,9 @@ export class RelayLinks {
    */
   measureBacklog(id: LinkId, enqueued: number): number {
     const link = this.#replica.core.links.get(id);
-    return link ? enqueued - link.relayedBytes + link.flow.sent - link.flow.acknowledged : 0;
+    if (!link) return 0;
+    const unsent = enqueued - link.relayedBytes;
+    const unacknowledged = link.flow.sent - link.flow.acknowledged;
+    return unsent + unacknowledged;
   }
 }

@@ -173,8 +173,8 @@ export class ReplicaInspector {
     const link = activeLinks(core).find(({ hello }) => hello?.peer === id);
     // Every topic message takes this path, so it must not search the address book for a neighbour.
     if (link?.hello) return { id, name: link.hello.name };
-    const known = [...core.addresses.active()].find(({ record }) => record.id === id);
-    return { id, name: known?.record.name ?? members.get(id)?.name ?? null };
+    const address = [...core.addresses.active()].find(({ record }) => record.id === id);
+    return { id, name: address?.record.name ?? members.get(id)?.name ?? null };
   }
 
   /** Returns the peer that owns a writer id, or `null` if no known peer has announced that id. */
@@ -189,8 +189,8 @@ export class ReplicaInspector {
 
   /** Whether the last link to a peer has closed, and dialling that peer has failed. */
   isUnreachable(id: PeerId): boolean {
-    const { core, liveness } = this.#replica;
-    if (findLink(core, id) || !(liveness.isSuspect(id) || liveness.isDown(id))) return false;
+    const { core } = this.#replica;
+    if (findLink(core, id) || !this.isSuspected(id)) return false;
     return [...core.addresses.active()].some(({ record, failures }) => record.id === id && failures > 0);
   }
 
@@ -229,7 +229,7 @@ export class ReplicaInspector {
     // A peer that knows of no member and has no link may be partitioned, so none of its writes is stable.
     return vectors.length === 0
       ? new VersionVector()
-      : vectors.reduce((all, one) => all.intersect(one), bucket.vector);
+      : vectors.reduce((all, vector) => all.intersect(vector), bucket.vector);
   }
 
   /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
@@ -316,12 +316,13 @@ export class ReplicaInspector {
    * dial, unless the reason is that a neighbour on another machine advertises a loopback address.
    */
   advertisedAddresses(): { peer: PeerId; url: string; isRemoteLoopback: boolean }[] {
-    const known = new Set([...this.#replica.core.addresses.active()].map(({ record }) => record.url));
+    const dialableUrls = new Set([...this.#replica.core.addresses.active()].map(({ record }) => record.url));
     return this.#links.flatMap((link) => {
       if (!link.hello?.url) return [];
       const { peer, url } = link.hello;
       const isRemoteLoopback = !isReachableFrom(link, url);
-      return isRemoteLoopback || known.has(url) ? { peer, url, isRemoteLoopback } : [];
+      if (!isRemoteLoopback && !dialableUrls.has(url)) return [];
+      return [{ peer, url, isRemoteLoopback }];
     });
   }
 
@@ -348,13 +349,14 @@ export class ReplicaInspector {
     const sum = (count: (bucket: BucketState) => number): number =>
       listUserBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
     const own = sum((bucket) => (bucket.activeSync ? countBehind(bucket, bucket.activeSync.link) : 0));
-    const others = this.#links.map((link) => {
+    const lags = new Map<string, number>();
+    if (own > 0) lags.set(core.options.name, own);
+    for (const link of this.#links) {
       const unsent = link.flow.lagging ? sum((bucket) => countAhead(bucket, link)) : 0;
-      return [link.hello?.name ?? '', unsent + countUnconfirmed(core, link)] as const;
-    });
-    return Object.fromEntries(
-      [[core.options.name, own] as const, ...others].filter(([, writes]) => writes > 0),
-    );
+      const lag = unsent + countUnconfirmed(core, link);
+      if (lag > 0) lags.set(link.hello?.name ?? '', lag);
+    }
+    return Object.fromEntries(lags);
   }
 
   /** Returns the name of another peer that has all of these writes. That peer may be unreachable. */
@@ -395,13 +397,15 @@ export class ReplicaInspector {
     const { core } = this.#replica;
     const links = this.#links;
     if (isCutOff(core, links)) return false;
-    return links.every((link) =>
-      [...core.buckets.values()].every(
-        (bucket) =>
-          !link.shared.has(bucket.name) ||
-          (link.completeVectors.has(bucket.name) && findMissingDots(link, bucket).size === 0),
-      ),
-    );
+    for (const link of links) {
+      for (const bucket of core.buckets.values()) {
+        if (!link.shared.has(bucket.name)) continue;
+        // The neighbour has not reported which writes it has.
+        if (!link.completeVectors.has(bucket.name)) return false;
+        if (findMissingDots(link, bucket).size > 0) return false;
+      }
+    }
+    return true;
   }
 
   measureCatchUp(): CatchUpProgress {
@@ -417,16 +421,20 @@ export class ReplicaInspector {
     // A temporary peer that started empty and only read has received every write from a permanent peer.
     if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
-      // A secure cluster does not replicate the catalog bucket, and its members share no system bucket.
+      if (policy.usesConsensus) return [];
       const trust = core.options.trustStore?.state;
-      const isLocal = trust && (trust.isRestricted ? isSystemBucket(name) : name === CATALOG_BUCKET);
-      if (policy.usesConsensus || isLocal) return [];
+      // A secure cluster does not replicate the catalog bucket.
+      if (trust && name === CATALOG_BUCKET) return [];
+      // A peer with the role `member` shares no system bucket.
+      if (trust?.isRestricted && isSystemBucket(name)) return [];
       let dots = vector.clone();
       for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
-        if (peer === core.self.peer || (among === 'linked' && !findLink(core, peer))) continue;
+        if (peer === core.self.peer) continue;
+        if (among === 'linked' && !findLink(core, peer)) continue;
         // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.
         if (copies?.some(([bucket]) => bucket === name)) continue;
-        dots = dots.minus(announced).minus(new VersionVector(writerIds.map((id) => [id, vector.get(id)])));
+        const madeByMember = new VersionVector(writerIds.map((id) => [id, vector.get(id)]));
+        dots = dots.minus(announced).minus(madeByMember);
       }
       return dots.size > 0 ? { bucket: name, dots } : [];
     });
@@ -445,19 +453,13 @@ export class ReplicaInspector {
     const isIsolated =
       links.length > 0 && links.every(({ hello }) => hello && replica.liveness.isSuspect(hello.peer));
     const hasStopped = failure !== undefined || !core.isRecovered || isIsolated;
-    const buckets = buildBucketStatuses(
-      core,
-      links,
-      hasStopped,
-      members,
-      handle.closeReason ? undefined : core.view,
-    );
-    const trust = core.buckets.get(TRUST_BUCKET);
-    const catalog = core.buckets.get(CATALOG_BUCKET);
-    const isLinkInSync = (link: Link): boolean =>
-      !describeRefusedBuckets(link).refused &&
-      (!catalog || link.identity !== undefined || isInSync(core, catalog, link)) &&
-      (!trust || !link.identity || isInSync(core, trust, link));
+    const view = handle.closeReason ? undefined : core.view;
+    const buckets = buildBucketStatuses(core, links, hasStopped, members, view);
+    const isLinkInSync = (link: Link): boolean => {
+      if (describeRefusedBuckets(link).refused) return false;
+      const systemBucket = core.buckets.get(link.identity ? TRUST_BUCKET : CATALOG_BUCKET);
+      return !systemBucket || isInSync(core, systemBucket, link);
+    };
     // A peer that holds no replicated bucket still replicates the catalog.
     const isReplicating = !hasStopped && !isCutOff(core, links);
     const deferredUntil = findDeferredUntil(core);
@@ -481,17 +483,15 @@ export class ReplicaInspector {
 function buildDiskStatus({ error, since, sizes, salvaged }: DiskState): Pick<Status, 'disk' | 'failure'> {
   const failure = error && { code: error.code, message: error.message, since };
   if (!sizes) return failure ? { failure } : {};
-  const state = error?.code === 'DISK_FULL' ? 'full' : error?.code === 'DISK_FAILED' ? 'failed' : 'ok';
+  const state = toDiskCondition(error);
   const { fileBytes, liveBytes, freeBytes } = sizes;
-  return {
-    ...(failure ? { failure } : {}),
-    disk: {
-      state,
-      ...(state === 'ok' ? {} : failure),
-      fileBytes,
-      liveBytes,
-      freeBytes,
-      ...(salvaged === undefined ? {} : { salvaged }),
-    },
-  };
+  const diskFailure = state === 'ok' ? undefined : failure;
+  const disk = { state, ...diskFailure, fileBytes, liveBytes, freeBytes, ...(salvaged && { salvaged }) };
+  return failure ? { failure, disk } : { disk };
+}
+
+function toDiskCondition(error: DiskState['error']): 'ok' | 'full' | 'failed' {
+  if (error?.code === 'DISK_FULL') return 'full';
+  if (error?.code === 'DISK_FAILED') return 'failed';
+  return 'ok';
 }

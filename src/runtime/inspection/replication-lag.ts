@@ -12,18 +12,18 @@ import { listPeers } from './peer-list.js';
 
 /** Counts the writes that a neighbour is known to have and this peer lacks. */
 export function countBehind(bucket: BucketState, link: Link): number {
-  const known = link.vectors.get(bucket.name);
-  return !known || known.within(bucket.vector) ? 0 : known.minus(bucket.vector).count();
+  const remote = link.vectors.get(bucket.name);
+  if (!remote || remote.within(bucket.vector)) return 0;
+  return remote.minus(bucket.vector).count();
 }
 
 /** Counts the writes that the local peer has but that a neighbour is not known to have. */
 export function countAhead(bucket: BucketState, link: Link): number {
   if (!link.shared.has(bucket.name)) return 0;
-  const known = link.vectors.get(bucket.name);
-  if (!known) return bucket.vector.count();
-  return isPresumedInSync(link, bucket) || bucket.vector.within(known)
-    ? 0
-    : bucket.vector.minus(known).count();
+  const remote = link.vectors.get(bucket.name);
+  if (!remote) return bucket.vector.count();
+  if (isPresumedInSync(link, bucket) || bucket.vector.within(remote)) return 0;
+  return bucket.vector.minus(remote).count();
 }
 
 /**
@@ -40,11 +40,10 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
 export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): boolean {
   const remoteCopy = link.shared.get(bucket.name);
   if (remoteCopy === undefined) {
-    return (
-      !core.placement.mayHold(link.identity, bucket.name) ||
-      (!link.refused.has(bucket.name) &&
-        !core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer))
-    );
+    if (!core.placement.mayHold(link.identity, bucket.name)) return true;
+    if (link.refused.has(bucket.name)) return false;
+    const isAssigned = core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer);
+    return !isAssigned;
   }
   return (
     remoteCopy !== 'joining' &&
@@ -86,7 +85,7 @@ export function listPeerLags(core: ReplicaCore, links: readonly Link[], membersh
         behind,
         ahead,
         buckets,
-        ...(received ? { received: { ...received } } : {}),
+        ...(received && { received: { ...received } }),
         ...more,
       },
     ];
@@ -127,15 +126,19 @@ function findLastKnownLag(core: ReplicaCore, peer: PeerId, { members, lastSeen }
   if (record && isEvicted(record)) return { buckets: {} };
   const lastLink = lastSeen.get(peer);
   const announced = record && { at: stampMillis(record.number), vectors: new Map(record.vectors) };
-  const isByLink = lastLink !== undefined && lastLink.at >= (announced?.at ?? 0) && lastLink.vectors.size > 0;
+  const announcedAt = announced?.at ?? 0;
+  const hasLinkVectors = lastLink !== undefined && lastLink.vectors.size > 0;
+  const isByLink = hasLinkVectors && lastLink.at >= announcedAt;
   const last = isByLink ? lastLink : announced;
   if (!last) return { buckets: {} };
-  // If the offline peer reported no version vector for a bucket, that peer does not hold the bucket.
-  const lags = [...core.buckets.values()].flatMap((bucket): [string, BucketLag][] => {
+  const lags: [string, BucketLag][] = [];
+  for (const bucket of core.buckets.values()) {
     const vector = last.vectors.get(bucket.name);
-    const lag = vector ? compareVectors(bucket, vector) : { behind: 0, ahead: 0 };
-    return lag.behind + lag.ahead > 0 ? [[bucket.name, { ...lag, since: last.at }]] : [];
-  });
+    // The offline peer does not hold the bucket.
+    if (!vector) continue;
+    const lag = compareVectors(bucket, vector);
+    if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since: last.at }]);
+  }
   return {
     buckets: Object.fromEntries(lags),
     ...(isByLink ? toUnconfirmedField(lastLink.unconfirmed) : {}),
@@ -145,8 +148,8 @@ function findLastKnownLag(core: ReplicaCore, peer: PeerId, { members, lastSeen }
 
 const compareVectors = (
   { vector }: BucketState,
-  other: VersionVector,
+  remote: VersionVector,
 ): Pick<BucketLag, 'behind' | 'ahead'> => ({
-  behind: other.minus(vector).count(),
-  ahead: vector.minus(other).count(),
+  behind: remote.minus(vector).count(),
+  ahead: vector.minus(remote).count(),
 });

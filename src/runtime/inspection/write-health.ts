@@ -42,7 +42,8 @@ export function findWriteError(
   if (presumedLeader) return findRouteError(core, bucket, presumedLeader);
   // If this peer is the leader but has lost its quorum, report that the bucket has no leader. Such a leader
   // keeps its role for two election timeouts, but cannot commit anything.
-  if (leader && (role !== 'leader' || failureTolerance >= 0)) return undefined;
+  const hasLostQuorum = role === 'leader' && failureTolerance < 0;
+  if (leader && !hasLostQuorum) return undefined;
   return {
     code: 'NOT_LEADER',
     message: `bucket '${toUserName(bucket)}' has no leader`,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import type { BucketName, LinkId } from '../../../src/model/base/ids.js';
-import { Inbox } from '../../../src/runtime/loop-queues.js';
+import { Inbox } from '../../../src/runtime/inbox.js';
 import type { ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 
 const FIRST = 1 as LinkId;

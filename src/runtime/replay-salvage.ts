@@ -5,7 +5,7 @@ import type { SalvageResult } from './disk-failure-messages.js';
 import type { ReplicaLoop } from './replica-loop.js';
 
 /**
- * Submits to the replica the writes that were recovered from a corrupt store. The replica restores the writes
+ * Submits to the replica the writes that were recovered from a corrupt store. The replica applies the writes
  * that no other peer has.
  * @returns `undefined` if there is nothing to recover
  * @throws if the new store or replica fails too. The recovery then continues after the next restart.
@@ -18,18 +18,19 @@ export async function replaySalvage(
   const salvage = await store.salvage();
   if (!salvage) return undefined;
   let restored = 0;
-  for (const batch of salvage.listParts(buckets)) restored += await restore(store, loop, batch);
+  for (const batch of salvage.listParts(buckets)) restored += await replayBatch(store, loop, batch);
   store.forgetSalvage();
   loop.enqueue({ kind: 'salvaged' });
   await store.flushed();
   return { restored, unreadable: salvage.unreadable };
 }
 
-/** Restores one batch, and retries if the disk stalls. Retrying is safe because restoring is idempotent. */
-async function restore(store: Store, loop: ReplicaLoop, batch: SalvagedEntries): Promise<number> {
+/** Replays one batch, and retries if the disk stalls. Retrying is safe because a replay is idempotent. */
+async function replayBatch(store: Store, loop: ReplicaLoop, batch: SalvagedEntries): Promise<number> {
   for (;;) {
     try {
-      return (await loop.request({ kind: 'salvage', bucket: batch.bucket, entries: batch.entries })).count;
+      const { count } = await loop.request({ kind: 'salvage', bucket: batch.bucket, entries: batch.entries });
+      return count;
     } catch (error) {
       if (loop.failure) throw error;
       await store.flushed();

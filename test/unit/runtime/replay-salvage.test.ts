@@ -10,7 +10,7 @@ import { Frame } from '../../../src/protocol/frame/frame.js';
 import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { ReplicaLoop } from '../../../src/runtime/replica-loop.js';
-import { replaySalvage } from '../../../src/runtime/submit-salvaged-writes.js';
+import { replaySalvage } from '../../../src/runtime/replay-salvage.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { StallableDisk } from '../../tools/stallable-disk.js';

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { randomFillSync } from 'node:crypto';
 import type { RumeurError } from '../model/base/errors.js';
 import { CATALOG_BUCKET, WRITERS_BUCKET } from '../model/base/ids.js';
 import type { Config } from '../config/config.js';
@@ -84,6 +84,7 @@ export function createReplica(
 }
 
 function createSeed(): [number, number, number, number] {
-  const bytes = randomBytes(16);
-  return [0, 4, 8, 12].map((at) => bytes.readUInt32LE(at)) as [number, number, number, number];
+  const seedWords = 4;
+  const words = randomFillSync(new Uint32Array(seedWords));
+  return [...words] as [number, number, number, number];
 }

@@ -1,0 +1,47 @@
+/* Locates the sections of a frame's header that have no fixed offset. */
+import type { Buffer } from 'node:buffer';
+import { measureBatchTable } from './batch-table.js';
+import {
+  BUCKET_LENGTH_OFFSET,
+  COUNT_OFFSET,
+  FIXED_HEADER_BYTES,
+  FLAGS_OFFSET,
+  HAS_BATCHES,
+  HAS_META,
+  KEYS_END_OFFSET,
+  LISTED,
+  LISTED_ROW_BYTES,
+  META_PREFIX,
+  ROW_BYTES,
+} from './layout.js';
+
+const hasFlag = (header: Buffer, flag: number): boolean => ((header[FLAGS_OFFSET] as number) & flag) !== 0;
+
+/** Returns the offset of the rows, after the bucket name. */
+export const findRows = (header: Buffer): number =>
+  FIXED_HEADER_BYTES + (header[BUCKET_LENGTH_OFFSET] as number);
+
+export function findRowsEnd(header: Buffer): number {
+  const rowBytes = hasFlag(header, LISTED) ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES;
+  return findRows(header) + rowBytes * header.readUInt32LE(COUNT_OFFSET);
+}
+
+/**
+ * Returns the offset of the keys, after the rows and the batch table. `Infinity` if the header is truncated.
+ */
+export function findKeys(header: Buffer): number {
+  const rowsEnd = findRowsEnd(header);
+  if (!hasFlag(header, HAS_BATCHES)) return rowsEnd;
+  if (rowsEnd + measureBatchTable(0) > header.length) return Infinity;
+  return rowsEnd + measureBatchTable(header.readUInt32LE(rowsEnd));
+}
+
+/**
+ * Returns the offset of the contexts, after the keys and the metadata. `Infinity` if the header is truncated.
+ */
+export function findContexts(header: Buffer): number {
+  const keysEnd = header.readUInt32LE(KEYS_END_OFFSET);
+  if (!hasFlag(header, HAS_META)) return keysEnd;
+  const metasAt = keysEnd + META_PREFIX;
+  return metasAt > header.length ? Infinity : metasAt + header.readUInt32LE(keysEnd);
+}
