@@ -1,19 +1,19 @@
 import type { VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
-import { LoginPage, LogOut } from './auth/login.js';
+import { LoginPage, LogOut } from './auth/login-page.js';
 import { InsecureWarning } from './auth/security-status.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import { Dialog } from './base/dialog.js';
 import { useKeys } from './base/hooks.js';
 import { updateQuery, href, useRoute } from './base/route.js';
-import { getSessionProof } from './base/login-session.js';
+import { getLoginProof } from './base/login.js';
 import { StatusIcon } from './base/status-icon.js';
 import { useClusterStatus } from './use-cluster-status.js';
-import { DataPage } from './data/page.js';
-import { MetricsPage } from './metrics/page.js';
-import { NetworkPage } from './network/page.js';
-import { SimulatePage } from './simulate/page.js';
+import { DataPage } from './data/data-page.js';
+import { MetricsPage } from './metrics/metrics-page.js';
+import { NetworkPage } from './network/network-page.js';
+import { SimulatePage } from './simulate/simulate-page.js';
 
 const PAGES = [
   { id: 'network', title: 'Network', Page: NetworkPage },
@@ -36,7 +36,7 @@ export function App(): VNode {
   const [refusal, setRefusal] = useState<RumeurError | undefined>(undefined);
   // The user can also open the login page through a link. This is needed because a peer that allows anonymous
   // access never asks for a login.
-  const isLoginRequested = useRoute().path[0] === 'login' && getSessionProof() === undefined;
+  const isLoginRequested = useRoute().path[0] === 'login' && getLoginProof() === undefined;
   return refusal || isLoginRequested ? <LoginPage refusal={refusal} /> : <Pages onRefused={setRefusal} />;
 }
 
@@ -46,7 +46,9 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
   const { id, title, Page } = PAGES.find((page) => page.id === route.path[0]) ?? PAGES[0];
   const [isHelpOpen, setHelpOpen] = useState(false);
   useShortcuts(id, () => setHelpOpen(true));
-  useLayoutEffect(() => void (document.title = `${title} · Rumeur`), [title]);
+  useLayoutEffect(() => {
+    document.title = `${title} · Rumeur`;
+  }, [title]);
   useLayoutEffect(() => {
     scrollTo(0, 0);
   }, [id]);
@@ -55,7 +57,9 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
       onRefused(error);
     }
   }, [error]);
-  const isLost = error !== undefined && (id !== 'simulate' || !polled);
+  // A simulation runs in the browser, so it continues without the peer.
+  const needsPeer = id !== 'simulate' || !polled;
+  const isLost = error !== undefined && needsPeer;
   return (
     <>
       <header class="top">
@@ -84,7 +88,7 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
       </header>
       <main>
         {polled && !polled.clusterStatus.demo && <InsecureWarning client={polled.client} />}
-        {isLost && <ConnectionLost why={error.message} />}
+        {isLost && <ConnectionLost reason={error.message} />}
         {/* Hide the page instead of unmounting it, to keep the user's input. */}
         <div hidden={isLost}>{polled && <Page route={route} {...polled} />}</div>
       </main>
@@ -124,8 +128,8 @@ function useShortcuts(page: string, help: () => void): void {
     '?': help,
   });
   useLayoutEffect(() => {
-    const field =
-      focusSelector === undefined ? null : document.querySelector<HTMLInputElement>(focusSelector);
+    if (focusSelector === undefined) return;
+    const field = document.querySelector<HTMLInputElement>(focusSelector);
     if (!field) return;
     field.focus();
     field.select();
@@ -165,8 +169,9 @@ function PeerSelector({
 function ThemeSwitch({ chosen = '' }: { readonly chosen: string | undefined }): VNode {
   useLayoutEffect(() => document.documentElement.setAttribute('data-theme', chosen), [chosen]);
   const change = (): void => {
-    const other = matchMedia('(prefers-color-scheme: dark)').matches ? 'light' : 'dark';
-    updateQuery({ theme: chosen === other ? undefined : other });
+    const systemIsDark = matchMedia('(prefers-color-scheme: dark)').matches;
+    const opposite = systemIsDark ? 'light' : 'dark';
+    updateQuery({ theme: chosen === opposite ? undefined : opposite });
   };
   return (
     <button class="icon" aria-label="Toggle dark mode" onClick={change}>
@@ -181,7 +186,7 @@ function ThemeSwitch({ chosen = '' }: { readonly chosen: string | undefined }): 
  * Replaces the page while the connection is lost, so that the user does not mistake stale data for current
  * data.
  */
-const ConnectionLost = ({ why: reason }: { readonly why: string }): VNode => (
+const ConnectionLost = ({ reason }: { readonly reason: string }): VNode => (
   <div class="headline" role="alert">
     <StatusIcon state="down" size={28} />
     <div>

@@ -1,5 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
-import type { ClusterStatus } from '../src/contract/schemas/diagnostics.js';
+import type { ClusterStatus, DemoPeer } from '../src/contract/schemas/diagnostics.js';
 import { ConsoleClient } from './base/client.js';
 import { type PollResult, usePoll } from './base/hooks.js';
 
@@ -9,6 +9,8 @@ const POLL_INTERVAL_MS = 400;
  * poll takes a full second whenever one of the peers is unresponsive.
  */
 const STALE_AFTER_MS = 4_000;
+/** A status query takes longer in a larger cluster. */
+const STALE_AFTER_MS_PER_PEER = 40;
 /** The request timeout when there is another peer to fall back to. */
 const TIMEOUT_MS = 3_000;
 
@@ -26,28 +28,27 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
   const home = useRef<string | undefined>(undefined);
   const [isStale, setStale] = useState(false);
   const fetchStatus = async (): Promise<PolledStatus> => {
-    const { demo, peers } = last.current?.clusterStatus ?? {};
-    const running =
-      demo?.peers.filter(
-        ({ name, state }) => state === 'running' && peers?.some((peer) => peer.name === name && peer.status),
-      ) ?? [];
-    const preferred = running.filter(({ name }) => name === (at ?? home.current));
+    const running = last.current ? listRunningDemoPeers(last.current.clusterStatus) : [];
+    const preferredName = at ?? home.current;
+    const preferred = running.filter(({ name }) => name === preferredName);
     const urls = [...preferred, ...running].map(({ name, url }) =>
       name === home.current ? location.origin : url,
     );
     const isFirst = !last.current;
-    const { clusterStatus } = (last.current = await fetchFromAnyPeer([
-      ...new Set([...urls, location.origin]),
-    ]));
+    const candidates = new Set([...urls, location.origin]);
+    last.current = await fetchFromAnyPeer([...candidates]);
+    const { clusterStatus } = last.current;
     home.current ??= clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
+    // Only the first status reveals the address of the peer that `at` names.
     return isFirst && at !== undefined ? fetchStatus() : last.current;
   };
   const polled = usePoll(
     (superseded) => {
-      const timer = setTimeout(
-        () => superseded.aborted || setStale(true),
-        STALE_AFTER_MS + 40 * (last.current?.clusterStatus.peers.length ?? 0),
-      );
+      const peerCount = last.current?.clusterStatus.peers.length ?? 0;
+      const limitMs = STALE_AFTER_MS + STALE_AFTER_MS_PER_PEER * peerCount;
+      const timer = setTimeout(() => {
+        if (!superseded.aborted) setStale(true);
+      }, limitMs);
       return fetchStatus().finally(() => {
         clearTimeout(timer);
         setStale(false);
@@ -57,6 +58,12 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
     [at],
   );
   return isStale ? { ...polled, error: new Error('no response yet') } : polled;
+}
+
+function listRunningDemoPeers({ demo, peers }: ClusterStatus): DemoPeer[] {
+  if (!demo) return [];
+  const responds = (name: string): boolean => peers.some((peer) => peer.name === name && peer.status);
+  return demo.peers.filter(({ name, state }) => state === 'running' && responds(name));
 }
 
 async function fetchFromAnyPeer([url, ...others]: readonly string[]): Promise<PolledStatus> {

@@ -9,6 +9,23 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 /** The Node.js modules that node-shims.ts replaces. Importing any other module or name fails the build. */
 const SHIMMED_MODULES = ['buffer', 'crypto', 'net', 'timers/promises', 'zlib'];
 
+/**
+ * The console passes its own WebSocket transport to Engine.IO. This plugin empties Engine.IO's table of
+ * default transports, so that the bundler can drop HTTP long-polling and WebTransport.
+ */
+const withoutDefaultTransports = {
+  name: 'without-default-transports',
+  setup(bundler) {
+    bundler.onLoad({ filter: /engine\.io-client.*transports[\\/]index\.js$/ }, () => ({
+      contents: 'export const transports = {};',
+    }));
+    // This module has side effects, so the bundler would keep it even when it is unused.
+    bundler.onLoad({ filter: /engine\.io-client.*polling-xhr\.js$/ }, () => ({
+      contents: 'export const XHR = undefined;',
+    }));
+  },
+};
+
 /** Writes the gzipped bundles, and returns the esbuild metafile that lists their inputs. */
 async function bundle(options) {
   const { outputFiles, metafile } = await build({
@@ -29,7 +46,7 @@ async function bundle(options) {
 
 mkdirSync(`${ROOT}dist/console`, { recursive: true });
 const metafiles = await Promise.all([
-  bundle({ entryPoints: ['console/main.tsx', 'console/style.css'] }),
+  bundle({ entryPoints: ['console/main.tsx', 'console/style.css'], plugins: [withoutDefaultTransports] }),
   bundle({
     entryPoints: { worker: 'console/simulate/worker/main.ts' },
     alias: Object.fromEntries(

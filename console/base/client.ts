@@ -3,7 +3,7 @@ import { Connection, isUnanswered } from '../../src/client/connection.js';
 import type { Reply } from '../../src/contract/operation.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
-import { clearSessionProof, getSessionProof } from './login-session.js';
+import { clearLoginProof, getLoginProof } from './login.js';
 import type {
   EventArgs,
   LookupName,
@@ -50,7 +50,7 @@ export class ConsoleClient {
       timeoutMs: CONNECT_TIMEOUT_MS,
       socket: {
         transports: [QuietWebSocketTransport],
-        auth: (send) => send(url === location.origin ? { proof: getSessionProof() } : {}),
+        auth: (send) => send(url === location.origin ? { proof: getLoginProof() } : {}),
       },
     });
     this.#connection.socket.on('disconnect', () => (this.#disconnectedAt = performance.now()));
@@ -88,7 +88,7 @@ export class ConsoleClient {
     if (performance.now() - this.#disconnectedAt < REDIAL_DELAY_MS) throw unreachable;
     await this.#connection.open().catch((error: unknown) => {
       const { code } = toRumeurError(error);
-      if (code === 'UNAUTHENTICATED') clearSessionProof();
+      if (code === 'UNAUTHENTICATED') clearLoginProof();
       throw code === 'PEER_UNREACHABLE' ? unreachable : error;
     });
   }

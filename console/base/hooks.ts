@@ -1,6 +1,9 @@
 import type { RefObject } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 
+/** The width in pixels for the first render, before the element can be measured. */
+const UNMEASURED_WIDTH = 300;
+
 /** Returns a ref to the latest value, for listeners that are registered only once. */
 export function useLatest<T>(value: T): { readonly current: T } {
   const latest = useRef(value);
@@ -27,9 +30,12 @@ export function useWindowEvent<K extends keyof WindowEventMap>(
 export function useKeys(actions: Readonly<Record<string, () => void>>): void {
   useWindowEvent('keydown', (event) => {
     const { key, target, ctrlKey, metaKey, altKey, defaultPrevented } = event;
-    const action = actions[key.length === 1 ? key.toLowerCase() : key];
-    const interactiveSelector = `input:not([type=range]), textarea, select, dialog${key === ' ' ? ', button, summary' : ''}`;
-    if (!action || ctrlKey || metaKey || altKey || defaultPrevented) return;
+    const shortcut = key.length === 1 ? key.toLowerCase() : key;
+    const action = actions[shortcut];
+    if (!action || defaultPrevented) return;
+    if (ctrlKey || metaKey || altKey) return;
+    let interactiveSelector = 'input:not([type=range]), textarea, select, dialog';
+    if (key === ' ') interactiveSelector += ', button, summary';
     // Ignore shortcuts while the page is hidden after a lost connection. Hiding the page removes the focus
     // from its inputs, so a user who is still typing would trigger shortcuts by accident.
     if (document.querySelector('main > [hidden]')) return;
@@ -68,7 +74,10 @@ export function usePoll<T>(
     const { signal } = abort;
     const poll = (): void => {
       if (signal.aborted) return;
-      if (document.hidden) return document.addEventListener('visibilitychange', poll, { once: true, signal });
+      if (document.hidden) {
+        document.addEventListener('visibilitychange', poll, { once: true, signal });
+        return;
+      }
       latest.current(signal).then(
         (value) => update({ value, error: undefined }),
         (error: unknown) => update({ error: error as Error }),
@@ -91,11 +100,12 @@ export function usePoll<T>(
  */
 export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
   const box = useRef<HTMLDivElement>(null);
-  const [width, setWidth] = useState(300);
+  const [width, setWidth] = useState(UNMEASURED_WIDTH);
   useLayoutEffect(() => {
     const element = box.current as HTMLDivElement;
-    const observer = new ResizeObserver(() => requestAnimationFrame(() => setWidth(element.clientWidth)));
-    setWidth(element.clientWidth);
+    const measure = (): void => setWidth(element.clientWidth);
+    const observer = new ResizeObserver(() => requestAnimationFrame(measure));
+    measure();
     observer.observe(element);
     return () => observer.disconnect();
   }, []);

@@ -32,10 +32,12 @@ function decodeSegment(part: string): string {
 /** Builds a link that preserves two query parameters: the connected peer (`at`) and the theme. */
 export function href(path: readonly string[], query: Query = {}): string {
   const { at, theme } = readRoute().query;
-  const given = Object.entries({ at, theme, ...query }).filter((pair): pair is [string, string] =>
-    Boolean(pair[1]),
-  );
-  const rest = given.length > 0 ? `?${new URLSearchParams(given).toString()}` : '';
+  const parameters = new URLSearchParams();
+  for (const [name, value] of Object.entries({ at, theme, ...query })) {
+    if (value) parameters.set(name, value);
+  }
+  const search = parameters.toString();
+  const rest = search === '' ? '' : `?${search}`;
   return `#/${path.map(encodeURIComponent).join('/')}${rest}`;
 }
 

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import type { HealthState } from '../../src/reporting/health/health-state.js';
 
+/** Returns the SVG path of a circle around the centre of the icon, as two arcs. */
 const circle = (r: number): string => `M10 ${10 - r}a${r} ${r} 0 1 1 0 ${2 * r}a${r} ${r} 0 1 1 0 ${-2 * r}`;
 
 const ICON_PATHS: Readonly<Record<HealthState, readonly [outline: string, filled: string]>> = {

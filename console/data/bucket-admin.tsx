@@ -177,7 +177,7 @@ const Shards = ({ details, sizes }: ShardsProps): VNode => (
       </thead>
       <tbody>
         {details.placement.map(({ shard, holders }) => {
-          const size = sizes.find((one) => one.shard === shard);
+          const size = sizes.find((candidate) => candidate.shard === shard);
           return (
             <tr key={shard}>
               <td>{shard}</td>

@@ -39,7 +39,8 @@ export const EMPTY_DRAFT: DraftContent = { text: '', kind: undefined, unloaded: 
 
 export function toEditable(json: string): DraftContent {
   const text = toPlainText(json);
-  return { ...EMPTY_DRAFT, text: text ?? indentJson(json), kind: text === undefined ? 'JSON' : 'text' };
+  if (text !== undefined) return { ...EMPTY_DRAFT, text, kind: 'text' };
+  return { ...EMPTY_DRAFT, text: indentJson(json), kind: 'JSON' };
 }
 
 export const toDraftContent = (write: KeyWrite): DraftContent =>
@@ -53,7 +54,8 @@ export function createDraft(keyState: KeyState): EditorDraft {
   const union = mergeSiblings(keyState);
   const last = keyState.values.at(-1);
   if (union !== undefined) return { keyState, ...toEditable(union) };
-  return { keyState, chosen: last?.version, ...(last ? toDraftContent(last) : EMPTY_DRAFT) };
+  if (!last) return { keyState, ...EMPTY_DRAFT };
+  return { keyState, chosen: last.version, ...toDraftContent(last) };
 }
 
 export const describeKind = ({ kind, text }: DraftContent): string =>

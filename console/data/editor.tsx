@@ -16,26 +16,28 @@ import { formatPreview, type KeyProps, type KeyState, getStateVersion, formatWri
 import { LazyValue } from './lazy-value.js';
 
 const MAX_ROWS = 14;
+/** Longer text probably wraps, so its line breaks do not show how many rows it needs. */
+const LONG_TEXT_LENGTH = 600;
+
+function countRows(text: string): number {
+  if (text.length > LONG_TEXT_LENGTH) return MAX_ROWS;
+  return Math.min(MAX_ROWS, text.split('\n').length + 2);
+}
 
 /** Unsaved drafts by key. A draft and its precondition are kept here while the user looks at other keys. */
 const unsaved = new Map<string, EditorDraft>();
 
-function useUnsaved(
-  id: string,
-): [
-  EditorDraft | undefined,
-  (change: (previous: EditorDraft | undefined) => EditorDraft | undefined) => void,
-] {
+type DraftChange = (previous: EditorDraft | undefined) => EditorDraft | undefined;
+
+function useUnsaved(id: string): [EditorDraft | undefined, (change: DraftChange) => void] {
   const [, redraw] = useState({});
-  return [
-    unsaved.get(id),
-    (change) => {
-      const draft = change(unsaved.get(id));
-      if (draft) unsaved.set(id, draft);
-      else unsaved.delete(id);
-      redraw({});
-    },
-  ];
+  const update = (change: DraftChange): void => {
+    const draft = change(unsaved.get(id));
+    if (draft) unsaved.set(id, draft);
+    else unsaved.delete(id);
+    redraw({});
+  };
+  return [unsaved.get(id), update];
 }
 
 /**
@@ -55,8 +57,11 @@ export function Editor(props: KeyProps): VNode {
     // Keep any edits made while the save was in flight.
     setEdited((latest) => (latest === draft ? undefined : latest));
   };
+  const submit = (): void => {
+    if (!isBusy) write(send);
+  };
   return (
-    <Form class={edited ? 'editor unsaved' : 'editor'} onSend={() => isBusy || write(send)}>
+    <Form class={edited ? 'editor unsaved' : 'editor'} onSend={submit}>
       {values.length > 1 && <SiblingPicker draft={draft} change={change} />}
       {values.length === 0 && <p class="soft">This key has no value.</p>}
       {draft.unloaded ? (
@@ -72,7 +77,7 @@ export function Editor(props: KeyProps): VNode {
         <textarea
           aria-label="Value"
           {...VERBATIM}
-          rows={draft.text.length > 600 ? MAX_ROWS : 2 + draft.text.split('\n', MAX_ROWS - 2).length}
+          rows={countRows(draft.text)}
           readOnly={isFinal}
           value={draft.text}
           onInput={({ currentTarget }) => change({ text: currentTarget.value })}
@@ -93,16 +98,18 @@ export function Editor(props: KeyProps): VNode {
                 Discard
               </button>
             )}
-            <small>
-              {values.length > 1
-                ? 'Concurrent writes are kept as siblings.'
-                : `Saves only if ${policy === 'leader' ? 'the leader' : 'this peer'} has no newer value.`}
-            </small>
+            <small>{describeSaveCondition(draft.keyState)}</small>
           </div>
         </>
       )}
     </Form>
   );
+}
+
+function describeSaveCondition({ values, policy }: KeyState): string {
+  if (values.length > 1) return 'Concurrent writes are kept as siblings.';
+  const checker = policy === 'leader' ? 'the leader' : 'this peer';
+  return `Saves only if ${checker} has no newer value.`;
 }
 
 function getSaveLabel(draft: EditorDraft): string {
@@ -152,7 +159,8 @@ function MetadataFields({ draft, change }: DraftProps): VNode {
   const tags = values[0]?.tags;
   // Freeze the TTL countdown while the field has focus, so that the user can type.
   const [frozen, setFrozen] = useState<string | undefined>(undefined);
-  const seconds = draft.seconds ?? frozen ?? (ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000)));
+  const countdown = ttlMs === undefined ? '' : String(Math.ceil(ttlMs / 1_000));
+  const seconds = draft.seconds ?? frozen ?? countdown;
   return (
     <div class="metadata">
       {!draft.unloaded && (

@@ -16,7 +16,8 @@ export const Form = ({ onSend, ...rest }: Props): VNode => (
     onSubmit={(event) => {
       event.preventDefault();
       const { currentTarget: form, submitter } = event;
-      onSend(Object.fromEntries(new FormData(form, submitter)) as Record<string, string>, form);
+      const fields = Object.fromEntries(new FormData(form, submitter)) as Record<string, string>;
+      onSend(fields, form);
     }}
   />
 );

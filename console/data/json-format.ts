@@ -2,15 +2,19 @@ import { compactJson, splitJson } from '../../src/contract/json-text.js';
 
 /* These helpers work on JSON text, because parsing would round numbers. The input must be valid JSON. */
 
+/** Matches a string, an empty array or object, or one punctuation character. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\[\]|\{\}|[[\]{},:]/g;
-const ONE_LINE = 48;
+const MAX_UNINDENTED_LENGTH = 48;
 /** The maximum indentation depth. Deeper levels are not indented any further. */
 const MAX_DEPTH = 8;
 
 export function indentJson(json: string): string {
-  if (json.length <= ONE_LINE) return json;
+  if (json.length <= MAX_UNINDENTED_LENGTH) return json;
   let depth = 0;
-  const line = (step: number): string => `\n${'  '.repeat(Math.min(MAX_DEPTH, (depth += step)))}`;
+  const line = (step: number): string => {
+    depth += step;
+    return '\n' + '  '.repeat(Math.min(MAX_DEPTH, depth));
+  };
   return compactJson(json).replace(TOKEN, (token) => {
     if (token === '[' || token === '{') return token + line(1);
     if (token === ']' || token === '}') return line(-1) + token;
@@ -25,10 +29,12 @@ export function indentJson(json: string): string {
  */
 export function mergeJsonLists(values: readonly string[]): string | undefined {
   if (!values.every((json) => json.startsWith('['))) return undefined;
-  const items = values.reduce<string[]>((all, json) => {
-    const known = new Set(all);
-    return all.concat(splitJson(compactJson(json)).filter((item) => !known.has(item)));
-  }, []);
+  let items: string[] = [];
+  for (const json of values) {
+    const present = new Set(items);
+    const added = splitJson(compactJson(json)).filter((item) => !present.has(item));
+    items = items.concat(added);
+  }
   return `[${items.join(',')}]`;
 }
 
@@ -39,5 +45,7 @@ export function mergeJsonLists(values: readonly string[]): string | undefined {
 export function toPlainText(json: string): string | undefined {
   if (!json.startsWith('"')) return undefined;
   const text = JSON.parse(json) as string;
-  return text.isWellFormed() && !/[^\P{Cc}\n\t]/u.test(text) ? text : undefined;
+  // Line feeds and tabs are the only control characters that a text area keeps.
+  const hasControlCharacter = /(?![\n\t])\p{Cc}/u.test(text);
+  return text.isWellFormed() && !hasControlCharacter ? text : undefined;
 }

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { usePoll, useWindowEvent } from '../base/hooks.js';
-import { CounterEditor } from './counter.js';
+import { CounterEditor } from './counter-editor.js';
 import { DeleteDialog } from './delete-dialog.js';
 import { Editor } from './editor.js';
 import { Form, VERBATIM } from './form.js';
@@ -11,6 +11,8 @@ import { SetMembers } from './set-members.js';
 import { buildKeyLink, REFRESH_INTERVAL_MS, type DataRouteState } from './route-state.js';
 import { fetchKeyState } from './key-state.js';
 import { KeyHistory } from './key-history.js';
+
+const SPECIAL_EDITORS: Partial<Record<string, typeof Editor>> = { counter: CounterEditor, set: SetMembers };
 
 /**
  * The pane that shows the selected key, or asks for the name of a new key. It takes the focus when it opens,
@@ -23,7 +25,10 @@ export function KeyDetails(routeState: DataRouteState): VNode {
     pane.current?.querySelector<HTMLElement>(routeState.name ? 'h2' : 'input')?.focus();
     // Restore the focus in a microtask. On a phone, the key list is hidden and cannot be focused until this
     // pane has unmounted.
-    return () => queueMicrotask(() => document.activeElement === document.body && opener?.focus());
+    const returnFocus = (): void => {
+      if (document.activeElement === document.body) opener?.focus();
+    };
+    return () => queueMicrotask(returnFocus);
   }, []);
   useWindowEvent('keydown', ({ key }) => {
     if (key === 'Escape' && !document.querySelector('dialog, .unsaved, #find:focus')) {
@@ -66,8 +71,7 @@ function Contents(routeState: DataRouteState): VNode {
   if (!keyState) return <ErrorMessage error={error} />;
   const write = (act: () => Promise<unknown>): void => action.run(() => act().finally(refresh));
   const props = { ...routeState, keyState, write, isBusy: action.isBusy };
-  const ValueEditor =
-    keyState.policy === 'counter' ? CounterEditor : keyState.policy === 'set' ? SetMembers : Editor;
+  const ValueEditor = SPECIAL_EDITORS[keyState.policy] ?? Editor;
   return (
     <>
       <ErrorMessage error={error} />
@@ -89,14 +93,15 @@ function KeyError({
 }): VNode {
   const { clusterStatus, summary, name } = routeState;
   const leader = summary.leadership?.leader;
-  if (!(error instanceof RumeurError) || error.code !== 'NOT_LEADER' || !leader) {
+  const isNotLeader = error instanceof RumeurError && error.code === 'NOT_LEADER';
+  if (!isNotLeader || !leader) {
     return <ErrorMessage error={error} />;
   }
   // Link to the leader only if its URL is HTTP(S), because the URL comes from another peer and is not
   // trusted.
-  const leaderLink = clusterStatus.demo
-    ? buildKeyLink(routeState, name, { at: leader.name })
-    : leader.url?.startsWith('http') && `${leader.url}/${buildKeyLink(routeState, name)}`;
+  let leaderLink: string | undefined;
+  if (clusterStatus.demo) leaderLink = buildKeyLink(routeState, name, { at: leader.name });
+  else if (leader.url?.startsWith('http')) leaderLink = `${leader.url}/${buildKeyLink(routeState, name)}`;
   return (
     <p class="problem" role="alert">
       Nothing was written: only the leader accepts writes. The leader is{' '}

@@ -13,9 +13,7 @@ const ARRIVAL_LABELS = { push: '', delta: ' by anti-entropy', repair: ' by repai
 /** Lists the writes to a key that this peer has a record of, most recently received first. */
 export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode | null {
   const { policy, writes, replaced, values, more } = keyState;
-  const steps = [...writes, ...replaced.map(toKeyWrite)].sort(
-    (a, b) => (b.received?.at ?? 0) - (a.received?.at ?? 0) || (a.timestamp < b.timestamp ? 1 : -1),
-  );
+  const steps = [...writes, ...replaced.map(toKeyWrite)].sort(compareNewestFirst);
   const currentClass = policy === 'siblings' && values.length > 1 ? 'sibling' : 'current';
   if (steps.length === 0) return null;
   return (
@@ -23,13 +21,13 @@ export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode
       <h3>History</h3>
       <ol>
         {steps.slice(0, MAX_HISTORY_ROWS).map((step) => {
-          const { version, member, deleted, received, time, ttlMs, ephemeral } = step;
+          const { version, received, time, ttlMs, ephemeral } = step;
           const at = received?.at ?? time;
           return (
             <li key={version} class={values.includes(step) ? currentClass : undefined}>
               <small>{at !== null && formatTime(at)}</small>
               <div>
-                <code>{member === undefined ? formatPreview(step) : `${deleted ? '−' : '+'} ${member}`}</code>
+                <code>{formatContent(step)}</code>
                 <small>
                   {formatArrival(step)}.{ttlMs === 0 && ' Expired.'}
                   {ephemeral &&
@@ -56,14 +54,26 @@ export function KeyHistory({ keyState }: { readonly keyState: KeyState }): VNode
   );
 }
 
+const getArrivalTime = ({ received }: KeyWrite): number => received?.at ?? 0;
+
+function compareNewestFirst(a: KeyWrite, b: KeyWrite): number {
+  const byArrival = getArrivalTime(b) - getArrivalTime(a);
+  if (byArrival !== 0) return byArrival;
+  return a.timestamp < b.timestamp ? 1 : -1;
+}
+
+function formatContent(write: KeyWrite): string {
+  if (write.member === undefined) return formatPreview(write);
+  const sign = write.deleted ? '−' : '+';
+  return `${sign} ${write.member}`;
+}
+
 function toKeyWrite({ preview, bytes, ...write }: ReplacedWrite): KeyWrite {
   if (preview === null) return { ...write, deleted: true };
   // Binary values are stored with a leading space.
   if (preview.startsWith(' ')) return { ...write, value: '(bytes)' };
-  return {
-    ...write,
-    value: preview === '' ? '(no longer kept)' : preview + (bytes > PREVIEW_BYTES ? '…' : ''),
-  };
+  if (preview === '') return { ...write, value: '(no longer kept)' };
+  return { ...write, value: bytes > PREVIEW_BYTES ? `${preview}…` : preview };
 }
 
 function formatArrival(write: KeyWrite): string {
@@ -71,7 +81,9 @@ function formatArrival(write: KeyWrite): string {
   const written = `Written by ${formatWriter(write)}`;
   if (received?.via === 'committed') return 'Committed by the voters';
   if (!received || received.via === 'written') return written;
-  const source = received.peer?.id === write.peer?.id ? '' : ` from ${received.peer?.name ?? 'another peer'}`;
+  const isFromWriter = received.peer?.id === write.peer?.id;
+  const sender = received.peer?.name ?? 'another peer';
+  const source = isFromWriter ? '' : ` from ${sender}`;
   const later = time !== null && received.at >= time ? ` ${formatDuration(received.at - time)} later` : '';
   return `${written}, received${later}${source}${ARRIVAL_LABELS[received.via]}`;
 }

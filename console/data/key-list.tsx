@@ -49,8 +49,9 @@ export function KeyList(routeState: DataRouteState): VNode {
   const { client, name, route } = routeState;
   const address = buildKeyLink(routeState, '');
   const { value: page, error } = usePoll(() => fetchPage(routeState), REFRESH_INTERVAL_MS, [client, address]);
-  const firstConflict =
-    !name && route.query['conflicts'] === '1' && page?.address === address && page.rows[0]?.key;
+  const opensFirstConflict = !name && route.query['conflicts'] === '1';
+  const isCurrentPage = page?.address === address;
+  const firstConflict = opensFirstConflict && isCurrentPage ? page.rows[0]?.key : undefined;
   useLayoutEffect(() => {
     if (firstConflict) location.replace(buildKeyLink(routeState, firstConflict));
   }, [firstConflict]);
@@ -92,7 +93,7 @@ export function KeyList(routeState: DataRouteState): VNode {
 }
 
 function explainEmptyList({ route: { query } }: DataRouteState, { before, after }: KeyPage): string {
-  if ((before ?? after) !== undefined) return 'The keys on this page no longer exist.';
+  if (before !== undefined || after !== undefined) return 'The keys on this page no longer exist.';
   if (query['conflicts']) return 'No key has more than one value.';
   return query['prefix'] ? 'No key has this prefix.' : 'This bucket is empty.';
 }

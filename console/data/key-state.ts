@@ -59,7 +59,8 @@ export const getStateVersion = ({ values }: KeyState): string => values.map(({ v
 /** Builds the options for a conditional write, which replaces only the values that the user has seen. */
 export function buildWriteCondition({ bucket, policy, values, context }: KeyState): OptionsOf<'delete'> {
   if (policy === 'set' || policy === 'counter') return { bucket };
-  return { bucket, context, ...(values.length < 2 && { ifVersion: values[0]?.version ?? null }) };
+  if (values.length > 1) return { bucket, context };
+  return { bucket, context, ifVersion: values[0]?.version ?? null };
 }
 
 /**
@@ -102,8 +103,10 @@ export function formatPreview({
   return value.length > PREVIEW_LENGTH ? `${value.slice(0, PREVIEW_LENGTH)}…` : value;
 }
 
-export const formatWriter = ({ peer, time }: ExplainedWrite): string =>
-  peer?.name ?? (time === null ? 'the leader' : 'an unknown peer');
+export function formatWriter({ peer, time }: ExplainedWrite): string {
+  const fallback = time === null ? 'the leader' : 'an unknown peer';
+  return peer?.name ?? fallback;
+}
 
 const HOUR = new Intl.DateTimeFormat('en-GB', {
   hour: '2-digit',
@@ -114,5 +117,8 @@ const HOUR = new Intl.DateTimeFormat('en-GB', {
 const DAY = new Intl.DateTimeFormat('en-GB', { dateStyle: 'medium' });
 
 /** Formats a time, with the date unless it is today. */
-export const formatTime = (at: number): string =>
-  (DAY.format(at) === DAY.format() ? '' : `${DAY.format(at)} `) + HOUR.format(at);
+export function formatTime(at: number): string {
+  const day = DAY.format(at);
+  const today = DAY.format();
+  return day === today ? HOUR.format(at) : `${day} ${HOUR.format(at)}`;
+}

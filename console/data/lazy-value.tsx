@@ -34,10 +34,10 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
   };
   const download = (whole: string | ArrayBuffer): void => {
     const href = URL.createObjectURL(new Blob([whole], { type: 'application/octet-stream' }));
-    Object.assign(document.createElement('a'), {
-      href,
-      download: routeState.name + (typeof whole === 'string' ? '.json' : ''),
-    }).click();
+    const link = document.createElement('a');
+    link.href = href;
+    link.download = typeof whole === 'string' ? `${routeState.name}.json` : routeState.name;
+    link.click();
     URL.revokeObjectURL(href);
   };
   const fetching = (use: typeof show) => (): void =>
@@ -67,7 +67,9 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
   );
 }
 
-const formatHex = (bytes: ArrayBuffer): string =>
-  Array.from(new Uint8Array(bytes.slice(0, FIRST_BYTES)), (byte) => byte.toString(16).padStart(2, '0')).join(
-    ' ',
-  ) + (bytes.byteLength > FIRST_BYTES ? ' …' : '');
+function formatHex(bytes: ArrayBuffer): string {
+  const shown = new Uint8Array(bytes.slice(0, FIRST_BYTES));
+  const parts = Array.from(shown, (byte) => byte.toString(16).padStart(2, '0'));
+  if (bytes.byteLength > FIRST_BYTES) parts.push('…');
+  return parts.join(' ');
+}

@@ -11,7 +11,8 @@ export async function fetchNonEmptyPage<T>(
   fetchPage: (after: string | undefined) => Promise<Reply<T[]>>,
 ): Promise<Reply<T[]>> {
   let page = await fetchPage(after);
-  for (let left = MAX_EMPTY_PAGES; left > 0 && page.value.length === 0 && page.after !== undefined; left--) {
+  for (let skipped = 0; skipped < MAX_EMPTY_PAGES; skipped++) {
+    if (page.value.length > 0 || page.after === undefined) break;
     page = await fetchPage(page.after);
   }
   return page;
@@ -27,24 +28,27 @@ export async function listPrefixes(client: ConsoleClient, bucket: string, prefix
     return end < 0 ? undefined : key.slice(0, prefix.length + end + 1);
   };
   const found = new Set<string>();
-  for (let requests = 0, rest = {}; requests < MAX_PREFIXES && found.size < MAX_PREFIXES; requests++) {
+  let cursor = {};
+  for (let requests = 0; requests < MAX_PREFIXES && found.size < MAX_PREFIXES; requests++) {
     const { value: keys, after } = await client.request('keys', {
       bucket,
       prefix,
       limit: 100,
-      ...rest,
+      ...cursor,
     });
     const prefixes = keys.map(getPrefix);
-    for (const one of prefixes) {
-      if (one) found.add(one);
+    for (const suggestion of prefixes) {
+      if (suggestion) found.add(suggestion);
     }
     if (after === undefined) break;
     const last = prefixes.at(-1);
-    rest = last ? { from: getPrefixEnd(last) } : { after };
+    cursor = last ? { from: getPrefixEnd(last) } : { after };
   }
   return [...found].slice(0, MAX_PREFIXES);
 }
 
 /** Returns the smallest string that sorts after all strings with this prefix. */
-const getPrefixEnd = (prefix: string): string =>
-  prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+function getPrefixEnd(prefix: string): string {
+  const lastCode = prefix.charCodeAt(prefix.length - 1);
+  return prefix.slice(0, -1) + String.fromCharCode(lastCode + 1);
+}

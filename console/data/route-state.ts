@@ -29,6 +29,7 @@ export function buildKeyLink(
   const { prefix, after, before, conflicts } = route.query;
   // When no key is selected, use `conflicts=list`. With `conflicts=1`, the page would open the first
   // conflicting key again.
-  const list = { prefix, after, before, conflicts: conflicts && (name ? '1' : 'list'), ...change };
+  const conflictView = name ? '1' : 'list';
+  const list = { prefix, after, before, conflicts: conflicts && conflictView, ...change };
   return href(name ? ['data', bucket, name] : ['data', bucket], list);
 }

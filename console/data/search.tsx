@@ -14,7 +14,9 @@ export function Search(routeState: DataRouteState): VNode {
   const field = useRef<HTMLInputElement>(null);
   // Copy the prefix from the URL into the input only when the prefix changes. The URL lags slightly behind
   // typing, so copying on every render would overwrite what the user has just typed.
-  useLayoutEffect(() => void ((field.current as HTMLInputElement).value = prefix), [prefix]);
+  useLayoutEffect(() => {
+    if (field.current) field.current.value = prefix;
+  }, [prefix]);
   const { value: prefixes = [], error } = usePoll(
     async () => (conflicts ? [] : listPrefixes(client, bucket, prefix)),
     PREFIXES_MS,
@@ -38,10 +40,10 @@ export function Search(routeState: DataRouteState): VNode {
         </a>
       </div>
       <ul class="chips" aria-label="Prefixes">
-        {prefixes.map((one) => (
-          <li key={one}>
-            <a class="code" href={narrowed(one)} onClick={() => field.current?.focus()}>
-              {one}
+        {prefixes.map((suggestion) => (
+          <li key={suggestion}>
+            <a class="code" href={narrowed(suggestion)} onClick={() => field.current?.focus()}>
+              {suggestion}
             </a>
           </li>
         ))}

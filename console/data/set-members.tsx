@@ -21,7 +21,9 @@ export function SetMembers(props: KeyProps): VNode {
     REFRESH_INTERVAL_MS,
     [client, start, isBusy],
   );
-  const remove = (member: string): void => {
+  const remove = (member: string, { detail: clickCount }: MouseEvent): void => {
+    // Ignore the second click of a double click, which would remove the next member.
+    if (clickCount > 1) return;
     list.current?.focus();
     write(() => client.call('srem', name, member, { bucket }));
   };
@@ -31,8 +33,7 @@ export function SetMembers(props: KeyProps): VNode {
         {page?.value.map((member) => (
           <li key={member}>
             <code>{member}</code>
-            {/* Ignore the second click of a double click, which would remove the next member. */}
-            <button aria-label={`Remove ${member}`} onClick={({ detail }) => detail > 1 || remove(member)}>
+            <button aria-label={`Remove ${member}`} onClick={(event) => remove(member, event)}>
               ×
             </button>
           </li>

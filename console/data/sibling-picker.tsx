@@ -39,11 +39,10 @@ export function SiblingPicker({ draft, change }: DraftProps): VNode {
         <StatusIcon state="conflict" size={16} />
         {values.length} concurrent values. Choose one to keep.
       </legend>
-      {values.map((write) =>
-        choice(write.version, write, `${formatWriter(write)}, ${formatTime(write.time as number)}`, () =>
-          toDraftContent(write),
-        ),
-      )}
+      {values.map((write) => {
+        const caption = `${formatWriter(write)}, ${formatTime(write.time as number)}`;
+        return choice(write.version, write, caption, () => toDraftContent(write));
+      })}
       {union !== undefined &&
         choice(undefined, { value: union }, 'merged; you can edit it below', () => toEditable(union))}
     </fieldset>

@@ -1,8 +1,14 @@
 import type { VNode } from 'preact';
 import type { MetricsSample } from '../../src/contract/schemas/diagnostics.js';
 
+/* Sizes are in pixels. */
 const HEIGHT = 84;
 const LANE = 16;
+const LABEL_GAP = 8;
+/** Room for the lower half of the lowest label. */
+const BOTTOM_MARGIN = 4;
+/** A linear axis ends at one of these tenths of a power of ten, so that its middle mark is round too. */
+const AXIS_TENTHS = [2, 4];
 
 /** The samples and the time axis that all charts share. */
 export interface ChartFrame {
@@ -23,6 +29,25 @@ export interface ChartSpec {
   readonly isLogarithmic?: boolean;
 }
 
+interface Axis {
+  readonly marks: readonly number[];
+  /** Maps a value to its height, from 0 to 1. */
+  readonly toShare: (value: number) => number;
+}
+
+function buildLinearAxis(max: number): Axis {
+  const power = 10 ** Math.ceil(Math.log10(max));
+  const candidates = AXIS_TENTHS.map((tenths) => (tenths * power) / 10);
+  const top = candidates.find((candidate) => candidate >= max) ?? power;
+  return { marks: [0, top / 2, top], toShare: (value) => value / top };
+}
+
+function buildLogarithmicAxis(max: number): Axis {
+  const decades = Math.ceil(Math.log10(max));
+  const marks = Array.from({ length: decades + 1 }, (_, i) => 10 ** i);
+  return { marks, toShare: (value) => Math.log10(Math.max(1, value)) / decades };
+}
+
 export function LineChart({
   frame: { points, width, x },
   plot,
@@ -32,28 +57,24 @@ export function LineChart({
 }): VNode {
   const values = plot.series.map(({ getValue }) => points.map((point) => getValue(point) ?? NaN));
   const max = Math.max(2, ...values.flat().filter(Number.isFinite));
-  const power = 10 ** Math.ceil(Math.log10(max));
-  const top = plot.isLogarithmic ? power : ([power / 5, (2 * power) / 5].find((one) => one >= max) ?? power);
-  const marks = plot.isLogarithmic
-    ? Array.from({ length: Math.log10(top) + 1 }, (_, i) => 10 ** i)
-    : [0, top / 2, top];
-  const y = (value: number): number =>
-    HEIGHT * (1 - (plot.isLogarithmic ? Math.log(Math.max(1, value)) / Math.log(top) : value / top));
+  const { marks, toShare } = plot.isLogarithmic ? buildLogarithmicAxis(max) : buildLinearAxis(max);
+  const y = (value: number): number => HEIGHT * (1 - toShare(value));
   // The `h.1` command adds a tiny horizontal line, so that an isolated sample is visible as a dot.
   const path = (all: readonly number[]): string =>
     all
-      .map((value, i) =>
-        Number.isNaN(value)
-          ? ''
-          : `${Number.isFinite(all[i - 1]) ? 'L' : 'M'}${x(i).toFixed(1)} ${y(value).toFixed(1)}h.1`,
-      )
+      .map((value, i) => {
+        if (Number.isNaN(value)) return '';
+        const continuesLine = Number.isFinite(all[i - 1]);
+        const command = continuesLine ? 'L' : 'M';
+        return `${command}${x(i).toFixed(1)} ${y(value).toFixed(1)}h.1`;
+      })
       .join('');
   return (
-    <svg height={HEIGHT + 4} aria-hidden="true">
+    <svg height={HEIGHT + BOTTOM_MARGIN} aria-hidden="true">
       {marks.map((mark) => (
         <g key={mark} transform={`translate(0 ${y(mark)})`}>
           <path class="grid" d={`M0 0H${width}`} />
-          <text x={width + 8} dy=".35em">
+          <text x={width + LABEL_GAP} dy=".35em">
             {plot.format(mark)}
           </text>
         </g>
@@ -69,26 +90,28 @@ export function LineChart({
 
 /** Draws a lane for each peer that lagged or was unreachable at some point. */
 export function LagLanes({ frame: { points, width, x } }: { readonly frame: ChartFrame }): VNode {
-  const names = [
-    ...new Set(points.flatMap(({ behind, unreachable }) => [...Object.keys(behind), ...unreachable])),
-  ].sort();
+  const lagging = points.flatMap(({ behind, unreachable }) => [...Object.keys(behind), ...unreachable]);
+  const names = [...new Set(lagging)].sort();
   const spans = (matches: (point: MetricsSample) => boolean): string =>
     points
-      .map((point, i) =>
-        !matches(point)
-          ? ''
-          : `${i > 0 && matches(points[i - 1] as MetricsSample) ? '' : `M${Math.max(0, x(i - 1))} 0`}H${x(i)}`,
-      )
+      .map((point, i) => {
+        if (!matches(point)) return '';
+        const previous = points[i - 1];
+        const line = `H${x(i)}`;
+        if (previous && matches(previous)) return line;
+        const start = Math.max(0, x(i - 1));
+        return `M${start} 0${line}`;
+      })
       .join('');
   return (
     <svg height={Math.max(1, names.length) * LANE} aria-hidden="true">
       {names.length === 0 && <text y="14">no peer lagged in this period</text>}
       {names.map((name, i) => (
-        <g key={name} transform={`translate(0 ${(i + 0.5) * LANE})`}>
+        <g key={name} transform={`translate(0 ${i * LANE + LANE / 2})`}>
           <path class="grid" d={`M0 0H${width}`} />
           <path class="span unreachable" d={spans(({ unreachable }) => unreachable.includes(name))} />
           <path class="span" d={spans(({ behind }) => Object.hasOwn(behind, name))} />
-          <text x={width + 8} dy=".35em">
+          <text x={width + LABEL_GAP} dy=".35em">
             {name}
           </text>
         </g>

@@ -8,7 +8,7 @@ import type { LeaderBucketView } from '../../src/reporting/health/peer-condition
 export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBucketView }): VNode {
   const { bucket, leader, latest, views, needed, sides, spare } = leaderBucket;
   const { voters, warning, transactions } = latest;
-  const term = views.get(leader?.id ?? '')?.term;
+  const term = leader && views.get(leader.id)?.term;
   const subject = isConnectorsBucket(bucket) ? `the internal bucket ${bucket}` : bucket;
   return (
     <section class="leaders" aria-label={`Voters of ${bucket}`}>
@@ -45,12 +45,11 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
         <tbody>
           {voters.map(({ id, name, state }) => {
             const view = views.get(id);
+            const absence = state === 'replaced' ? state : 'no response';
             return (
               <tr key={id}>
                 <td>{name}</td>
-                <td class={view ? view.role : 'warning'}>
-                  {view?.role ?? (state === 'replaced' ? state : 'no response')}
-                </td>
+                <td class={view ? view.role : 'warning'}>{view?.role ?? absence}</td>
                 <td>{view?.term}</td>
                 <td>{view && formatVotes(view, needed)}</td>
                 <td>{view && formatNumber(view.commitIndex)}</td>
@@ -68,7 +67,8 @@ export function LeaderStatus({ leaderBucket }: { readonly leaderBucket: LeaderBu
 
 function formatVotes({ election, votedFor }: Leadership, needed: number): string {
   if (election) {
-    return `has ${election.votes.length} of ${needed}${election.preVote ? ' in the pre-vote' : ''}: ${election.votes.join(', ')}`;
+    const phase = election.preVote ? ' in the pre-vote' : '';
+    return `has ${election.votes.length} of ${needed}${phase}: ${election.votes.join(', ')}`;
   }
   return votedFor === undefined ? '' : `voted for ${votedFor}`;
 }

@@ -18,26 +18,29 @@ export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   const links = new Map<string, NamedLink>();
   const getLinkKey = (a: string, b: string): string => (a < b ? `${a} ${b}` : `${b} ${a}`);
   const put = (a: string, b: string, state: MapLink['state'], note: string): void => {
-    const one = names.get(a);
-    const other = names.get(b);
-    if (one === undefined || other === undefined) return;
+    const nameA = names.get(a);
+    const nameB = names.get(b);
+    if (nameA === undefined || nameB === undefined) return;
     links.set(getLinkKey(a, b), {
       ends: [a, b],
-      names: [one, other],
+      names: [nameA, nameB],
       state,
       note,
-      title: `${one} – ${other}: ${note}`,
+      title: `${nameA} – ${nameB}: ${note}`,
     });
   };
   for (const { id, status } of listRespondingPeers(clusterStatus)) {
     for (const { peer, rttMs } of status.links) {
-      if (!links.has(getLinkKey(id, peer))) {
-        put(id, peer, 'up', rttMs === null ? 'linked' : `${formatNumber(rttMs)} ms round trip`);
-      }
+      if (links.has(getLinkKey(id, peer))) continue;
+      const note = rttMs === null ? 'linked' : `${formatNumber(rttMs)} ms round trip`;
+      put(id, peer, 'up', note);
     }
   }
+  const findId = (name: string): string | undefined =>
+    clusterStatus.peers.find((peer) => peer.name === name)?.id;
   for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
-    const [a = '', b = ''] = ends.map((end) => clusterStatus.peers.find(({ name }) => name === end)?.id);
+    const [a, b] = ends.map(findId);
+    if (a === undefined || b === undefined) continue;
     if (cut) put(a, b, 'cut', 'cut');
     else if (delayMs > 0) put(a, b, 'slow', `slowed by ${formatDuration(delayMs)}`);
     else if (!links.has(getLinkKey(a, b))) put(a, b, 'gone', 'not linked');

@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { BucketComparison } from '../../src/contract/schemas/status.js';
 import type { Fault } from '../../src/contract/demo-fault.js';
-import type { ClusterPeer } from '../../src/contract/schemas/diagnostics.js';
+import type { ClusterPeer, DemoPeer } from '../../src/contract/schemas/diagnostics.js';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import { ConsoleClient } from '../base/client.js';
 import { Dialog } from '../base/dialog.js';
@@ -21,19 +21,17 @@ export function PeerActions({
   const action = useAction();
   const [compared, setCompared] = useState<readonly BucketComparison[] | undefined>(undefined);
   const [isEvicting, setEvicting] = useState(false);
-  const demoPeer = clusterStatus.demo?.peers.find((one) => one.name === name);
-  const faults = !demoPeer
-    ? []
-    : demoPeer.state === 'running'
-      ? (['stop', 'kill'] as const)
-      : (['start'] as const);
+  const demoPeer = clusterStatus.demo?.peers.find((candidate) => candidate.name === name);
+  const faults = listProcessFaults(demoPeer);
   // Two peers can compare their data only if they are directly connected. If the browser can reach the
   // selected peer, ask that peer to run the comparison against all of its neighbours.
   const directClient = id === clusterStatus.self ? client : demoPeer && ConsoleClient.at(demoPeer.url);
-  const canCompare =
-    status && (directClient ?? status.links.some((link) => link.peer === clusterStatus.self));
-  const compare = async (): Promise<void> =>
-    setCompared(await (directClient ?? client).call('verify', directClient ? {} : { peer: id }));
+  const isNeighbour = status?.links.some((link) => link.peer === clusterStatus.self);
+  const canCompare = directClient ? status !== null : isNeighbour;
+  const compare = (): Promise<void> => {
+    const reply = directClient ? directClient.call('verify', {}) : client.call('verify', { peer: id });
+    return reply.then(setCompared);
+  };
   return (
     <>
       <div class="actions">
@@ -78,6 +76,11 @@ export function PeerActions({
   );
 }
 
+function listProcessFaults(demoPeer: DemoPeer | undefined): (keyof typeof LABELS)[] {
+  if (!demoPeer) return [];
+  return demoPeer.state === 'running' ? ['stop', 'kill'] : ['start'];
+}
+
 function EvictionEffects({ name }: { readonly name: string }): VNode {
   return (
     <>
@@ -96,17 +99,16 @@ function EvictionEffects({ name }: { readonly name: string }): VNode {
 function formatComparisons(all: readonly BucketComparison[]): string[] {
   if (all.length === 0) return ['This peer has no links, so there is nothing to compare with.'];
   const unequal = all.filter(({ result }) => result !== 'equal');
-  const peerNames = formatList([...new Set(all.map(({ name, peer }) => name ?? peer))]);
   if (unequal.length === 0) {
+    const peers = new Set(all.map(({ name, peer }) => name ?? peer));
+    const buckets = new Set(all.map(({ bucket }) => bucket));
     return [
-      `Identical to ${peerNames}, entry by entry, in ${pluralize(new Set(all.map(({ bucket }) => bucket)).size, 'bucket')}.`,
+      `Identical to ${formatList([...peers])}, entry by entry, in ${pluralize(buckets.size, 'bucket')}.`,
     ];
   }
   return unequal.map(({ bucket, name, peer, result, reason, examples }) => {
-    const outcome =
-      result === 'lagging'
-        ? 'identical except for writes in transit'
-        : `${result}: ${reason ?? formatList(examples.map(({ key }) => key))}`;
+    const detail = reason ?? formatList(examples.map(({ key }) => key));
+    const outcome = result === 'lagging' ? 'identical except for writes in transit' : `${result}: ${detail}`;
     return `${bucket} with ${name ?? peer}: ${outcome}`;
   });
 }

@@ -32,14 +32,10 @@ interface Props extends PageProps {
 export function PeerList(props: Props): VNode {
   const { peers, clusterStatus, open } = props;
   const [wantsAll, setWantsAll] = useState(false);
-  const shown = peers.filter(
-    ({ id, note }) =>
-      wantsAll ||
-      peers.length <= MAX_NAMED_PEERS ||
-      note !== undefined ||
-      id === open ||
-      id === clusterStatus.self,
-  );
+  const showsAll = wantsAll || peers.length <= MAX_NAMED_PEERS;
+  const isNotable = ({ id, note }: MapPeer): boolean =>
+    note !== undefined || id === open || id === clusterStatus.self;
+  const shown = showsAll ? peers : peers.filter(isNotable);
   return (
     <section aria-label="Peers">
       <h2>
@@ -84,8 +80,21 @@ const WriteLink = ({ peer, write }: { readonly peer: string; readonly write: Rec
   </a>
 );
 
+function describeSelectedWrite(peer: ClusterPeer, props: Props): string | undefined {
+  const { arrivals, clusterStatus, isExpected, peers } = props;
+  const arrival = arrivals.find((candidate) => candidate.peer === peer.id);
+  if (arrival) return describeArrival(arrival, getNamesById(clusterStatus));
+  if (arrivals.length === 0 || !isExpected(peer)) return undefined;
+  return explainAbsence(peer.id, peers);
+}
+
+function getRemoteName({ ends, names }: NamedLink, ownId: string): string {
+  const [first, second] = names;
+  return ends[0] === ownId ? second : first;
+}
+
 function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
-  const { peer, clusterStatus, links, arrivals, injectFault } = props;
+  const { peer, clusterStatus, links, injectFault } = props;
   const { id, name, url, status, lag } = peer;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => {
@@ -95,7 +104,6 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
   const writes = status?.writes.map((write) => (
     <WriteLink key={formatWriteId(write)} peer={name} write={write} />
   ));
-  const arrival = arrivals.find((one) => one.peer === id);
   const fingerprint = useFingerprint(props.client, id);
   const details = {
     Address: url?.startsWith('http') && (
@@ -110,37 +118,35 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
     Missing: missing.length > 0 ? formatList(missing, Infinity) : status && 'nothing',
-    'This write': arrival
-      ? describeArrival(arrival, getNamesById(clusterStatus))
-      : arrivals.length > 0 && props.isExpected(peer) && explainAbsence(id, props.peers),
-    'Latest writes': writes?.[0] && writes,
+    'This write': describeSelectedWrite(peer, props),
+    'Latest writes': writes?.length ? writes : undefined,
   };
+  const ownLinks = links
+    .filter(({ ends }) => ends.includes(id))
+    .map((link) => ({ link, to: getRemoteName(link, id) }))
+    .sort((a, b) => a.to.localeCompare(b.to, 'en', { numeric: true }));
   return (
     <div class="peer-details" ref={box}>
       <DefinitionList details={details} />
       <ul class="links" aria-label={`Links of ${name}`}>
-        {links
-          .filter(({ ends }) => ends.includes(id))
-          .map((link) => ({ link, to: link.names[link.ends[0] === id ? 1 : 0] }))
-          .sort((a, b) => a.to.localeCompare(b.to, 'en', { numeric: true }))
-          .map(({ link, to }) => (
-            <li key={to}>
-              <span>
-                {to} <small>{link.note}</small>
-              </span>
-              {clusterStatus.demo &&
-                listFaults(link).map((fault, i) => (
-                  <button
-                    key={i}
-                    class="link"
-                    aria-label={`${fault.do} the link to ${to}`}
-                    onClick={() => injectFault(fault)}
-                  >
-                    {fault.do}
-                  </button>
-                ))}
-            </li>
-          ))}
+        {ownLinks.map(({ link, to }) => (
+          <li key={to}>
+            <span>
+              {to} <small>{link.note}</small>
+            </span>
+            {clusterStatus.demo &&
+              listFaults(link).map((fault, i) => (
+                <button
+                  key={i}
+                  class="link"
+                  aria-label={`${fault.do} the link to ${to}`}
+                  onClick={() => injectFault(fault)}
+                >
+                  {fault.do}
+                </button>
+              ))}
+          </li>
+        ))}
       </ul>
       <PeerActions {...props} />
     </div>

@@ -25,18 +25,14 @@ export function RecentWrites(props: Props): VNode {
   const [frozen, setFrozen] = useState<readonly Propagation[] | undefined>(undefined);
   const freeze = () => setFrozen(frozen ?? clusterStatus.writes);
   const release = () => setFrozen(undefined);
-  const writes = (frozen && clusterStatus.writesPerSecond >= 2 ? frozen : clusterStatus.writes).slice(
-    0,
-    MAX_LISTED_WRITES,
-  );
+  const isBusy = clusterStatus.writesPerSecond >= 2;
+  const listed = frozen && isBusy ? frozen : clusterStatus.writes;
+  const writes = listed.slice(0, MAX_LISTED_WRITES);
   return (
     <section aria-label="Writes">
       <h2>
         Writes{' '}
-        <span>
-          {clusterStatus.writesPerSecond >= 2 &&
-            `${formatNumber(Math.round(clusterStatus.writesPerSecond))} per second`}
-        </span>
+        <span>{isBusy && `${formatNumber(Math.round(clusterStatus.writesPerSecond))} per second`}</span>
       </h2>
       <WriteForm {...props} />
       <ul onPointerEnter={freeze} onPointerLeave={release} onFocusIn={freeze} onFocusOut={release}>
@@ -84,7 +80,8 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
     const text = isJson(value) ? value : JSON.stringify(value);
     const options = { bucket, raw: true, ...(!demo && { ifVersion: null }) };
-    const { version } = await (url ? ConsoleClient.at(url) : client).call('set', key, text, options);
+    const writer = url ? ConsoleClient.at(url) : client;
+    const { version } = await writer.call('set', key, text, options);
     const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
     const { shard } = isSharded ? await client.call('explain', key, { bucket }) : {};
     onWritten({ bucket, version, ...(shard !== undefined && { shard }) });

@@ -7,14 +7,21 @@ import { type Playhead, useAutoplay } from '../visualization/playhead.js';
 
 /** The minimum time that a write stays on screen before a newer one replaces it. */
 const DWELL_MS = 4_000;
+const POLL_INTERVAL_MS = 400;
+/** The offset of an arrival approaches this limit. Each hop leaves `OFFSET_DECAY` of the remaining distance. */
+const MAX_OFFSET_MS = 0.49;
+const OFFSET_DECAY = 0.6;
 
 /** Formats a write id for the URL. */
 export const formatWriteId = ({ bucket, shard, version }: WriteId): string =>
-  `${bucket}.${shard === undefined ? '' : `${shard}.`}${version}`;
+  shard === undefined ? `${bucket}.${version}` : `${bucket}.${shard}.${version}`;
 
-const isEverywhere = ({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean =>
-  arrivals.length >= (placement?.[bucket]?.replicas ?? Infinity) ||
-  peers.every(({ id, status }) => !status?.buckets[bucket] || arrivals.some(({ peer }) => peer === id));
+function isEverywhere({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean {
+  const replicas = placement?.[bucket]?.replicas ?? Infinity;
+  if (arrivals.length >= replicas) return true;
+  const holders = peers.filter(({ status }) => status?.buckets[bucket]);
+  return holders.every(({ id }) => arrivals.some(({ peer }) => peer === id));
+}
 
 /**
  * Converts a traced arrival to the form that the network map displays. On a single machine, a write can
@@ -22,11 +29,12 @@ const isEverywhere = ({ bucket, arrivals }: Trace, { peers, placement }: Cluster
  * offset based on the hop count. The offset is less than half a millisecond, so the rounded time does not
  * change.
  */
-const toArrival = ({ via, ms, ...arrival }: TracedArrival): MapArrival => ({
-  ...arrival,
-  ms: ms === null ? null : ms + 0.49 * (1 - 0.6 ** (arrival.hops ?? 0)),
-  isLate: via === 'delta' || via === 'repair',
-});
+function toArrival({ via, ms, ...arrival }: TracedArrival): MapArrival {
+  const hops = arrival.hops ?? 0;
+  const offsetMs = MAX_OFFSET_MS * (1 - OFFSET_DECAY ** hops);
+  const isLate = via === 'delta' || via === 'repair';
+  return { ...arrival, ms: ms === null ? null : ms + offsetMs, isLate };
+}
 
 interface SelectedWrite {
   readonly trace: Trace | undefined;
@@ -44,9 +52,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const latest = clusterStatus.writes[0] && formatWriteId(clusterStatus.writes[0]);
   const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
   useEffect(() => {
-    const isOver =
-      followed.id === undefined || (head.position === 1 && performance.now() - followed.since > DWELL_MS);
-    if (isOver && latest !== undefined && latest !== followed.id) {
+    if (latest === undefined || latest === followed.id) return;
+    const isOver = head.position === 1 && performance.now() - followed.since > DWELL_MS;
+    if (followed.id === undefined || isOver) {
       setFollowed({ id: latest, since: performance.now() });
     }
   }, [clusterStatus]);
@@ -54,8 +62,11 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const { value, error } = usePoll(
     async (): Promise<Trace | undefined> => {
       if (id === undefined) return undefined;
-      const known = last.current;
-      if (known && formatWriteId(known) === id && isEverywhere(known, clusterStatus)) return known;
+      const previous = last.current;
+      if (previous && formatWriteId(previous) === id && isEverywhere(previous, clusterStatus)) {
+        return previous;
+      }
+      // The version is the last two parts: a writer id and a sequence number.
       const parts = id.split('.');
       const [bucket, shard] = parts.slice(0, -2);
       return client.call('trace', parts.slice(-2).join('.'), {
@@ -63,10 +74,11 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
         ...(shard && { shard: Number(shard) }),
       });
     },
-    400,
+    POLL_INTERVAL_MS,
     [id],
   );
-  const trace = error && value && formatWriteId(value) !== id ? undefined : value;
+  const isOfAnotherWrite = value !== undefined && formatWriteId(value) !== id;
+  const trace = error && isOfAnotherWrite ? undefined : value;
   const last = useLatest(trace);
   const arrivals = trace?.arrivals.map(toArrival) ?? [];
   // Replay when the write reaches more peers, for example after a partition heals.

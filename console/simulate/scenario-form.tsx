@@ -40,18 +40,21 @@ export function ScenarioForm({ scenario }: { readonly scenario: BroadcastScenari
   };
   return (
     <div class="scenario" role="group" aria-label="Scenario">
-      {FIELDS.map(([name, label]) => (
-        <label key={name}>
-          <small>{label}</small>
-          <input
-            type="number"
-            min={Math.min(SCENARIO_LIMITS[name][0], scenario[name])}
-            max={SCENARIO_LIMITS[name][1]}
-            value={scenario[name]}
-            onChange={({ currentTarget }) => change(name, currentTarget)}
-          />
-        </label>
-      ))}
+      {FIELDS.map(([name, label]) => {
+        const [min, max] = SCENARIO_LIMITS[name];
+        return (
+          <label key={name}>
+            <small>{label}</small>
+            <input
+              type="number"
+              min={Math.min(min, scenario[name])}
+              max={max}
+              value={scenario[name]}
+              onChange={({ currentTarget }) => change(name, currentTarget)}
+            />
+          </label>
+        );
+      })}
       <p class="actions">
         <small>Presets</small>
         {Object.entries(PRESETS).map(([title, preset]) => (

@@ -81,12 +81,14 @@ function Tally({
   readonly of: number;
   readonly head: Playhead;
 }): VNode {
-  const count = (): number[] => {
+  const countArrived = (copies: StrategyView['arrivals']): number => {
     const now = head.scale.toTime(head.position);
-    return [side.arrivals, side.duplicates].map((all) => all.findLastIndex(({ ms }) => (ms ?? 0) <= now) + 1);
+    const lastIndex = copies.findLastIndex(({ ms }) => (ms ?? 0) <= now);
+    return lastIndex + 1;
   };
-  usePlayheadPosition(head, () => count().join());
-  const [reached = 1, duplicates = 0] = count();
+  usePlayheadPosition(head, () => countArrived(side.arrivals) + countArrived(side.duplicates));
+  const reached = countArrived(side.arrivals);
+  const duplicates = countArrived(side.duplicates);
   return (
     <p class="tally">
       <b>

@@ -24,7 +24,10 @@ export function useSimulation(scenario: BroadcastScenario): Run & { readonly ret
     const advance = (share: number): void => setRun(({ result }) => ({ result, share }));
     idle.current = undefined;
     worker.onmessage = ({ data }: MessageEvent<WorkerMessage>): void => {
-      if (typeof data === 'number') return advance(data);
+      if (typeof data === 'number') {
+        advance(data);
+        return;
+      }
       idle.current = worker;
       setRun({ result: data });
     };
@@ -37,7 +40,8 @@ export function useSimulation(scenario: BroadcastScenario): Run & { readonly ret
     advance(0);
     worker.postMessage(scenario);
     return () => {
-      worker.onmessage = worker.onerror = null;
+      worker.onmessage = null;
+      worker.onerror = null;
       if (idle.current !== worker) worker.terminate();
     };
   }, [JSON.stringify(scenario), attempt]);

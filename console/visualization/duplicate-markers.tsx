@@ -3,6 +3,11 @@ import type { HopSegment } from './time-scale.js';
 import type { Point } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
 
+/** A dot grows by one pixel for this many pixels of a peer's radius. */
+const RADIUS_PER_DOT_PIXEL = 3;
+/** On a short link, a dot still travels this fraction of the way. */
+const MIN_END_FRACTION = 0.5;
+
 interface Props {
   readonly segments: readonly HopSegment[];
   readonly head: Playhead;
@@ -17,15 +22,18 @@ interface Props {
  */
 export function DuplicateMarkers({ segments, head, where, radius }: Props): VNode {
   usePlayheadPosition(head);
-  const size = 2 + radius / 3;
+  const size = 2 + radius / RADIUS_PER_DOT_PIXEL;
   let trails = '';
   let dots = '';
   for (const { from, peer, start, end } of segments) {
     if (head.position <= start) continue;
     const [x0, y0] = where(from ?? peer);
     const [x1, y1] = where(peer);
-    const endFraction = Math.max(0.5, 1 - (radius + 2 + size) / Math.hypot(x1 - x0, y1 - y0));
-    const share = endFraction * Math.min(1, (head.position - start) / (end - start));
+    const linkLength = Math.hypot(x1 - x0, y1 - y0);
+    const clearance = radius + 2 + size;
+    const endFraction = Math.max(MIN_END_FRACTION, 1 - clearance / linkLength);
+    const progress = Math.min(1, (head.position - start) / (end - start));
+    const share = endFraction * progress;
     const tip = `M${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`;
     trails += `${tip}L${x0} ${y0}`;
     dots += `${tip}h0`;

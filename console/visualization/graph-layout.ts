@@ -10,22 +10,34 @@ export interface GraphLayout {
   readonly rings: readonly number[];
 }
 
+/** The ellipse of one half of a partitioned cluster: its distance from the centre, and its radii. */
+const HALF = { offset: 0.6, rx: 0.4, ry: 0.9 };
+/** An exponent below 1 gives the inner rings more room. */
+const RING_EXPONENT = 0.8;
+/** The gap on each side of the ring labels, in turns. */
+const LABEL_GAP = 0.03;
+
 const polar = (turns: number, radius: number): Point => [
   radius * Math.sin(2 * Math.PI * turns),
   -radius * Math.cos(2 * Math.PI * turns),
 ];
 
 /** Places peers on a ring. Their positions do not depend on their links. */
-export const layOutRing = (ids: readonly string[]): GraphLayout => ({
-  at: new Map(ids.map((id, i) => [id, polar(i / ids.length, ids.length > 1 ? 1 : 0)])),
-  rings: [],
-});
+export function layOutRing(ids: readonly string[]): GraphLayout {
+  const radius = ids.length > 1 ? 1 : 0;
+  const at = new Map(ids.map((id, i) => [id, polar(i / ids.length, radius)]));
+  return { at, rings: [] };
+}
 
 /** Places the first `half` peers on a ring at the left, and the others on a ring at the right. */
 export function layOutHalves(ids: readonly string[], half: number): GraphLayout {
-  const ring = (some: readonly string[], middle: number): [string, Point][] =>
-    [...layOutRing(some).at].map(([id, [x, y]]) => [id, [middle + 0.4 * x, 0.9 * y]]);
-  return { at: new Map([...ring(ids.slice(0, half), -0.6), ...ring(ids.slice(half), 0.6)]), rings: [] };
+  const at = new Map<string, Point>();
+  const placeRing = (side: readonly string[], centreX: number): void => {
+    for (const [id, [x, y]] of layOutRing(side).at) at.set(id, [centreX + HALF.rx * x, HALF.ry * y]);
+  };
+  placeRing(ids.slice(0, half), -HALF.offset);
+  placeRing(ids.slice(half), HALF.offset);
+  return { at, rings: [] };
 }
 
 /**
@@ -37,13 +49,13 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
   const root = arrivals.find(({ hops }) => hops === 0);
   if (!root) return layOutRing(ids);
   const children = new Map<string | null, string[]>();
-  const known = arrivals.filter(({ hops }) => hops !== null);
-  for (const { peer, from } of known) getOrCreate(children, from, () => []).push(peer);
+  const inTree = arrivals.filter(({ hops }) => hops !== null);
+  for (const { peer, from } of inTree) getOrCreate(children, from, () => []).push(peer);
   const leaves = (id: string): number =>
     children.get(id)?.reduce((sum, child) => sum + leaves(child), 0) ?? 1;
-  const deepest = Math.max(...known.map(({ hops }) => hops ?? 0));
-  const radius = (hops: number): number =>
-    (hops / Math.max(1, deepest + Number(known.length < ids.length))) ** 0.8;
+  const deepest = Math.max(...inTree.map(({ hops }) => hops ?? 0));
+  const ringCount = inTree.length < ids.length ? deepest + 1 : deepest;
+  const radius = (hops: number): number => (hops / Math.max(1, ringCount)) ** RING_EXPONENT;
   const at = new Map<string, Point>();
   const put = (id: string, hops: number, from: number, width: number): void => {
     at.set(id, polar(from + width / 2, radius(hops)));
@@ -55,15 +67,17 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
     }
   };
   // Leave a gap at the top for the ring labels.
-  put(root.peer, 0, 0.03, 0.94);
+  put(root.peer, 0, LABEL_GAP, 1 - 2 * LABEL_GAP);
   const others = ids.filter((id) => !at.has(id));
-  for (const [i, id] of others.entries()) at.set(id, polar((i + 0.5) / others.length, 1));
+  const wedge = 1 / others.length;
+  for (const [i, id] of others.entries()) at.set(id, polar(i * wedge + wedge / 2, 1));
   return { at, rings: Array.from({ length: deepest }, (_, i) => radius(i + 1)) };
 }
 
 /** Whether the line segment from `a` to `b` crosses the segment from `c` to `d`. */
 export function segmentsIntersect(a: Point, b: Point, c: Point, d: Point): boolean {
-  const side = (p: Point, q: Point, r: Point): number =>
-    Math.sign((q[0] - p[0]) * (r[1] - p[1]) - (q[1] - p[1]) * (r[0] - p[0]));
+  // The sign of the cross product shows on which side of a line the third point lies.
+  const side = ([x0, y0]: Point, [x1, y1]: Point, [x, y]: Point): number =>
+    Math.sign((x1 - x0) * (y - y0) - (y1 - y0) * (x - x0));
   return side(a, b, c) !== side(a, b, d) && side(c, d, a) !== side(c, d, b);
 }

@@ -11,6 +11,31 @@ import { type Playhead, usePlayheadPosition } from './playhead.js';
 export const MAX_NAMED_PEERS = 16;
 /** Above this many peers, the circles are too small to show hop counts. */
 export const MAX_NUMBERED_PEERS = 40;
+/** Above this many peers, circles and lanes are smaller. */
+export const MAX_LARGE_PEERS = 8;
+/** Above this many peers, a narrow map has no room for notes. */
+const MAX_NARROW_NOTED_PEERS = 4;
+/** The ratio of width to height of the ellipse grows by this much with each peer, up to `MAX_ASPECT`. */
+const ASPECT_PER_PEER = 0.3;
+const MAX_ASPECT = 2.3;
+/** A label goes beside or above a peer that is this far from the centre of the unit circle. */
+const MIN_OUTWARD = { x: 0.3, y: 0.01 };
+/** The size of a write in transit, relative to a peer. */
+const TRANSIT_SCALE = 0.4;
+
+/* The following sizes are in pixels. */
+const MIN_WIDE_WIDTH = 560;
+const WIDE = { namedHeight: 412, denseHeight: 380, labelWidth: 150, largeRadius: 19, bareRadius: 6 };
+const NARROW = { namedHeight: 320, denseHeight: 320, labelWidth: 60, largeRadius: 14, bareRadius: 4 };
+const NAMED_RADIUS = 14;
+const NUMBERED_RADIUS = 10;
+const DENSE_MARGIN = 16;
+const SELECTION_GAP = 7;
+const LABEL_HEIGHT = 58;
+const LABEL_GAP = { wide: 12, narrow: 6, tight: 6, above: 11, below: 20 };
+const LINE_HEIGHT = 15;
+/** The distance from the middle of a line of text to its baseline. */
+const BASELINE_OFFSET = 4;
 
 interface Props {
   readonly peers: readonly MapPeer[];
@@ -40,7 +65,7 @@ type GetPosition = (id: string) => Point;
 export function PeerMap(props: Props): VNode {
   const { peers, links, arrivals, duplicates, head, open, onPeer, onLinks } = props;
   const [box, width] = useWidth();
-  const { isFew, isNarrow, height, radius, rx, ry } = computeSizes(peers.length, width);
+  const { isFew, room, height, radius, rx, ry } = computeSizes(peers.length, width);
   const ids = peers.map(({ id }) => id);
   const layout = props.layout ?? (isFew ? layOutRing(ids) : layOutByHops(ids, arrivals));
   const where: GetPosition = (id) => {
@@ -83,15 +108,10 @@ export function PeerMap(props: Props): VNode {
             onClick={() => onPeer?.(peer)}
           >
             <title>{peer.name}</title>
-            {peer.id === open && <circle class="open" r={radius + 7} />}
+            {peer.id === open && <circle class="open" r={radius + SELECTION_GAP} />}
             <circle class="rim" r={radius + 2} pathLength={100} />
             {isFew && (
-              <Label
-                peer={peer}
-                outward={layout.at.get(peer.id) ?? [0, 0]}
-                radius={radius}
-                room={!isNarrow ? 'wide' : peers.length > 4 ? 'tight' : 'narrow'}
-              />
+              <Label peer={peer} outward={layout.at.get(peer.id) ?? [0, 0]} radius={radius} room={room} />
             )}
           </g>
         ))}
@@ -110,17 +130,25 @@ export function PeerMap(props: Props): VNode {
  */
 function computeSizes(count: number, width: number) {
   const isFew = count <= MAX_NAMED_PEERS;
-  const isNarrow = width < 560;
-  const height = isNarrow ? 320 : isFew ? 412 : 380;
-  const named = count > 8 || isNarrow ? 14 : 19;
-  const bare = isNarrow ? 4 : 6;
-  const radius = isFew ? named : count > MAX_NUMBERED_PEERS ? bare : 10;
-  const ry = height / 2 - (isFew ? 58 : 16);
-  const rx = Math.max(
-    1,
-    Math.min(width / 2 - (!isFew ? 16 : isNarrow ? 60 : 150), ry * Math.min(2.3, 0.3 * count + 0.3)),
-  );
-  return { isFew, isNarrow, height, radius, rx, ry };
+  const isNarrow = width < MIN_WIDE_WIDTH;
+  const sizes = isNarrow ? NARROW : WIDE;
+  const height = isFew ? sizes.namedHeight : sizes.denseHeight;
+  const marginX = isFew ? sizes.labelWidth : DENSE_MARGIN;
+  const marginY = isFew ? LABEL_HEIGHT : DENSE_MARGIN;
+  const ry = height / 2 - marginY;
+  const aspect = Math.min(MAX_ASPECT, ASPECT_PER_PEER * (count + 1));
+  const maxRx = Math.max(1, width / 2 - marginX);
+  const rx = Math.min(maxRx, ry * aspect);
+  const narrowRoom = count > MAX_NARROW_NOTED_PEERS ? 'tight' : 'narrow';
+  const room = isNarrow ? narrowRoom : 'wide';
+  return { isFew, room, height, radius: pickRadius(count, sizes), rx, ry } as const;
+}
+
+function pickRadius(count: number, { largeRadius, bareRadius }: typeof WIDE): number {
+  if (count <= MAX_LARGE_PEERS) return largeRadius;
+  if (count <= MAX_NAMED_PEERS) return NAMED_RADIUS;
+  if (count <= MAX_NUMBERED_PEERS) return NUMBERED_RADIUS;
+  return bareRadius;
 }
 
 function HopRings(props: {
@@ -136,7 +164,7 @@ function HopRings(props: {
       {rings.map((r, i) => (
         <g key={i} class="hop-ring">
           <ellipse cx={x} cy={y} rx={r * rx} ry={r * ry} />
-          <text x={x} y={y - r * ry + 4}>
+          <text x={x} y={y - r * ry + BASELINE_OFFSET}>
             {i + 1}
             {i > 0 && i + 1 === rings.length && ' hops'}
           </text>
@@ -163,14 +191,22 @@ function Label(props: {
     room,
   } = props;
   const note = room === 'tight' ? undefined : peer.note;
-  const side = Math.abs(dx) > 0.3 && room !== 'narrow' ? Math.sign(dx) : 0;
-  const lines = note === undefined ? 0 : 15;
-  const x = side * (radius + (room === 'wide' ? 12 : 6));
-  const y = side !== 0 ? 4 - lines / 2 : dy < -0.01 ? -radius - 11 - lines : radius + 20;
+  const noteHeight = note === undefined ? 0 : LINE_HEIGHT;
+  const isBeside = Math.abs(dx) > MIN_OUTWARD.x && room !== 'narrow';
+  let x = 0;
+  let y = radius + LABEL_GAP.below;
+  let anchor = 'middle';
+  if (isBeside) {
+    x = Math.sign(dx) * (radius + LABEL_GAP[room]);
+    y = BASELINE_OFFSET - noteHeight / 2;
+    anchor = dx < 0 ? 'end' : 'start';
+  } else if (dy < -MIN_OUTWARD.y) {
+    y = -(radius + LABEL_GAP.above + noteHeight);
+  }
   return (
-    <text x={x} y={y} text-anchor={['end', 'middle', 'start'][side + 1]}>
+    <text x={x} y={y} text-anchor={anchor}>
       {peer.name}
-      <tspan x={x} dy={lines}>
+      <tspan x={x} dy={noteHeight}>
         {note}
       </tspan>
     </text>
@@ -190,9 +226,8 @@ function WriteMarkers(
   const { position } = head;
   // Once playback has finished, hide the parts of the write's path that use a stopped peer or a cut link.
   // Otherwise the path would be drawn over those faults.
-  const down = new Set<string | null>(
-    position < 1 ? [] : peers.filter(({ state }) => state === 'down').map(({ id }) => id),
-  );
+  const stopped = position < 1 ? [] : peers.filter(({ state }) => state === 'down');
+  const down = new Set<string | null>(stopped.map(({ id }) => id));
   const cuts = position < 1 ? [] : links.filter(({ state }) => state === 'cut');
   const isBroken = ({ from, peer }: HopSegment): boolean =>
     down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
@@ -210,19 +245,20 @@ function WriteMarkers(
       };
     })
     .filter(({ share }) => share > 0);
-  const buildRoutePath = (isLate: boolean): string =>
-    begun
-      .filter(({ segment }) => (segment.isLate ?? false) === isLate && !isBroken(segment))
-      .map(({ start, tip }) => `M${start}L${tip}`)
-      .join('');
+  const routes = { pushed: '', late: '' };
+  for (const { segment, start, tip } of begun) {
+    if (isBroken(segment)) continue;
+    const kind = segment.isLate ? 'late' : 'pushed';
+    routes[kind] += `M${start}L${tip}`;
+  }
   return (
     <svg class="overlay">
-      <path class="route" d={buildRoutePath(false)} />
-      <path class="route late" d={buildRoutePath(true)} />
+      <path class="route" d={routes.pushed} />
+      <path class="route late" d={routes.late} />
       {begun.map(({ segment, share, tip }) => (
         <g key={segment.peer} class={share < 1 ? 'disc' : 'disc has'} transform={`translate(${tip})`}>
-          <circle r={share < 1 ? radius / 2.5 : radius - 1} />
-          {share === 1 && radius > 8 && <text dy=".35em">{segment.hops}</text>}
+          <circle r={share < 1 ? radius * TRANSIT_SCALE : radius - 1} />
+          {share === 1 && radius >= NUMBERED_RADIUS && <text dy=".35em">{segment.hops}</text>}
         </g>
       ))}
     </svg>

@@ -31,26 +31,39 @@ export class Playhead {
 
   /** Plays from the given position. If the user prefers reduced motion, jumps to the end instead. */
   play(from: number): void {
-    if (matchMedia('(prefers-reduced-motion: reduce)').matches) return this.seek(1);
+    if (matchMedia('(prefers-reduced-motion: reduce)').matches) {
+      this.seek(1);
+      return;
+    }
     this.seek(from);
     const begunAt = performance.now();
     const advance = (now: number): void => {
-      const position = Math.min(1, from + Math.max(0, now - begunAt) / this.durationMs);
+      const elapsedMs = Math.max(0, now - begunAt);
+      const position = Math.min(1, from + elapsedMs / this.durationMs);
       this.#frame = position < 1 ? requestAnimationFrame(advance) : undefined;
       this.#move(position);
     };
     advance(begunAt);
   }
 
-  readonly toggle = (): void => (this.isPlaying ? this.seek(this.position) : this.play(this.position % 1));
-  readonly stepBack = (): void =>
-    this.seek(
-      this.scale.positions.findLast(
-        (position) => position < Math.min(this.position, this.scale.positions.at(-1) ?? 1),
-      ) ?? 0,
-    );
-  readonly stepForward = (): void =>
-    this.seek(this.scale.positions.find((position) => position > this.position) ?? 1);
+  readonly toggle = (): void => {
+    if (this.isPlaying) this.seek(this.position);
+    else if (this.position === 1) this.play(0);
+    else this.play(this.position);
+  };
+
+  readonly stepBack = (): void => {
+    const { positions } = this.scale;
+    // The margin after the last arrival looks the same as that arrival, so it does not count as a step.
+    const current = Math.min(this.position, positions.at(-1) ?? 1);
+    const previous = positions.findLast((position) => position < current);
+    this.seek(previous ?? 0);
+  };
+
+  readonly stepForward = (): void => {
+    const next = this.scale.positions.find((position) => position > this.position);
+    this.seek(next ?? 1);
+  };
 
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);

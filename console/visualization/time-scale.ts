@@ -42,7 +42,11 @@ export class TimeScale {
       return isGap;
     });
     let end = 0;
-    const ends = steps.map((step, i) => (end += areGaps[i] ? Math.max(1, busy / 2) : step));
+    const gapLength = Math.max(1, busy / 2);
+    const ends = steps.map((step, i) => {
+      end += areGaps[i] ? gapLength : step;
+      return end;
+    });
     this.length = (end || 1) / (1 - MARGIN);
     this.positions = ends.map((at) => at / this.length);
     this.gaps = steps.flatMap((ms, i) =>
@@ -61,9 +65,14 @@ export class TimeScale {
 }
 
 function interpolate(xs: readonly number[], ys: readonly number[], x: number): number {
-  const next = xs.findIndex((one) => one > x);
-  if (next <= 0) return ys.at(next) ?? 0;
-  const [x0 = 0, x1 = 0, y0 = 0, y1 = 0] = [xs[next - 1], xs[next], ys[next - 1], ys[next]];
+  const next = xs.findIndex((candidate) => candidate > x);
+  // Outside the range of `xs`, use the nearest end.
+  if (next === -1) return ys.at(-1) ?? 0;
+  if (next === 0) return ys[0] ?? 0;
+  const x0 = xs[next - 1] as number;
+  const x1 = xs[next] as number;
+  const y0 = ys[next - 1] as number;
+  const y1 = ys[next] as number;
   return y0 + ((y1 - y0) * (x - x0)) / (x1 - x0);
 }
 
@@ -78,7 +87,8 @@ export interface HopSegment extends MapArrival {
 export function buildHopSegments(arrivals: readonly MapArrival[], scale: TimeScale): HopSegment[] {
   const times = new Map<string | null, number | null>(arrivals.map(({ peer, ms }) => [peer, ms]));
   return arrivals.map((arrival) => {
-    const { from, ms, sentMs = times.get(from) ?? ms } = arrival;
+    const { from, ms } = arrival;
+    const sentMs = arrival.sentMs ?? times.get(from) ?? ms;
     return { ...arrival, start: scale.toPosition(sentMs), end: scale.toPosition(ms) };
   });
 }

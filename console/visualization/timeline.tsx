@@ -2,13 +2,31 @@ import type { ComponentChildren, VNode } from 'preact';
 import { useKeys, useWidth } from '../base/hooks.js';
 import { formatDuration, formatNumber, pluralize } from '../../src/reporting/format.js';
 import { buildHopSegments, type HopSegment, type TimeScale } from './time-scale.js';
-import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS } from './peer-map.js';
+import { MAX_NAMED_PEERS, MAX_NUMBERED_PEERS, MAX_LARGE_PEERS } from './peer-map.js';
 import type { MapArrival, MapPeer } from './types.js';
 import { type Playhead, usePlayheadPosition } from './playhead.js';
 
 /** The minimum distance between two axis labels, in pixels. */
 const LABEL_WIDTH = 72;
 const HANDLE_STEPS = 1000;
+/** The names take at most this share of the width. */
+const MAX_NAMES_SHARE = 1 / 3;
+
+/* The following sizes are in pixels. */
+const LARGE_LANE_HEIGHT = 22;
+const SMALL_LANE_HEIGHT = 18;
+/** The height of all lanes together, if they have no names. */
+const DENSE_HEIGHT = 96;
+const MARGIN = 8;
+const CHARACTER_WIDTH = 7;
+const NAME_PADDING = 24;
+const ARRIVAL_TIME_WIDTH = 56;
+const MAX_STROKE_WIDTH = 3;
+const AXIS_HEIGHT = 28;
+const AXIS_BASELINE = 22;
+const GAP_LABEL_WIDTH = 180;
+/** A centred label further to the left would be cut off. */
+const MIN_LABEL_X = 20;
 
 interface Props {
   readonly peers: readonly MapPeer[];
@@ -28,18 +46,20 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
     arrivals.filter(({ peer }) => names.has(peer)),
     head.scale,
   );
-  const order = [...new Set([...segments.map(({ peer }) => peer), ...names.keys()])];
+  const reached = segments.map(({ peer }) => peer);
+  const order = [...new Set([...reached, ...names.keys()])];
   const isFew = order.length <= MAX_NAMED_PEERS;
-  const lane = isFew ? (order.length > 8 ? 18 : 22) : 96 / order.length;
-  const left = isFew ? Math.min(width / 3, 24 + 7 * Math.max(...peers.map(({ name }) => name.length))) : 8;
-  const length = Math.max(1, width - left - (isFew ? 56 : 8));
-  const bottom = order.length * lane + 8;
+  const { lane, left, right } = computeSizes(peers, width);
+  const length = Math.max(1, width - left - right);
+  const bottom = order.length * lane + MARGIN;
   const x = (position: number): number => left + position * length;
-  const y = (id: string): number => (order.indexOf(id) + 0.5) * lane;
-  const buildRoute = ({ from, peer, start: sent, end }: HopSegment): string =>
-    from !== null && names.has(from) ? `M${x(sent)} ${y(from)}L${x(end)} ${y(peer)}` : '';
-  const buildRoutePath = (areLate: boolean): string =>
-    segments.map((segment) => ((segment.isLate ?? false) === areLate ? buildRoute(segment) : '')).join('');
+  const y = (id: string): number => order.indexOf(id) * lane + lane / 2;
+  const routes = { pushed: '', late: '' };
+  for (const { from, peer, start, end, isLate } of segments) {
+    if (from === null || !names.has(from)) continue;
+    const kind = isLate ? 'late' : 'pushed';
+    routes[kind] += `M${x(start)} ${y(from)}L${x(end)} ${y(peer)}`;
+  }
   return (
     <div class={isFew ? 'timeline' : 'timeline dense'}>
       <div class="caption">
@@ -50,16 +70,16 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
         <Buttons head={head} />
       </div>
       <div ref={box} class="lanes">
-        <svg height={bottom + 28} aria-hidden="true">
+        <svg height={bottom + AXIS_HEIGHT} aria-hidden="true">
           <Axis scale={head.scale} x={x} bottom={bottom} />
           <path class="lane" d={order.map((id) => `M${left} ${y(id)}h${length}`).join('')} />
           <path
             class="held"
-            stroke-width={Math.min(3, lane / 2)}
+            stroke-width={Math.min(MAX_STROKE_WIDTH, lane / 2)}
             d={segments.map(({ peer, end }) => `M${x(end)} ${y(peer)}H${x(1)}`).join('')}
           />
-          <path class="route" d={buildRoutePath(false)} />
-          <path class="route late" d={buildRoutePath(true)} />
+          <path class="route" d={routes.pushed} />
+          <path class="route late" d={routes.late} />
           {isFew &&
             order.map((id, i) => (
               <g key={id} transform={`translate(0 ${y(id)})`}>
@@ -80,25 +100,53 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
           <Handle segments={segments} of={peers.length} head={head} />
         </div>
       </div>
-      <ol class="visually-hidden" aria-label="Arrival at each peer">
-        {order.map((id, i) => (
-          <li key={id}>
-            {names.get(id)}: {segments[i] ? describeArrival(segments[i], names) : explainAbsence(id, peers)}
-          </li>
-        ))}
-      </ol>
+      <ArrivalList {...{ order, names, segments, peers }} />
     </div>
   );
 }
 
-const formatNote = ({ durationMs, scale }: Playhead, peers: number): string =>
-  [
-    durationMs > 2 * scale.length &&
-      `shown ${formatNumber(Math.round(durationMs / scale.length))} times slower`,
-    peers <= MAX_NUMBERED_PEERS && 'numbers show hop counts',
-  ]
-    .filter(Boolean)
-    .join('; ');
+interface ArrivalListProps {
+  /** The peer ids, beginning with those of `segments`. */
+  readonly order: readonly string[];
+  readonly names: ReadonlyMap<string, string>;
+  readonly segments: readonly HopSegment[];
+  readonly peers: readonly MapPeer[];
+}
+
+/** The text alternative to the lanes, for screen readers. */
+const ArrivalList = ({ order, names, segments, peers }: ArrivalListProps): VNode => (
+  <ol class="visually-hidden" aria-label="Arrival at each peer">
+    {order.map((id, i) => (
+      <li key={id}>
+        {names.get(id)}: {segments[i] ? describeArrival(segments[i], names) : explainAbsence(id, peers)}
+      </li>
+    ))}
+  </ol>
+);
+
+/** Returns the height of a lane, and the margins on both sides of the lanes. */
+function computeSizes(
+  peers: readonly MapPeer[],
+  width: number,
+): { lane: number; left: number; right: number } {
+  if (peers.length > MAX_NAMED_PEERS) {
+    return { lane: DENSE_HEIGHT / peers.length, left: MARGIN, right: MARGIN };
+  }
+  const longestName = Math.max(...peers.map(({ name }) => name.length));
+  return {
+    lane: peers.length > MAX_LARGE_PEERS ? SMALL_LANE_HEIGHT : LARGE_LANE_HEIGHT,
+    left: Math.min(width * MAX_NAMES_SHARE, NAME_PADDING + CHARACTER_WIDTH * longestName),
+    right: ARRIVAL_TIME_WIDTH,
+  };
+}
+
+function formatNote({ durationMs, scale }: Playhead, peers: number): string {
+  const notes: string[] = [];
+  const slowdown = durationMs / scale.length;
+  if (slowdown > 2) notes.push(`shown ${formatNumber(Math.round(slowdown))} times slower`);
+  if (peers <= MAX_NUMBERED_PEERS) notes.push('numbers show hop counts');
+  return notes.join('; ');
+}
 
 /**
  * Returns the label for a peer that is not known to have received the write. An unresponsive peer may in fact
@@ -117,8 +165,11 @@ const formatArrivalTime = (segment: MapArrival): string => {
 export function describeArrival(arrival: MapArrival, names: ReadonlyMap<string, string>): string {
   const { from, hops, ms, isLate } = arrival;
   if (from === null) return hops === 0 ? 'written here' : 'received (route unknown)';
-  const how = `${isLate ? 'fetched from' : 'from'} ${names.get(from) ?? 'an unknown peer'}`;
-  return `${how}${ms === null ? '' : ` after ${formatDuration(ms)}`}${hops === null ? '' : `, in ${pluralize(hops, 'hop')}`}`;
+  const sender = names.get(from) ?? 'an unknown peer';
+  let text = isLate ? `fetched from ${sender}` : `from ${sender}`;
+  if (ms !== null) text += ` after ${formatDuration(ms)}`;
+  if (hops !== null) text += `, in ${pluralize(hops, 'hop')}`;
+  return text;
 }
 
 function Axis({
@@ -130,30 +181,28 @@ function Axis({
   readonly x: (position: number) => number;
   readonly bottom: number;
 }): VNode {
+  const toWholeMs = (position: number): number => Math.round(scale.toTime(position));
   const labelled = [0];
   for (const position of scale.positions) {
-    if (
-      x(position) - x(labelled.at(-1) ?? 0) >= LABEL_WIDTH &&
-      Math.round(scale.toTime(position)) !== Math.round(scale.toTime(labelled.at(-1) ?? 0))
-    ) {
-      labelled.push(position);
-    }
+    const previous = labelled.at(-1) ?? 0;
+    const hasRoom = x(position) - x(previous) >= LABEL_WIDTH;
+    if (hasRoom && toWholeMs(position) !== toWholeMs(previous)) labelled.push(position);
   }
   return (
     <g class="axis">
       {scale.gaps.map(({ from, to, ms }) => (
         <g key={from}>
           <rect x={x(from)} width={x(to) - x(from)} height={bottom} />
-          {x(to) - x(from) > 2.5 * LABEL_WIDTH && (
-            <text x={x((from + to) / 2)} y={bottom + 22}>
+          {x(to) - x(from) > GAP_LABEL_WIDTH && (
+            <text x={x((from + to) / 2)} y={bottom + AXIS_BASELINE}>
               {formatDuration(ms)} (compressed)
             </text>
           )}
         </g>
       ))}
       {labelled.map((position) => (
-        <text key={position} x={Math.max(20, x(position))} y={bottom + 22}>
-          {position === 0 ? 'written' : `${formatNumber(Math.round(scale.toTime(position)))} ms`}
+        <text key={position} x={Math.max(MIN_LABEL_X, x(position))} y={bottom + AXIS_BASELINE}>
+          {position === 0 ? 'written' : `${formatNumber(toWholeMs(position))} ms`}
         </text>
       ))}
     </g>

@@ -13,11 +13,17 @@ import ip from 'ipaddr.js';
  */
 export { Buffer };
 
-export const isAscii = (bytes: Uint8Array): boolean => bytes.every((byte) => byte < 0x80);
+const MAX_ASCII = 0x7f;
+const IP_VERSION = { none: 0, v4: 4, v6: 6 };
+
+export const isAscii = (bytes: Uint8Array): boolean => bytes.every((byte) => byte <= MAX_ASCII);
 
 /** Checks for valid UTF-8 by decoding and re-encoding the bytes, which changes any invalid sequence. */
-export const isUtf8 = (bytes: Uint8Array): boolean =>
-  isAscii(bytes) || Buffer.compare(Buffer.from(Buffer.from(bytes).toString()), bytes) === 0;
+export function isUtf8(bytes: Uint8Array): boolean {
+  if (isAscii(bytes)) return true;
+  const decoded = Buffer.from(bytes).toString();
+  return Buffer.compare(Buffer.from(decoded), bytes) === 0;
+}
 
 export function hash(algorithm: string, bytes: Uint8Array, encoding: string): Buffer {
   if (algorithm !== 'sha256' || encoding !== 'buffer') {
@@ -28,13 +34,16 @@ export function hash(algorithm: string, bytes: Uint8Array, encoding: string): Bu
   return Buffer.from(sha256(bytes));
 }
 
-export const crc32 = (data: string | Uint8Array, sum = 0): number =>
-  crc.buf(typeof data === 'string' ? Buffer.from(data) : data, sum) >>> 0;
+export function crc32(data: string | Uint8Array, sum = 0): number {
+  const bytes = typeof data === 'string' ? Buffer.from(data) : data;
+  // The package returns a signed integer, and Node.js an unsigned one.
+  return crc.buf(bytes, sum) >>> 0;
+}
 
 export const isIP = (text: string): number => {
-  if (ip.IPv4.isValidFourPartDecimal(text)) return 4;
-  if (ip.IPv6.isValid(text)) return 6;
-  return 0;
+  if (ip.IPv4.isValidFourPartDecimal(text)) return IP_VERSION.v4;
+  if (ip.IPv6.isValid(text)) return IP_VERSION.v6;
+  return IP_VERSION.none;
 };
 
 export const setImmediate = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));

@@ -5,13 +5,14 @@
  */
 const PROOF = 'rumeur-proof';
 
-export function getSessionProof(): string | undefined {
+export function getLoginProof(): string | undefined {
   // If cookies are disabled, accessing `localStorage` throws.
-  return navigator.cookieEnabled ? (localStorage.getItem(PROOF) ?? undefined) : undefined;
+  if (!navigator.cookieEnabled) return undefined;
+  return localStorage.getItem(PROOF) ?? undefined;
 }
 
-export function clearSessionProof(): void {
-  if (getSessionProof() !== undefined) localStorage.removeItem(PROOF);
+export function clearLoginProof(): void {
+  if (getLoginProof() !== undefined) localStorage.removeItem(PROOF);
 }
 
 async function post(path: string, init: RequestInit): Promise<{ proof: string }> {
@@ -32,8 +33,8 @@ export async function logIn(token: string): Promise<void> {
 }
 
 export async function logOut(): Promise<void> {
-  const body = getSessionProof() ?? '';
+  const body = getLoginProof() ?? '';
   // Clear the session proof first, so that the user is logged out even if the peer does not respond.
-  clearSessionProof();
+  clearLoginProof();
   await post('logout', { body }).finally(() => location.reload());
 }

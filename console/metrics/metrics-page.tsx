@@ -17,6 +17,12 @@ import { type ChartFrame, LineChart, type ChartSpec, LagLanes } from './chart.js
 const WINDOWS = [30, 60, 150, 300];
 /** Space for the labels on the right, in pixels. */
 const GUTTER = 56;
+/** The slider is wider than the charts by its thumb, in pixels. */
+const THUMB_WIDTH = 12;
+/** A peer takes one sample in this time. */
+const POLL_INTERVAL_MS = 2_000;
+const PLOTS_ABOVE_LAG = 3;
+const MAX_LISTED_LAGGING = 3;
 
 const PLOTS: Readonly<Record<string, ChartSpec>> = {
   'Writes per second': {
@@ -51,7 +57,7 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
 };
 
 export function MetricsPage({ client, clusterStatus, route }: PageProps): VNode {
-  const { value: history, error } = usePoll(() => client.call('recentMetrics'), 2_000, [client]);
+  const { value: history, error } = usePoll(() => client.call('recentMetrics'), POLL_INTERVAL_MS, [client]);
   const own = clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
   if (!history) return <ErrorMessage error={error} />;
   const { convergenceLatency, points, intervalMs } = history;
@@ -91,13 +97,19 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
   const window = WINDOWS.find((count) => count > last) ?? points.length;
   const frame: ChartFrame = { points, width, x: (index) => width * (1 - (last - index) / window) };
   const chosen = points.findIndex(({ at }) => at === chosenAt);
-  const index = Math.max(0, Math.min(last, pointed ?? (chosen < 0 ? last : chosen)));
+  const selected = chosen < 0 ? last : chosen;
+  const index = Math.max(0, Math.min(last, pointed ?? selected));
   const point = points[index] as MetricsSample;
   const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
   const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;
   const follow = ({ clientX }: PointerEvent): void => {
-    const share = (clientX - (box.current?.getBoundingClientRect().x ?? 0)) / width;
+    const left = box.current?.getBoundingClientRect().x ?? 0;
+    const share = (clientX - left) / width;
     setPointed(share < 0 ? undefined : Math.round(last - (1 - share) * window));
+  };
+  const select = (to: number): void => {
+    const sample = points[Math.max(0, to)];
+    updateQuery({ time: to < last ? String(sample?.at) : undefined });
   };
   const rows = Object.entries(PLOTS).map(([title, plot]) => (
     <section key={title} class="metric" aria-label={title}>
@@ -124,19 +136,17 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
             value={index}
             aria-label="Time"
             aria-valuetext={when}
-            style={{ width: `${width + 12}px` }}
-            onInput={({ currentTarget: { valueAsNumber: to } }) =>
-              updateQuery({ time: to < last ? String(points[Math.max(0, to)]?.at) : undefined })
-            }
+            style={{ width: `${width + THUMB_WIDTH}px` }}
+            onInput={({ currentTarget }) => select(currentTarget.valueAsNumber)}
           />
         </div>
       </div>
       <div onPointerMove={follow} onPointerLeave={() => setPointed(undefined)}>
-        {rows.slice(0, 3)}
+        {rows.slice(0, PLOTS_ABOVE_LAG)}
         <section class="metric" aria-label="Lagging peers">
           <div>
             <h2>Lagging peers</h2>
-            <p>{formatList(listLaggingPeers(point), 3) || 'none'}</p>
+            <p>{formatList(listLaggingPeers(point), MAX_LISTED_LAGGING) || 'none'}</p>
             <small>solid: missing writes; striped: unreachable</small>
           </div>
           <div class="chart">
@@ -144,7 +154,7 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
             {cursor}
           </div>
         </section>
-        {rows.slice(3)}
+        {rows.slice(PLOTS_ABOVE_LAG)}
       </div>
     </>
   );

@@ -30,8 +30,10 @@ export function DataPage(props: PageProps): VNode {
   const name = key.join('/');
   const summary = buckets.get(bucket);
   const { view } = route.query;
-  const routeState = view === undefined && summary && { ...props, bucket, summary, name };
-  const isOpen = routeState && (name !== '' || route.query['new'] !== undefined);
+  const showsKeys = view === undefined && summary !== undefined;
+  const routeState = showsKeys ? { ...props, bucket, summary, name } : undefined;
+  const hasKey = name !== '' || route.query['new'] !== undefined;
+  const isOpen = routeState && hasKey;
   return (
     <div class={isOpen ? 'data with-key' : 'data'}>
       <header class="actions">
@@ -43,13 +45,13 @@ export function DataPage(props: PageProps): VNode {
         )}
       </header>
       <nav aria-label="Buckets">
-        {[...buckets].map(([one, summary]) => (
+        {[...buckets].map(([listed, summary]) => (
           <Bucket
-            key={one}
-            name={one}
+            key={listed}
+            name={listed}
             summary={summary}
-            shards={clusterStatus.placement?.[one]?.shards ?? null}
-            isCurrent={one === bucket && view !== 'create'}
+            shards={clusterStatus.placement?.[listed]?.shards ?? null}
+            isCurrent={listed === bucket && view !== 'create'}
           />
         ))}
         <a href={href(['data'], { view: 'create' })} aria-current={view === 'create'}>
@@ -77,12 +79,14 @@ function formatHeading(view: string | undefined, bucket: string): string {
 }
 
 function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRouteState): VNode {
+  const unit = policy === 'set' ? 'member' : 'key';
+  const verb = conflicts === 1 ? 'has' : 'have';
   return (
     <>
       <h1>
         {conflicts
-          ? `${pluralize(conflicts, 'key')} in ${bucket} ${conflicts > 1 ? 'have' : 'has'} more than one value`
-          : `${pluralize(keys, policy === 'set' ? 'member' : 'key')} in ${bucket}`}
+          ? `${pluralize(conflicts, 'key')} in ${bucket} ${verb} more than one value`
+          : `${pluralize(keys, unit)} in ${bucket}`}
       </h1>
       {route.query['conflicts'] ? (
         <a class="btn" href={href(['data', bucket])}>

@@ -13,14 +13,14 @@ export function CounterEditor({ client, bucket, name, keyState, isBusy, write }:
     client,
     isBusy,
   ]);
+  const subtotals = keyState.values.map((write) => {
+    const amount = Number(write.value);
+    return `${formatNumber(amount)} at ${formatWriter(write)}`;
+  });
   return (
     <>
       <p class="counted">{sum === undefined ? '…' : formatNumber(Number(sum))}</p>
-      <p class="soft">
-        {keyState.values
-          .map((part) => `${formatNumber(Number(part.value))} at ${formatWriter(part)}`)
-          .join(', ')}
-      </p>
+      <p class="soft">{subtotals.join(', ')}</p>
       <Form
         class="one-line"
         onSend={({ event, by }) => {

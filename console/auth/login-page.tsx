@@ -2,7 +2,7 @@ import type { VNode } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { ErrorMessage, useAction } from '../base/use-action.js';
 import type { RumeurError } from '../../src/model/base/errors.js';
-import { logIn, logOut, getSessionProof } from '../base/login-session.js';
+import { logIn, logOut, getLoginProof } from '../base/login.js';
 
 /**
  * The login page. It replaces the whole console, because no other page works without a login. Every page
@@ -42,7 +42,7 @@ export function LoginPage({ refusal }: { readonly refusal: RumeurError | undefin
 
 export function LogOut(): VNode | null {
   const action = useAction();
-  return getSessionProof() === undefined ? null : (
+  return getLoginProof() === undefined ? null : (
     <button type="button" class="btn" onClick={() => action.run(logOut)}>
       Log out
     </button>

@@ -49,7 +49,8 @@ export function NetworkPage(props: PageProps): VNode {
   const open = peers.find(({ name }) => name === route.query['peer']);
   const writer = getNamesById(clusterStatus).get(trace?.by ?? '');
   const isExpected = (peer: ClusterPeer): boolean =>
-    arrivals.some((one) => one.peer === peer.id) || isKnownTarget(clusterStatus, peer, trace?.bucket ?? '');
+    arrivals.some((arrival) => arrival.peer === peer.id) ||
+    isKnownTarget(clusterStatus, peer, trace?.bucket ?? '');
   const injectFault = (fault: Fault): void =>
     action.run(() => pickFaultClient(fault, props).call('fault', fault));
   const toggleLinks = (touched: readonly MapLink[], by: 'click' | 'line'): void => {
@@ -146,11 +147,13 @@ function describeDuties(
  * to, another running peer is chosen, because a stopped peer cannot send a confirmation.
  */
 function pickFaultClient(fault: Fault, { client, clusterStatus }: PageProps): ConsoleClient {
-  if (!('peer' in fault) || fault.peer !== getNamesById(clusterStatus).get(clusterStatus.self)) return client;
-  const other = clusterStatus.demo?.peers.find(
+  if (!('peer' in fault)) return client;
+  const ownName = getNamesById(clusterStatus).get(clusterStatus.self);
+  if (fault.peer !== ownName) return client;
+  const standIn = clusterStatus.demo?.peers.find(
     ({ name, state }) => name !== fault.peer && state === 'running',
   );
-  return other ? ConsoleClient.at(other.url) : client;
+  return standIn ? ConsoleClient.at(standIn.url) : client;
 }
 
 function Headline({

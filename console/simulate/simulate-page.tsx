@@ -24,14 +24,14 @@ export function SimulatePage({ route: { query } }: PageProps): VNode {
     () => result && <SideBySide key={JSON.stringify(result.scenario)} result={result} lanes={lanes} />,
     [result, lanes],
   );
+  const state = isBusy ? 'idle' : 'sync';
+  const headline = summary?.sentence ?? `Simulating ${scenario.peers} peers…`;
   return (
     <div class="simulate">
       <div class="headline">
-        <StatusIcon state={error ? 'fault' : isBusy ? 'idle' : 'sync'} size={28} />
+        <StatusIcon state={error ? 'fault' : state} size={28} />
         <div aria-live="polite">
-          <h1>
-            {error ? 'The simulation failed' : (summary?.sentence ?? `Simulating ${scenario.peers} peers…`)}
-          </h1>
+          <h1>{error ? 'The simulation failed' : headline}</h1>
           <p>Simulated in your browser with the real replication code. {summary?.detail}</p>
         </div>
         {error && (
