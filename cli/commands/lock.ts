@@ -5,6 +5,9 @@ import { type CommandModule, getArgument, getRestArguments, parseTtlOption } fro
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
 
+/** The grace period between SIGTERM and SIGKILL takes at most one part in this many of the lock's TTL. */
+const GRACE_TTL_DIVISOR = 5;
+
 export const command: CommandModule = {
   usage: {
     arguments: [
@@ -46,12 +49,8 @@ export const command: CommandModule = {
       retryMs: replyMs,
       async lock(request) {
         const lockOptions = { ...session.eventOptions(), ...request };
-        const { value } = await client.callWithin(
-          replyMs + (lockOptions.timeoutMs ?? 0),
-          'lock',
-          name,
-          lockOptions,
-        );
+        const waitMs = lockOptions.timeoutMs ?? 0;
+        const { value } = await client.callWithin(replyMs + waitMs, 'lock', name, lockOptions);
         return value.fencingToken;
       },
       renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...session.eventOptions(), id }),
@@ -60,7 +59,7 @@ export const command: CommandModule = {
     const holder = new LockAcquisition(locks, name, {
       ttlMs,
       timeoutMs,
-      graceMs: Math.min(MAX_GRACE_MS, ttlMs / 5),
+      graceMs: Math.min(MAX_GRACE_MS, ttlMs / GRACE_TTL_DIVISOR),
       mode: options['shared'] === true ? 'shared' : 'exclusive',
       ifAvailable: options['ifAvailable'] === true,
       signal: waiting.signal,
@@ -86,6 +85,7 @@ export const command: CommandModule = {
           : Promise.reject(lockedError(name)),
       );
     } catch (reason) {
+      // A signal aborts the wait with its exit code as the reason.
       if (typeof reason === 'number') return reason;
       throw reason;
     }

@@ -22,8 +22,8 @@ export const command: CommandModule = {
     const { session } = context;
     const [prefix = ''] = context.arguments;
     warnIfPattern(prefix);
-    const given = getTextOption(context, 'since');
-    const first = given ?? 'now';
+    const sinceOption = getTextOption(context, 'since');
+    const first = sinceOption ?? 'now';
     let since = first;
     // Buffer each change until the peer sends a cursor that points past that change. After a reconnect, the
     // watch resumes from the last cursor received, and the peer resends all later changes. Without the
@@ -35,9 +35,8 @@ export const command: CommandModule = {
       async subscribe(client) {
         pending = '';
         await client.call('watch', session.rawOptions({ prefix, since }));
-        printDiagnostic(
-          `watching ${prefix === '' ? 'all keys' : `keys that begin with ${formatName(prefix)}`} at ${client.url}`,
-        );
+        const subject = prefix === '' ? 'all keys' : `keys that begin with ${formatName(prefix)}`;
+        printDiagnostic(`watching ${subject} at ${client.url}`);
       },
       format(change) {
         if (!change.upToDate) {
@@ -46,7 +45,7 @@ export const command: CommandModule = {
         const cursor = change.cursor ?? change.partialCursor;
         if (cursor === undefined) return '';
         since = cursor;
-        if (change.upToDate && session.json && given !== undefined) {
+        if (change.upToDate && session.json && sinceOption !== undefined) {
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         }
         const text = pending;
@@ -54,10 +53,13 @@ export const command: CommandModule = {
         return text;
       },
       isFatal({ code }) {
+        if (code !== 'CURSOR_EXPIRED') return true;
+        // A restart from the same position would fail again.
+        if (since === first) return true;
         // Restart the watch only if it began at the position `start` or `now`. A user who passed an explicit
         // cursor maintains state outside this command. That user needs to see the error in order to rebuild
         // the state.
-        if (code !== 'CURSOR_EXPIRED' || since === first || !['start', 'now'].includes(first)) return true;
+        if (first !== 'start' && first !== 'now') return true;
         since = first;
         if (first === 'now') {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
