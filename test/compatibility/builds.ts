@@ -31,7 +31,7 @@ export const NEXT_RELEASE: readonly Patch[] = [
   ],
   // New fields in the status replies to peers, in the replies to clients, and in the checkpoints of the log.
   [
-    'services/diagnostics/cluster-status-queries',
+    'services/diagnostics/cluster-monitor',
     /JSON\.stringify\((buildNodeSummary\(.*\))\);/,
     'JSON.stringify($1, (_, one) => (one?.id || one?.role || one?.policy ? { ...one, added: 1 } : one));',
   ],
