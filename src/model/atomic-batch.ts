@@ -20,8 +20,8 @@ interface Batched {
 
 /** Whether both writes belong to one atomic batch. */
 export function isSameBatch(a: Batched, b: Batched): boolean {
-  const { batch } = a;
-  return batch !== undefined && batch.first === b.batch?.first && a.writerId === b.writerId;
+  if (!a.batch || !b.batch) return false;
+  return a.batch.first === b.batch.first && a.writerId === b.writerId;
 }
 
 /** Groups adjacent writes of the same batch. Each write outside a batch forms a group of its own. */
@@ -49,10 +49,12 @@ export function omitIncompleteBatches<T extends Batched>(
   let isComplete = true;
   const complete = writes.filter(({ writerId, batch }) => {
     if (batch === undefined) return true;
+    // The writes of a batch are adjacent, and usually share one range object.
     if (batch !== checked) {
-      isComplete = subtract([batch.first, batch.last], getCoveredSeqs(writerId)).length === 0;
+      const missing = subtract([batch.first, batch.last], getCoveredSeqs(writerId));
+      isComplete = missing.length === 0;
+      checked = batch;
     }
-    checked = batch;
     return isComplete;
   });
   return complete.length === writes.length ? writes : complete;

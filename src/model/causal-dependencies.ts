@@ -42,7 +42,9 @@ export function inheritDependencies(
 ): Dependencies | undefined {
   if (earlier.every((after) => after === undefined)) return own;
   const dots = addDependencies(new VersionVector(), own);
-  dots.merge(earlier.reduce(addDependencies, new VersionVector()).intersect(local));
+  const inherited = new VersionVector();
+  for (const after of earlier) addDependencies(inherited, after);
+  dots.merge(inherited.intersect(local));
   return toDependencies(dots);
 }
 
@@ -61,10 +63,14 @@ export function buildRenewalDependencies(
   // Readers infer the earlier writes of the same writer.
   if (renewed.writerId === writerId && after.length === 0) return own && { after: own };
   if (inherited === undefined || after.length === 0) {
-    return joinDependencies([[renewed.writerId, 1, renewed.seq], ...after], own);
+    // `renewed` counts as the original write of the value.
+    const original = [renewed.writerId, 1, renewed.seq] as const;
+    return joinDependencies([original, ...after], own);
   }
-  const ofRenewals = inheritDependencies(own, [after.slice(inherited)], local);
-  return joinDependencies(after.slice(0, inherited), ofRenewals);
+  const ofValue = after.slice(0, inherited);
+  const ofEarlierRenewals = after.slice(inherited);
+  const ofRenewals = inheritDependencies(own, [ofEarlierRenewals], local);
+  return joinDependencies(ofValue, ofRenewals);
 }
 
 function joinDependencies(ofValue: Dependencies, ofRenewals: Dependencies = []): CausalMeta {

@@ -23,12 +23,15 @@ export const isLive = ({ check }: Entry): boolean => isValueChecksum(check);
 /** Whether any of the key's stored entries is live (see `isLive`). */
 export const hasLive = (cell: Cell): boolean => cell.some(isLive);
 
+/** For fewer entries, a linear search is cheaper than building a `Set`. */
+const MIN_ENTRIES_FOR_SET = 16;
+
 /** Returns the entries of `cell` that are not in `other`. Entries are compared by object identity. */
 export function without(cell: Cell, other: Cell): Cell {
   // Most keys have at most one stored entry. For many entries, use a `Set` to avoid quadratic time.
   if (cell.length === 0 || other.length === 0) return cell;
   if (cell.length === 1) return other.includes(cell[0] as Entry) ? EMPTY_CELL : cell;
-  if (cell.length + other.length < 16) return cell.filter((entry) => !other.includes(entry));
+  if (cell.length + other.length < MIN_ENTRIES_FOR_SET) return cell.filter((entry) => !other.includes(entry));
   const others = new Set(other);
   return cell.filter((entry) => !others.has(entry));
 }

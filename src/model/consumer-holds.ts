@@ -32,12 +32,15 @@ const isRow = (row: unknown): row is [WriterId, Intervals] =>
 
 /** Returns the holds that are in effect at `now`. It skips a record that is malformed or has no TTL. */
 export function parseHolds(cells: Iterable<Cell>, now: number): ConsumerHold[] {
-  return [...cells].flatMap((cell) => {
+  const holds: ConsumerHold[] = [];
+  for (const cell of cells) {
     const [entry] = filterVisible(cell, () => now);
-    if (!entry || getExpiry(entry) === Infinity) return [];
-    const { rows, expiredUpTo } = (JSON.parse(entry.value ?? 'null') ?? {}) as Record<string, unknown>;
-    return Array.isArray(rows) && rows.every(isRow) && typeof expiredUpTo === 'number'
-      ? [{ key: entry.key, covered: new VersionVector(rows), expiredUpTo }]
-      : [];
-  });
+    if (!entry?.value || getExpiry(entry) === Infinity) continue;
+    const record = JSON.parse(entry.value) as Record<string, unknown> | null;
+    const { rows, expiredUpTo } = record ?? {};
+    if (!Array.isArray(rows) || !rows.every(isRow)) continue;
+    if (typeof expiredUpTo !== 'number') continue;
+    holds.push({ key: entry.key, covered: new VersionVector(rows), expiredUpTo });
+  }
+  return holds;
 }

@@ -3,8 +3,9 @@ import { type EntryMeta, formatMeta } from './entry-metadata.js';
 import type { VersionVector } from './vector/version-vector.js';
 
 /** The two lowest bits of a checksum encode the kind of entry. See `computeChecksum`. */
-const KIND_BITS = 3;
-const EXPIRING = 2;
+const KIND_BITS = 0b11;
+const PERMANENT = 0b01;
+const EXPIRING = 0b10;
 
 /**
  * Returns a 32-bit checksum of the content of a write. It is the CRC-32 of three inputs, in order: the value
@@ -24,12 +25,15 @@ export function computeChecksum(
   let sum = hasValue ? crc32(value) : 0;
   if (context !== undefined) sum = crc32(context.hash(), sum);
   if (meta !== undefined) sum = crc32(formatMeta(meta), sum);
-  if (!hasValue) return (sum & ~KIND_BITS) >>> 0;
-  return (meta?.expiresAt === undefined ? sum | 1 : (sum & ~KIND_BITS) | EXPIRING) >>> 0;
+  // `>>> 0` makes the result unsigned.
+  const withoutKind = sum & ~KIND_BITS;
+  if (!hasValue) return withoutKind >>> 0;
+  if (meta?.expiresAt !== undefined) return (withoutKind | EXPIRING) >>> 0;
+  return (sum | PERMANENT) >>> 0;
 }
 
 /** Whether the checksum belongs to a permanent value. */
-export const isValueChecksum = (check: number): boolean => (check & 1) === 1;
+export const isValueChecksum = (check: number): boolean => (check & PERMANENT) !== 0;
 
 /** Whether the checksum belongs to a value with a TTL, expired or not. */
 export const isExpiringChecksum = (check: number): boolean => (check & KIND_BITS) === EXPIRING;

@@ -33,6 +33,7 @@ export type UnsealedEntry = Omit<Entry, 'check'>;
 
 export function sealEntry({ key, writerId, seq, stamp, value, context, meta, batch }: UnsealedEntry): Entry {
   const check = computeChecksum(value, context, meta);
+  // Most entries lack the optional fields, and an absent property takes no memory.
   if (batch !== undefined) return { key, writerId, seq, stamp, value, context, meta, batch, check };
   if (meta !== undefined) return { key, writerId, seq, stamp, value, context, meta, check };
   if (context === undefined) return { key, writerId, seq, stamp, value, check };

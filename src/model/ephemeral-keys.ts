@@ -30,8 +30,10 @@ export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 export const RESTORE_WINDOW_MS = 3_600_000;
 
 /** Returns the owner of an ephemeral value. The checksum is tested first, because it needs no disk read. */
-export const getOwner = (entry: Entry | undefined): Owner | undefined =>
-  entry && isExpiringChecksum(entry.check) ? entry.meta?.owner : undefined;
+export function getOwner(entry: Entry | undefined): Owner | undefined {
+  if (!entry || !isExpiringChecksum(entry.check)) return undefined;
+  return entry.meta?.owner;
+}
 
 /** Whether an entry is the release of an ephemeral value. */
 export const isRelease = (entry: Entry): boolean =>
@@ -61,8 +63,11 @@ export const toRestoreVersion = ({ stamp, writerId }: Version, now: number): Ver
 });
 
 /** Whether the key has no entry that refers to the original write of a restore, or to a later write. */
-export const lacksOriginal = ([current]: Cell, { stamp, writerId }: Version): boolean =>
-  !current || compareWrites(getVersion(current), { stamp, writerId, seq: 0 }) < 0;
+export function lacksOriginal([current]: Cell, { stamp, writerId }: Version): boolean {
+  if (!current) return true;
+  const justBeforeOriginal = { stamp, writerId, seq: 0 };
+  return compareWrites(getVersion(current), justBeforeOriginal) < 0;
+}
 
 /**
  * Returns the version for a restore of `cell`, or `undefined` if a user may have changed the key since.
@@ -75,7 +80,8 @@ export function rankRestore(cell: Cell, restore: Version, mayBeCollected: boolea
   // A later set or delete has replaced the value.
   if (version.stamp !== restore.stamp || version.writerId !== restore.writerId) return undefined;
   // The entry refers to the original write. If it has no owner, a user has invalidated that write.
-  return current.meta?.owner && { ...restore, seq: Math.max(restore.seq, version.seq + 1) };
+  if (!current.meta?.owner) return undefined;
+  return { ...restore, seq: Math.max(restore.seq, version.seq + 1) };
 }
 
 export const createRestoreError = (key: string, reason: string): RumeurError =>

@@ -22,10 +22,10 @@ const CALLER_END = RECORD_PREFIX.length + CALLER_LENGTH;
 const CALLER_SEPARATOR = '\n';
 
 /** Narrows a key range so that it contains no idempotency records. */
-export const excludeIdempotencyRecords = <R extends { readonly to?: string }>(range: R): R =>
-  range.to !== undefined && compareUtf8(range.to, RECORD_PREFIX) <= 0
-    ? range
-    : { ...range, to: RECORD_PREFIX };
+export function excludeIdempotencyRecords<R extends { readonly to?: string }>(range: R): R {
+  const endsBeforeRecords = range.to !== undefined && compareUtf8(range.to, RECORD_PREFIX) <= 0;
+  return endsBeforeRecords ? range : { ...range, to: RECORD_PREFIX };
+}
 
 /** Returns 128 bits of the SHA-256 of a text, in 22 characters. */
 export const hashText = (text: string): string => digest128(utf8(text)).toString('base64url');
@@ -44,10 +44,12 @@ export const scopeToCaller = (caller: string, key: string): string =>
  *   client token
  */
 export function toRecordId(idempotencyKey: string): string {
-  const caller = idempotencyKey.slice(0, Math.max(0, idempotencyKey.indexOf(CALLER_SEPARATOR)));
+  const separatorAt = idempotencyKey.indexOf(CALLER_SEPARATOR);
+  const caller = separatorAt < 0 ? '' : idempotencyKey.slice(0, separatorAt);
+  const callerHash = hashText(caller).slice(0, CALLER_LENGTH);
   // Hash the idempotency key in its JSON form, because JSON escapes lone surrogates. Plain UTF-8 encoding
   // would turn every lone surrogate into the same character.
-  return RECORD_PREFIX + hashText(caller).slice(0, CALLER_LENGTH) + hashText(JSON.stringify(idempotencyKey));
+  return RECORD_PREFIX + callerHash + hashText(JSON.stringify(idempotencyKey));
 }
 
 /** Extracts the record id from the store key of a record. */

@@ -21,14 +21,18 @@ export interface KeyBounds {
 }
 
 export function toKeyBounds({ prefix = '', from = '', to, after, reverse }: IndexRange): KeyBounds {
-  const lowest = greater(prefix, from);
-  const below = [to, reverse === true ? after : undefined].filter((bound) => bound !== undefined);
-  return {
-    lower: reverse === true || after === undefined ? lowest : greater(lowest, after),
-    isBeyond: (key) =>
-      below.some((bound) => compareUtf8(key, bound) >= 0) ||
-      (!key.startsWith(prefix) && compareUtf8(key, prefix) > 0),
+  let lower = greater(prefix, from);
+  const upperBounds = to === undefined ? [] : [to];
+  if (after !== undefined) {
+    if (reverse) upperBounds.push(after);
+    else lower = greater(lower, after);
+  }
+  const isBeyond = (key: string): boolean => {
+    if (upperBounds.some((bound) => compareUtf8(key, bound) >= 0)) return true;
+    if (key.startsWith(prefix)) return false;
+    return compareUtf8(key, prefix) > 0;
   };
+  return { lower, isBeyond };
 }
 
 /** The keys that a read accesses. */

@@ -4,5 +4,8 @@
 export type Quorum = number | 'majority' | 'all' | `zones:${number}`;
 
 /** Returns the number of zones that a quorum asks for, or `undefined` if it counts peers. */
-export const getZoneCount = (quorum: Quorum): number | undefined =>
-  typeof quorum === 'string' && quorum.startsWith('zones:') ? Number(quorum.slice(6)) : undefined;
+export function getZoneCount(quorum: Quorum): number | undefined {
+  const prefix = 'zones:';
+  if (typeof quorum !== 'string' || !quorum.startsWith(prefix)) return undefined;
+  return Number(quorum.slice(prefix.length));
+}

@@ -52,10 +52,14 @@ const isTombstone = ({ check }: Entry): boolean => isTombstoneChecksum(check);
  * invalidation beats a renewal. Remaining ties are broken by `compareEntries`.
  * @returns a positive number if readers see `a` rather than `b`
  */
-export const comparePrecedence = (a: Entry, b: Entry): number =>
-  compareWrites(getVersion(a), getVersion(b)) ||
-  Number(isTombstone(a) && isAmendment(a)) - Number(isTombstone(b) && isAmendment(b)) ||
-  compareEntries(a, b);
+export function comparePrecedence(a: Entry, b: Entry): number {
+  const byVersion = compareWrites(getVersion(a), getVersion(b));
+  if (byVersion !== 0) return byVersion;
+  if (isInvalidation(a) !== isInvalidation(b)) return isInvalidation(a) ? 1 : -1;
+  return compareEntries(a, b);
+}
+
+const isInvalidation = (entry: Entry): boolean => isTombstone(entry) && isAmendment(entry);
 
 /**
  * Whether `later` replaces `earlier` in the store. `later` must have both the higher precedence and the

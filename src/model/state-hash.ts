@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
 import { digest128, utf8, toHex } from './base/bytes.js';
+import { avalanche, fnv1a, rotateLeft } from './base/hashes.js';
 import type { WriterId } from './base/ids.js';
 
 /*
@@ -11,6 +12,10 @@ import type { WriterId } from './base/ids.js';
 
 /** Four signed 32-bit words. */
 export type Hash128 = readonly [number, number, number, number];
+
+const WORD_BYTES = 4;
+const LAST_WORD = 3;
+const HASH_BYTES = 16;
 
 /** The result of `hashWrite`. It is reused to avoid an allocation per write. */
 const scratch: [number, number, number, number] = [0, 0, 0, 0];
@@ -31,12 +36,18 @@ let last: { readonly writerId: WriterId; readonly seeds: Hash128 } | undefined;
 /** Hashes the version, key and checksum of a write. The next call overwrites the returned array. */
 export function hashWrite(writerId: WriterId, seq: number, key: string, check: number): Hash128 {
   if (last?.writerId !== writerId) last = { writerId, seeds: getSeeds(writerId) };
-  const low = scatter(seq);
-  const high = scatter(seq / 2 ** 32);
+  const wordRange = 2 ** 32;
+  const seqLow = scatter(seq);
+  const seqHigh = scatter(seq / wordRange);
   const content = scatter(check);
-  const name = scatter(hashKey(key));
-  for (let i = 0; i < 4; i++) {
-    scratch[i] = finalize(mix(mix(mix(mix(last.seeds[i] as number, low), high), content), name));
+  const name = scatter(fnv1a(key));
+  for (let i = 0; i <= LAST_WORD; i++) {
+    let hash = last.seeds[i] as number;
+    hash = mix(hash, seqLow);
+    hash = mix(hash, seqHigh);
+    hash = mix(hash, content);
+    hash = mix(hash, name);
+    scratch[i] = finalize(hash);
   }
   return scratch;
 }
@@ -44,50 +55,53 @@ export function hashWrite(writerId: WriterId, seq: number, key: string, check: n
 /** @param hash 16 bytes */
 export const readHash128 = (hash: Buffer): Hash128 => [
   hash.readInt32LE(0),
-  hash.readInt32LE(4),
-  hash.readInt32LE(8),
-  hash.readInt32LE(12),
+  hash.readInt32LE(WORD_BYTES),
+  hash.readInt32LE(2 * WORD_BYTES),
+  hash.readInt32LE(LAST_WORD * WORD_BYTES),
 ];
 
 /** Returns the hash of a writer id as four words. */
 function getSeeds(writerId: WriterId): Hash128 {
-  let known = seeds.get(writerId);
-  if (!known) {
-    known = readHash128(digest128(utf8(writerId)));
-    seeds.set(writerId, known);
-  }
-  return known;
-}
-
-/** FNV-1a over the UTF-16 code units of a key. */
-function hashKey(key: string): number {
-  let hash = 0x811c_9dc5;
-  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x0100_0193);
-  return hash;
+  const cached = seeds.get(writerId);
+  if (cached) return cached;
+  const digest = digest128(utf8(writerId));
+  const words = readHash128(digest);
+  seeds.set(writerId, words);
+  return words;
 }
 
 /* The three steps of MurmurHash3. `scatter` does not depend on the seed, so it runs once for all four seeds. */
 
 function scatter(word: number): number {
-  const product = Math.imul(word, 0xcc9e_2d51);
-  return Math.imul((product << 15) | (product >>> 17), 0x1b87_3593);
+  const firstFactor = 0xcc9e_2d51;
+  const secondFactor = 0x1b87_3593;
+  const rotation = 15;
+  const rotated = rotateLeft(Math.imul(word, firstFactor), rotation);
+  return Math.imul(rotated, secondFactor);
 }
 
 function mix(hash: number, scattered: number): number {
-  const mixed = hash ^ scattered;
-  return (Math.imul((mixed << 13) | (mixed >>> 19), 5) + 0xe654_6b64) | 0;
+  const rotation = 13;
+  const factor = 5;
+  const addend = 0xe654_6b64;
+  const rotated = rotateLeft(hash ^ scattered, rotation);
+  return (Math.imul(rotated, factor) + addend) | 0;
 }
 
 /** Finishes the hash of 16 bytes. */
 function finalize(mixed: number): number {
-  let hash = mixed ^ 16;
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
-  return hash ^ (hash >>> 16);
+  const inputBytes = 16;
+  return avalanche(mixed ^ inputBytes);
+}
+
+/** Returns the carry out of a sum of unsigned 32-bit words. */
+function getCarry(sum: number): number {
+  const maxWord = 0xffff_ffff;
+  return sum > maxWord ? 1 : 0;
 }
 
 /**
- * An order-independent hash of a set: the sum of its members' 128-bit hashes modulo 2^128 (AdHash, Bellare
+ * An order-independent hash of a set: the sum of its elements' 128-bit hashes modulo 2^128 (AdHash, Bellare
  * and Micciancio 1997). The methods avoid allocations, because every write updates several of these hashes.
  */
 export class SetHash {
@@ -103,15 +117,15 @@ export class SetHash {
   }
 
   add(hash: Hash128): void {
-    this.#addWords(hash[0], hash[1], hash[2], hash[3]);
+    this.#addWords(hash[0], hash[1], hash[2], hash[LAST_WORD]);
   }
 
   /**
-   * Removes a member by subtracting its hash from the sum. The subtraction adds the two's complement of the
+   * Removes an element by subtracting its hash from the sum. The subtraction adds the two's complement of the
    * hash.
    */
   remove(hash: Hash128): void {
-    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[3], 1);
+    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[LAST_WORD], 1);
   }
 
   update(by: 1 | -1, hash: Hash128): void {
@@ -120,10 +134,11 @@ export class SetHash {
   }
 
   #addWords(a: number, b: number, c: number, d: number, carry = 0): void {
+    // `>>> 0` reads a word as unsigned, and `| 0` keeps the low 32 bits of a sum.
     const sumA = (this.#a >>> 0) + (a >>> 0) + carry;
-    const sumB = (this.#b >>> 0) + (b >>> 0) + (sumA > 0xffff_ffff ? 1 : 0);
-    const sumC = (this.#c >>> 0) + (c >>> 0) + (sumB > 0xffff_ffff ? 1 : 0);
-    const sumD = (this.#d >>> 0) + (d >>> 0) + (sumC > 0xffff_ffff ? 1 : 0);
+    const sumB = (this.#b >>> 0) + (b >>> 0) + getCarry(sumA);
+    const sumC = (this.#c >>> 0) + (c >>> 0) + getCarry(sumB);
+    const sumD = (this.#d >>> 0) + (d >>> 0) + getCarry(sumC);
     this.#a = sumA | 0;
     this.#b = sumB | 0;
     this.#c = sumC | 0;
@@ -136,8 +151,8 @@ export class SetHash {
   }
 
   toBytes(): Uint8Array {
-    const bytes = Buffer.alloc(16);
-    this.words.forEach((word, i) => bytes.writeInt32LE(word, 4 * i));
+    const bytes = Buffer.alloc(HASH_BYTES);
+    this.words.forEach((word, i) => bytes.writeInt32LE(word, WORD_BYTES * i));
     return bytes;
   }
 

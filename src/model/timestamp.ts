@@ -6,17 +6,19 @@
 export type Stamp = bigint & { readonly __brand: 'Stamp' };
 
 export const STAMP_ZERO = 0n as Stamp;
+const COUNTER_BITS = 16n;
 const MAX_MILLIS = 2 ** 48 - 1;
 /** The highest logical counter, which fills the low 16 bits of a timestamp. */
 export const MAX_COUNTER = 0xffff;
 
 /** Builds a timestamp from milliseconds and a counter. Clamps `millis` to the valid range. */
 export function createStamp(millis: number, counter = 0): Stamp {
-  const clamped = Math.min(Math.max(0, Math.floor(millis)), MAX_MILLIS);
-  return ((BigInt(clamped) << 16n) | BigInt(counter)) as Stamp;
+  const wholeMillis = Math.max(0, Math.floor(millis));
+  const clamped = Math.min(wholeMillis, MAX_MILLIS);
+  return ((BigInt(clamped) << COUNTER_BITS) | BigInt(counter)) as Stamp;
 }
 
-export const stampMillis = (stamp: Stamp): number => Number(stamp >> 16n);
+export const stampMillis = (stamp: Stamp): number => Number(stamp >> COUNTER_BITS);
 
 export const stampToText = (stamp: Stamp): string => stamp.toString(16).padStart(16, '0');
 

@@ -11,9 +11,11 @@ import type { Entry } from './entry.js';
  */
 
 /** Returns when a value expires, in milliseconds since 1970, or `Infinity`. Does not read the value. */
-export const getExpiry = (entry: Pick<Entry, 'check' | 'meta'>): number =>
+export function getExpiry(entry: Pick<Entry, 'check' | 'meta'>): number {
   // Test the checksum first, because it is in memory, whereas the metadata may need a disk read.
-  (isExpiringChecksum(entry.check) ? entry.meta?.expiresAt : undefined) ?? Infinity;
+  if (!isExpiringChecksum(entry.check)) return Infinity;
+  return entry.meta?.expiresAt ?? Infinity;
+}
 
 /** Whether a write has a value, even an expired one. */
 export const hasValue = (entry: Entry): boolean => isLive(entry) || isExpiringChecksum(entry.check);
@@ -28,7 +30,7 @@ export type ReadClock = WallClock & { readonly liveHosts?: ReadonlySet<string> |
 export function filterVisible(stored: Cell, now: ReadClock): Cell {
   const cell = withoutShadowed(stored);
   if (cell.every(isLive)) return cell;
-  return cell.filter((entry) => isLive(entry) || (isExpiringChecksum(entry.check) && isCurrent(entry, now)));
+  return cell.filter((entry) => isVisible(entry, now));
 }
 
 /**
@@ -38,9 +40,15 @@ export function filterVisible(stored: Cell, now: ReadClock): Cell {
 export const findLastExpiry = (values: Cell): number =>
   values.reduce((latest, value) => Math.max(latest, getExpiry(value)), 0);
 
-function isCurrent({ meta }: Entry, now: ReadClock): boolean {
+function isVisible(entry: Entry, now: ReadClock): boolean {
+  if (isLive(entry)) return true;
+  if (!isExpiringChecksum(entry.check)) return false;
+  const { meta } = entry;
   if (meta?.expiresAt === undefined || meta.expiresAt <= now()) return false;
-  return meta.owner === undefined || now.liveHosts?.has(meta.owner[0]) !== false;
+  if (meta.owner === undefined) return true;
+  // An ephemeral value is visible only while its host is live.
+  const host = meta.owner[0];
+  return now.liveHosts?.has(host) ?? true;
 }
 
 /**

@@ -139,21 +139,25 @@ export interface InvalidateOp {
   readonly idempotencyKey?: string;
 }
 
+const NUMBER_BYTES = 8;
+/** Two bounds, and an allowance for the list that holds them. */
+const INTERVAL_BYTES = 3 * NUMBER_BYTES;
+
 /** Estimates the memory used by a queued op, in bytes. Non-Latin-1 text may use up to twice the estimate. */
 export function estimateOpSize(op: LocalOp): number {
-  if (!('value' in op)) return op.key.length + 8;
-  const context = op.context ? 24 * op.context.dots.intervalCount() : 0;
+  if (!('value' in op)) return op.key.length + NUMBER_BYTES;
+  const context = op.context ? INTERVAL_BYTES * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;
 }
 
 /** @throws RumeurError `PRECONDITION_FAILED` if `ifVersion` does not match */
 export function checkPrecondition(visible: Cell, { key, ifVersion }: PutOp | IncrementOp): void {
+  if (ifVersion === undefined) return;
   const present = visible.at(-1);
-  const dot = present && dotToText(present);
-  if (ifVersion === undefined || (ifVersion === '*' ? dot !== undefined : dot === (ifVersion ?? undefined))) {
-    return;
-  }
-  const found = dot === undefined ? 'the key has no value' : `the current version is ${dot}`;
+  const dot = present ? dotToText(present) : null;
+  const isMet = ifVersion === '*' ? dot !== null : dot === ifVersion;
+  if (isMet) return;
+  const found = dot === null ? 'the key has no value' : `the current version is ${dot}`;
   throw new RumeurError('PRECONDITION_FAILED', `the precondition on '${key}' failed: ${found}`, {
     hint: 'read the key again, and retry if the write still applies',
   });

@@ -23,28 +23,36 @@ const LOCAL_HOSTS: ReadonlySet<string> = new Set(['localhost', '127.0.0.1', '[::
 /** Whether two canonical URLs point to the same host and port. Does not resolve host names. */
 export function isSameAddress(a: string, b: string): boolean {
   if (a === b) return true;
-  const one = new URL(a);
-  const other = new URL(b);
-  const areBothLocal = LOCAL_HOSTS.has(one.hostname) && LOCAL_HOSTS.has(other.hostname);
-  return areBothLocal && one.protocol === other.protocol && one.port === other.port;
+  const urlA = new URL(a);
+  const urlB = new URL(b);
+  const areBothLocal = LOCAL_HOSTS.has(urlA.hostname) && LOCAL_HOSTS.has(urlB.hostname);
+  return areBothLocal && urlA.protocol === urlB.protocol && urlA.port === urlB.port;
 }
 
+/** `localhost`, 127.0.0.0/8 or the IPv6 loopback address. */
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|::1)$/i;
+
+const IPV6_BRACKETS = /^\[|\]$/g;
+/** At most the 253 characters of a DNS name, without white space, control characters or URL delimiters. */
+const HOST_CHARACTERS = /^[^\s\p{Cc}/\\@?#%[\]]{1,253}$/u;
 
 /** Whether a server that listens on `host` is reachable only from this machine. */
 export const isLoopbackHost = (host: string): boolean => LOOPBACK.test(host);
 
 /** Whether a valid URL leads to the machine that dials it. */
-export const isLoopbackUrl = (url: string): boolean =>
-  isLoopbackHost(new URL(url).hostname.replace(/^\[|\]$/g, ''));
+export function isLoopbackUrl(url: string): boolean {
+  const { hostname } = new URL(url);
+  return isLoopbackHost(hostname.replace(IPV6_BRACKETS, ''));
+}
 
 /** Whether a server that listens on `host` listens on every address of this machine. */
 export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::';
 
 /** Whether `host` is a host name or IP address that `listen` accepts. IPv6 addresses have no brackets. */
 export function isHost(host: string): boolean {
-  if (!/^[^\s\p{Cc}/\\@?#%[\]]{1,253}$/u.test(host)) return false;
-  return URL.canParse(`http://${host.includes(':') ? `[${host}]` : host}`);
+  if (!HOST_CHARACTERS.test(host)) return false;
+  const urlHost = host.includes(':') ? `[${host}]` : host;
+  return URL.canParse(`http://${urlHost}`);
 }
 
 /** Whether `text` has the form of a browser's `Origin` header: scheme, host and any non-default port. */

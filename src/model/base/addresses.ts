@@ -16,13 +16,13 @@ export const CLIENTS_PATH = '/rumeur/socket.io/';
  * port.
  */
 const MAX_URL_LENGTH = 300;
+/** Captures the optional scheme and the authority. Only slashes may follow. */
 const URL_PATTERN = /^(?:([a-z][a-z0-9+.-]*):\/\/)?([^/]+)\/*$/i;
 /**
  * Characters that `URL` silently drops or rewrites. They are rejected, because two URL parsers could read
  * such an address differently.
  */
 const UNSAFE_CHARACTERS = /[\s\\\p{Cc}]/u;
-const FORMAT_HINT = 'use http://host:port, host:port, or only the port of a peer on this machine';
 
 /**
  * Returns the canonical URL of a peer: `http://host:port` or `https://host:port`, in lower case, with an
@@ -34,43 +34,43 @@ const FORMAT_HINT = 'use http://host:port, host:port, or only the port of a peer
  *   scheme
  */
 export function parsePeerUrl(input: string | number): string {
-  const text = typeof input === 'number' ? String(input) : input.trim();
+  const httpPort = 80;
+  const httpsPort = 443;
+  const text = String(input).trim();
   if (typeof input === 'number' || /^\d+$/.test(text)) return `http://127.0.0.1:${parsePort(text, text)}`;
   if (text.length > MAX_URL_LENGTH) {
-    throw createAddressError(`${text.slice(0, 40)}...`, `more than ${MAX_URL_LENGTH} characters`);
+    const shownLength = 40;
+    throw createAddressError(`${text.slice(0, shownLength)}...`, `more than ${MAX_URL_LENGTH} characters`);
   }
   if (UNSAFE_CHARACTERS.test(text)) {
     throw createAddressError(text, 'white space, a control character or a backslash');
   }
   if (text.includes('?') || text.includes('#')) throw createAddressError(text, 'a query or fragment');
   if (text.includes('@')) throw createAddressError(text, 'a user name or password');
-  const parts = URL_PATTERN.exec(text);
-  const authority = parts?.[2];
+  const [, schemeText, authority] = URL_PATTERN.exec(text) ?? [];
   if (authority === undefined) {
-    throw createAddressError(
-      text,
-      text === '' ? 'no characters' : 'an unexpected slash (a path is not allowed)',
-    );
+    const problem = text === '' ? 'no characters' : 'an unexpected slash (a path is not allowed)';
+    throw createAddressError(text, problem);
   }
-  const scheme = parts?.[1]?.toLowerCase();
+  const scheme = schemeText?.toLowerCase();
   if (scheme !== undefined && scheme !== 'http' && scheme !== 'https') {
     throw createAddressError(text, `the unsupported scheme ${scheme}://`);
   }
-  return canonicalize(text, scheme, authority);
-}
 
-function canonicalize(text: string, scheme: 'http' | 'https' | undefined, authority: string): string {
   if (!authority.startsWith('[') && authority.split(':').length > 2) {
     throw createAddressError(text, 'more than one colon', 'put an IPv6 address in brackets: [::1]:3001');
   }
+  // The port follows the last colon, unless that colon is inside the brackets of an IPv6 address.
   const portText = /:([^:\]]*)$/.exec(authority)?.[1];
   if (portText === undefined && scheme === undefined) {
     throw createAddressError(text, 'no port', `add a port, for example ${authority}:3001`);
   }
-  const port = portText === undefined ? (scheme === 'https' ? 443 : 80) : parsePort(text, portText);
+  const defaultPort = scheme === 'https' ? httpsPort : httpPort;
+  const port = portText === undefined ? defaultPort : parsePort(text, portText);
   const url = `${scheme ?? 'http'}://${authority}`;
   if (!URL.canParse(url)) throw createAddressError(text, 'no valid host name or IP address');
-  return `${scheme ?? 'http'}://${new URL(url).hostname}:${port}`;
+  const hostname = new URL(url).hostname;
+  return `${scheme ?? 'http'}://${hostname}:${port}`;
 }
 
 function parsePort(text: string, digits: string): number {
@@ -82,11 +82,13 @@ function parsePort(text: string, digits: string): number {
 }
 
 /** Creates the error for an invalid address. Hides the text after `#`, which may be an invitation secret. */
-const createAddressError = (text: string, problem: string, hint: string = FORMAT_HINT): RumeurError =>
-  new RumeurError(
-    'ARGUMENT_INVALID',
-    `${JSON.stringify(text.replace(/#.+/s, '#...'))} is not a valid peer address: it has ${problem}`,
-    {
-      hint,
-    },
-  );
+function createAddressError(
+  text: string,
+  problem: string,
+  hint = 'use http://host:port, host:port, or only the port of a peer on this machine',
+): RumeurError {
+  const shown = JSON.stringify(text.replace(/#.+/s, '#...'));
+  return new RumeurError('ARGUMENT_INVALID', `${shown} is not a valid peer address: it has ${problem}`, {
+    hint,
+  });
+}

@@ -32,8 +32,11 @@ export function compareUtf8(a: string, b: string): number {
   return a.length - b.length;
 }
 
-const codePointRank = (unit: number): number => {
-  if (unit < 0xd800) return unit;
-  if (unit < 0xe000) return unit + 0x2000;
-  return unit - 0x800;
-};
+/** Moves the surrogates above all other code units. */
+function codePointRank(unit: number): number {
+  const firstSurrogate = 0xd800;
+  const lastSurrogate = 0xdfff;
+  const codeUnitCount = 0x10000;
+  const isSurrogate = unit >= firstSurrogate && unit <= lastSurrogate;
+  return isSurrogate ? unit + codeUnitCount : unit;
+}

@@ -6,7 +6,10 @@ interface Table<K, V> {
 /** Returns the value of a key. Creates and stores it first if the key is absent. */
 export function getOrCreate<K, V>(table: Table<K, V>, key: K, create: () => NoInfer<V>): V {
   let value = table.get(key);
-  if (value === undefined) table.set(key, (value = create()));
+  if (value === undefined) {
+    value = create();
+    table.set(key, value);
+  }
   return value;
 }
 

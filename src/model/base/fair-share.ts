@@ -40,7 +40,9 @@ export class FairShare {
 
   /** @param caller pass `undefined` to check only the total limit, without a per-caller share */
   hasRoom(caller: string | undefined, amount: number): boolean {
-    return (caller === undefined ? 0 : this.getUsage(caller)) + amount <= this.#limit - this.#charged;
+    const used = caller === undefined ? 0 : this.getUsage(caller);
+    const free = this.#limit - this.#charged;
+    return used + amount <= free;
   }
 
   /** Adds to a caller's usage without checking the limit. A negative amount reduces the usage. */

@@ -1,4 +1,5 @@
 /** Maps keys to shards. Stored data depends on this mapping, so it must never change. */
+import { avalanche, fnv1a } from './hashes.js';
 
 /**
  * Returns the text between the first `{` and the next `}`, unless it is empty. Redis Cluster has the same
@@ -6,7 +7,8 @@
  */
 export function findHashTag(key: string): string | undefined {
   const start = key.indexOf('{') + 1;
-  const end = start > 0 ? key.indexOf('}', start) : 0;
+  if (start === 0) return undefined;
+  const end = key.indexOf('}', start);
   return end > start ? key.slice(start, end) : undefined;
 }
 
@@ -16,10 +18,7 @@ export function findHashTag(key: string): string | undefined {
  * weak.
  */
 export function findShard(key: string, shards: number): number {
-  const text = findHashTag(key) ?? key;
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return ((hash ^ (hash >>> 16)) >>> 0) % shards;
+  const hash = fnv1a(findHashTag(key) ?? key);
+  const unsignedHash = avalanche(hash) >>> 0;
+  return unsignedHash % shards;
 }

@@ -14,25 +14,36 @@ export const highest = (set: Intervals): number => set[set.length - 1] ?? 0;
 /** The greatest n such that 1 to n are all in the set. */
 export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as number) : 0);
 
-export const equal = (a: Intervals, b: Intervals): boolean =>
-  a === b || (a.length === b.length && a.every((bound, i) => bound === b[i]));
+export function equal(a: Intervals, b: Intervals): boolean {
+  if (a.length !== b.length) return false;
+  return a === b || a.every((bound, i) => bound === b[i]);
+}
 
 export function count(set: Intervals): number {
   let total = 0;
-  for (let i = 0; i < set.length; i += 2) total += (set[i + 1] as number) - (set[i] as number) + 1;
+  for (let i = 0; i < set.length; i += 2) {
+    const lo = set[i] as number;
+    const hi = set[i + 1] as number;
+    total += hi - lo + 1;
+  }
   return total;
 }
 
 export function has(set: Intervals, n: number): boolean {
-  const next = 2 * lowerBound(set.length / 2, (i) => (set[2 * i + 1] as number) >= n);
-  return next < set.length && (set[next] as number) <= n;
+  // Only the first interval that ends at or after `n` can contain it.
+  const intervalCount = set.length / 2;
+  const candidate = lowerBound(intervalCount, (i) => (set[2 * i + 1] as number) >= n);
+  if (candidate === intervalCount) return false;
+  const lo = set[2 * candidate] as number;
+  return lo <= n;
 }
 
 /** Builds a set from ascending numbers, in linear time. Duplicates are allowed. */
 export function fromAscending(numbers: Iterable<number>): Intervals {
   const out: number[] = [];
   for (const n of numbers) {
-    if (out.length > 0 && n <= (out[out.length - 1] as number) + 1) out[out.length - 1] = n;
+    const extendsLast = out.length > 0 && n <= highest(out) + 1;
+    if (extendsLast) out[out.length - 1] = n;
     else out.push(n, n);
   }
   return out;
@@ -50,13 +61,15 @@ export function union(a: Intervals, b: Intervals): Intervals {
   let i = 0;
   let j = 0;
   while (i < a.length || j < b.length) {
-    const takeA = j >= b.length || (i < a.length && (a[i] as number) <= (b[j] as number));
+    // Take the interval that starts first.
+    const areBothLeft = i < a.length && j < b.length;
+    const takeA = areBothLeft ? (a[i] as number) <= (b[j] as number) : i < a.length;
     const lo = (takeA ? a[i] : b[j]) as number;
     const hi = (takeA ? a[i + 1] : b[j + 1]) as number;
     if (takeA) i += 2;
     else j += 2;
-    const end = out.length - 1;
-    if (end > 0 && lo <= (out[end] as number) + 1) out[end] = Math.max(out[end] as number, hi);
+    const extendsLast = out.length > 0 && lo <= highest(out) + 1;
+    if (extendsLast) out[out.length - 1] = Math.max(highest(out), hi);
     else out.push(lo, hi);
   }
   return equal(out, a) ? a : out;
@@ -70,12 +83,15 @@ export function subtract(a: Intervals, b: Intervals): Intervals {
   for (let i = 0; i < a.length; i += 2) {
     let lo = a[i] as number;
     const hi = a[i + 1] as number;
+    // Skip the intervals of `b` that end before this one.
     while (j < b.length && (b[j + 1] as number) < lo) j += 2;
-    let k = j;
-    while (k < b.length && (b[k] as number) <= hi) {
-      if ((b[k] as number) > lo) out.push(lo, (b[k] as number) - 1);
-      lo = (b[k + 1] as number) + 1;
-      k += 2;
+    // Keep the part before each interval of `b` that overlaps this one.
+    for (let k = j; k < b.length; k += 2) {
+      const removedLo = b[k] as number;
+      if (removedLo > hi) break;
+      if (removedLo > lo) out.push(lo, removedLo - 1);
+      const removedHi = b[k + 1] as number;
+      lo = removedHi + 1;
     }
     if (lo <= hi) out.push(lo, hi);
   }
@@ -96,11 +112,12 @@ export function isIntervals(list: unknown): list is Intervals {
   if (!Array.isArray(list) || list.length % 2 !== 0) return false;
   let min = 1;
   for (let i = 0; i < list.length; i += 2) {
-    const lo: unknown = list[i];
-    const hi: unknown = list[i + 1];
+    const lo = list[i] as number;
+    const hi = list[i + 1] as number;
     if (!Number.isSafeInteger(lo) || !Number.isSafeInteger(hi)) return false;
-    if ((lo as number) < min || (hi as number) < (lo as number)) return false;
-    min = (hi as number) + 2;
+    if (lo < min || hi < lo) return false;
+    // The next interval must not be adjacent.
+    min = hi + 2;
   }
   return true;
 }

@@ -10,16 +10,21 @@ export class PrefixIndex<T extends { readonly prefix: string }> {
   add(item: T): void {
     const { prefix } = item;
     const items = this.#byPrefix.get(prefix);
-    if (items) return void items.add(item);
+    if (items) {
+      items.add(item);
+      return;
+    }
     this.#byPrefix.set(prefix, new Set([item]));
-    this.#lengths.set(prefix.length, (this.#lengths.get(prefix.length) ?? 0) + 1);
+    const count = this.#lengths.get(prefix.length) ?? 0;
+    this.#lengths.set(prefix.length, count + 1);
   }
 
   /** Returns whether the item was present. */
   delete(item: T): boolean {
     const { prefix } = item;
     const items = this.#byPrefix.get(prefix);
-    if (items?.delete(item) !== true) return false;
+    if (!items?.has(item)) return false;
+    items.delete(item);
     if (items.size > 0) return true;
     this.#byPrefix.delete(prefix);
     const left = (this.#lengths.get(prefix.length) ?? 0) - 1;
@@ -34,7 +39,9 @@ export class PrefixIndex<T extends { readonly prefix: string }> {
 
   *match(key: string): Iterable<T> {
     for (const length of this.#lengths.keys()) {
-      if (length <= key.length) yield* this.#byPrefix.get(key.slice(0, length)) ?? [];
+      if (length > key.length) continue;
+      const items = this.#byPrefix.get(key.slice(0, length));
+      if (items) yield* items;
     }
   }
 

@@ -15,8 +15,12 @@
  * replaced writes by the time at which the interval ends.
  */
 import { RumeurError } from './errors.js';
+import { fnv1a } from './hashes.js';
 import type { WriterId } from './ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS, subtract, union } from './intervals.js';
+
+/** The base of the numbers in a token. */
+const RADIX = 36;
 
 /** The token of a session that has seen nothing. */
 export const NEW_SESSION_TOKEN = 'new';
@@ -79,21 +83,24 @@ export const createCoarseRow = (bucket: string, witnesses: string[], seqs: Inter
 });
 
 /** Whether a row names writes of a stored bucket. */
-export const coversBucket = (row: SessionRow, stored: string): boolean =>
-  row.bucket === stored || (isCoarse(row) && `${stored}@`.startsWith(row.bucket.slice(0, -1)));
+export function coversBucket(row: SessionRow, stored: string): boolean {
+  if (!isCoarse(row)) return row.bucket === stored;
+  // `*` covers every bucket, and `name@*` covers every stored name of one bucket.
+  const prefix = row.bucket.slice(0, -1);
+  return `${stored}@`.startsWith(prefix);
+}
 
 export const toRowKey = ({ bucket, writerId }: SessionRow): string => `${bucket}.${writerId}`;
 
 /** Returns the 32-bit FNV-1a hash of a text, in base 36. */
 export function hashText(text: string): string {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
-  return (hash >>> 0).toString(36);
+  const unsignedHash = fnv1a(text) >>> 0;
+  return unsignedHash.toString(RADIX);
 }
 
 export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): string {
   let text = shards ? `!${bucket}~${shards}.${writerId}` : `!${bucket}.${writerId}`;
-  for (const bound of seqs) text += `.${bound.toString(36)}`;
+  for (const bound of seqs) text += `.${bound.toString(RADIX)}`;
   return text;
 }
 
@@ -108,14 +115,18 @@ export function formatSession({ cluster }: SessionHeader, rows: readonly Session
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;
-  const id = parseInt(hashText(token), 36) + 1;
+  const id = parseInt(hashText(token), RADIX) + 1;
   const seqs = [id, id];
   // Shorten the rows of shards first, so that an unreachable writer delays only its own buckets.
-  const withoutShards = rows.map((row) =>
-    row.shards ? createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs) : row,
-  );
-  token = formatSession(header, [...addRows(NEW_SESSION, withoutShards).rows.values()]);
+  const withoutShards = rows.map((row) => {
+    if (!row.shards) return row;
+    // `name@id.shard` becomes `name@*`.
+    return createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs);
+  });
+  const mergedRows = addRows(NEW_SESSION, withoutShards).rows;
+  token = formatSession(header, [...mergedRows.values()]);
   if (token.length <= MAX_TOKEN_LENGTH) return token;
+  // Then replace the rows of all buckets by one.
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
   token = formatSession(header, [...rows.filter(isPruned), createCoarseRow(ALL_BUCKETS, writers, seqs)]);
   if (token.length <= MAX_TOKEN_LENGTH) return token;
@@ -134,8 +145,10 @@ export const createInvalidSessionError = (problem: string): RumeurError =>
 /** Parses untrusted input. @throws `SESSION_INVALID` */
 export function parseSession(token: unknown = NEW_SESSION_TOKEN): Session {
   if (token === NEW_SESSION_TOKEN) return NEW_SESSION;
-  const session = typeof token === 'string' && token.length <= MAX_WIRE_TOKEN_LENGTH && parseText(token);
-  if (session) return session;
+  if (typeof token === 'string' && token.length <= MAX_WIRE_TOKEN_LENGTH) {
+    const session = parseText(token);
+    if (session) return session;
+  }
   throw createInvalidSessionError('is damaged or incomplete');
 }
 
@@ -143,11 +156,14 @@ function parseText(token: string): Session | undefined {
   const end = token.lastIndexOf('!');
   const text = token.slice(0, end);
   const [header = '', ...texts] = text.split('!');
-  if (token.slice(end + 1) !== hashText(text) || !/^2\w{0,15}$/.test(header)) return undefined;
+  const checksum = token.slice(end + 1);
+  if (checksum !== hashText(text)) return undefined;
+  // The header is the format and the cluster.
+  if (!/^2\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
   for (const rowText of texts) {
     const [, bucket = '', shards, writerId, bounds = ''] = ROW.exec(rowText) ?? [];
-    const seqs = bounds.split('.').map((bound) => parseInt(bound, 36));
+    const seqs = bounds.split('.').map((bound) => parseInt(bound, RADIX));
     if (!writerId || !isIntervals(seqs)) return undefined;
     const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs };
     rows.set(toRowKey(row), row);

@@ -1,3 +1,5 @@
+import { fnv1a } from './hashes.js';
+
 /** A map is split into shards when it reaches this number of entries. */
 const MAX_UNSHARDED = 2 ** 13;
 const SHARD_COUNT = 256;
@@ -34,7 +36,8 @@ export class ShardedMap<V> {
   set(key: string, value: V): void {
     const shard = this.#findShard(key);
     const before = shard.size;
-    this.#size += shard.set(key, value).size - before;
+    shard.set(key, value);
+    this.#size += shard.size - before;
     if (this.#shards.length > 1 || shard.size < MAX_UNSHARDED) return;
     this.#shards = Array.from({ length: SHARD_COUNT }, () => new Map<string, V>());
     for (const [oldKey, oldValue] of shard) this.#findShard(oldKey).set(oldKey, oldValue);
@@ -54,7 +57,8 @@ export class ShardedMap<V> {
    */
   #shrink(): void {
     const shard = this.#shards[this.#nextRebuilt] as Map<string, V>;
-    if (++this.#deletes * COPIES_PER_DELETE < shard.size) return;
+    this.#deletes++;
+    if (this.#deletes * COPIES_PER_DELETE < shard.size) return;
     this.#shards[this.#nextRebuilt] = new Map(shard);
     this.#nextRebuilt = (this.#nextRebuilt + 1) % SHARD_COUNT;
     this.#deletes = 0;
@@ -66,7 +70,8 @@ export class ShardedMap<V> {
 
   #findShard(key: string): Map<string, V> {
     const shards = this.#shards;
-    return shards[shards.length === 1 ? 0 : chooseShard(key)] as Map<string, V>;
+    const index = shards.length === 1 ? 0 : chooseShard(key);
+    return shards[index] as Map<string, V>;
   }
 }
 
@@ -75,10 +80,14 @@ export class ShardedMap<V> {
  * consecutive keys map to the same shard. That shard is then likely to be in the CPU cache.
  */
 function chooseShard(key: string): number {
-  let hash = 0x811c9dc5;
-  for (let i = 0; i < key.length - 1; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
-  const uniform = (Math.imul(hash, 0x9e3779b1) >>> 0) / 2 ** 32;
+  // Multiplicative hashing: a prime near 2^32 divided by the golden ratio spreads the hashes evenly.
+  const goldenPrime = 0x9e3779b1;
+  const uint32Range = 2 ** 32;
+  const hash = fnv1a(key, key.length - 1);
+  const uniform = (Math.imul(hash, goldenPrime) >>> 0) / uint32Range;
   // Skew the distribution, so that the first shard gets twice as many keys as the last. If the shards were
   // equally large, they would all double their hash tables at the same time.
-  return Math.floor((SHARD_COUNT * uniform * (uniform + 2)) / 3);
+  const skewed = uniform * (uniform + 2);
+  const skewedRange = 3;
+  return Math.floor((SHARD_COUNT * skewed) / skewedRange);
 }

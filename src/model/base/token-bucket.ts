@@ -21,13 +21,15 @@ export class TokenBucket {
   }
 
   #countTokens(now: number): number {
-    return Math.min(this.#rate.burst, this.#tokens + (now - this.#updatedAt) * this.#rate.perMs);
+    const refilled = (now - this.#updatedAt) * this.#rate.perMs;
+    return Math.min(this.#rate.burst, this.#tokens + refilled);
   }
 
   /** Returns the earliest time, not before `now`, at which a token is available. */
   readyAt(now: number): number {
     if (this.#countTokens(now) >= 1) return now;
-    return Math.ceil(this.#updatedAt + (1 - this.#tokens) / this.#rate.perMs);
+    const refillMs = (1 - this.#tokens) / this.#rate.perMs;
+    return Math.ceil(this.#updatedAt + refillMs);
   }
 
   /** Whether the bucket has refilled completely. */

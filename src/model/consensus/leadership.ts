@@ -95,8 +95,9 @@ export interface QuorumRecoveryResult {
 /** Returns a warning about an even number of voters, or `undefined` for an odd number. */
 export function describeEvenVoters(count: number): string | undefined {
   if (count % 2 === 1) return undefined;
-  const rows = [count - 1, count, count + 1].map(
-    (n) => `${n} voters: quorum ${(n >> 1) + 1}, ${(n - 1) >> 1} may fail`,
-  );
+  const rows = [count - 1, count, count + 1].map((voters) => {
+    const quorum = Math.floor(voters / 2) + 1;
+    return `${voters} voters: quorum ${quorum}, ${voters - quorum} may fail`;
+  });
   return `${count} voters tolerate no more failures than ${count - 1} (${rows.join('; ')}): use an odd number`;
 }

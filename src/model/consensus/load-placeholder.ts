@@ -6,5 +6,8 @@ export const PLACEHOLDER_TAG = 'lease:';
 /** How long a placeholder is kept, in milliseconds. Each load that stores nothing leaves one behind. */
 export const PLACEHOLDER_RETENTION_MS = 900_000;
 
-export const isPlaceholder = ({ meta }: Entry): boolean =>
-  meta?.tags?.[0]?.startsWith(PLACEHOLDER_TAG) === true;
+export function isPlaceholder({ meta }: Entry): boolean {
+  const firstTag = meta?.tags?.[0];
+  if (firstTag === undefined) return false;
+  return firstTag.startsWith(PLACEHOLDER_TAG);
+}

@@ -56,7 +56,7 @@ function explainFailedDial(reason: string, ends: LinkEnds): LinkFailure {
   if (reason === DIAL_FAILURES.refused) return explainClosedPort(ends);
   if (reason === DIAL_FAILURES.securityRequired) return explainSecurityOffHere(ends);
   if (SECURITY_OFF_REASONS.some((text) => reason.startsWith(text))) return explainSecurityOffThere(ends);
-  if (reason.includes(DIAL_FAILURES.notMembers)) return explainStrangers(ends);
+  if (reason.includes(DIAL_FAILURES.notMembers)) return explainNotMembers(ends);
   if (reason.includes(DIAL_FAILURES.otherClusterName)) {
     return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
   }
@@ -91,9 +91,10 @@ function explainClosedPort(ends: LinkEnds): LinkFailure {
 function explainSecurityOffHere(ends: LinkEnds): LinkFailure {
   const isLoopbackOnly = listensOnLoopback(ends);
   const settings = isLoopbackOnly ? `${SET_HOST}, ${SET_SECURITY}` : SET_SECURITY;
+  const remark = isLoopbackOnly ? '. This peer listens on loopback only' : '';
   return {
     cause: 'INVITATION_NEEDED',
-    message: DIAL_FAILURES.securityRequired + (isLoopbackOnly ? '. This peer listens on loopback only' : ''),
+    message: DIAL_FAILURES.securityRequired + remark,
     fix: `at this peer, ${settings} and restart it; ${describeInvitation(ends)}`,
   };
 }
@@ -104,7 +105,7 @@ const explainSecurityOffThere = (ends: LinkEnds): LinkFailure => ({
   fix: `at that peer, ${SET_SECURITY} and restart it; ${describeInvitation(ends)}`,
 });
 
-const explainStrangers = (ends: LinkEnds): LinkFailure => ({
+const explainNotMembers = (ends: LinkEnds): LinkFailure => ({
   cause: 'INVITATION_NEEDED',
   message: DIAL_FAILURES.notMembers,
   fix: `${describeInvitation(ends)}. This merges their data. Alternatively, give both the same cluster.secretFile`,

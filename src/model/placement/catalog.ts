@@ -11,7 +11,11 @@ import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
 
 /** The winning statement of each kind about one bucket. */
-type LatestStatements = { [S in Exclude<CatalogStatement, { kind: 'delete' }> as S['kind']]?: S };
+interface LatestStatements {
+  define?: BucketDefinition;
+  layout?: ShardLayout;
+  settle?: Extract<CatalogStatement, { kind: 'settle' }>;
+}
 
 export type ReadonlyCatalog = Omit<Catalog, 'add' | 'clear'>;
 
@@ -46,22 +50,19 @@ export class Catalog {
       return false;
     }
     const definition = this.#deleted.has(key) ? undefined : toDefinition(latest);
-    const named = [
-      ...this.find(statement.name).filter(({ id }) => id !== statement.id),
-      ...(definition ? [definition] : []),
-    ];
     if (definition) this.#definitions.set(key, definition);
     else this.#definitions.delete(key);
-    if (named.length === 0) {
-      this.#byName.delete(statement.name);
-    } else {
-      this.#byName.set(
-        statement.name,
-        named.sort((a, b) => (a.id < b.id ? -1 : 1)),
-      );
-    }
+    this.#updateNameIndex(statement, definition);
     this.#version++;
     return true;
+  }
+
+  #updateNameIndex({ name, id }: BucketRef, definition: BucketDefinition | undefined): void {
+    const named = this.find(name).filter((existing) => existing.id !== id);
+    if (definition) named.push(definition);
+    named.sort((a, b) => (a.id < b.id ? -1 : 1));
+    if (named.length === 0) this.#byName.delete(name);
+    else this.#byName.set(name, named);
   }
 
   /** Forgets all statements. The eviction of a key can invalidate statements that it has signed. */
@@ -99,7 +100,9 @@ export class Catalog {
 }
 
 function toDefinition({ define, settle }: LatestStatements): BucketDefinition | undefined {
-  if (!define?.formerOn || !settle || settle.revision < define.revision) return define;
+  if (!define?.formerOn) return define;
+  // An older `settle` statement does not cover the former holders of this revision.
+  if (!settle || settle.revision < define.revision) return define;
   const settled = { ...define };
   delete settled.formerOn;
   return settled;

@@ -48,5 +48,8 @@ export function describeConfigDifference(
   return `the cluster defines bucket '${name}' with ${actual}, and ignores ${wanted} in the config`;
 }
 
-const formatSettings = ({ policy, on = [], shards, replicas = DEFAULT_REPLICAS }: ConfigBucket): string =>
-  JSON.stringify({ policy, on: [...on].sort(), ...(shards !== undefined && { shards, replicas }) });
+function formatSettings({ policy, on = [], shards, replicas = DEFAULT_REPLICAS }: ConfigBucket): string {
+  const settings = { policy, on: on.toSorted() };
+  if (shards === undefined) return JSON.stringify(settings);
+  return JSON.stringify({ ...settings, shards, replicas });
+}

@@ -46,9 +46,12 @@ export function computeLayout({ previous, candidates, replicas, seed }: LayoutRe
     return shard;
   });
   for (const shard of shards) spread(shard, Math.min(replicas, peers.length));
-  while (balanceOnce(peers));
-  return shards.map(({ holders }) => [...holders].map(({ peer }) => peer).sort());
+  let mayImprove = true;
+  while (mayImprove) mayImprove = balanceOnce(peers);
+  return shards.map(listHolderIds);
 }
+
+const listHolderIds = ({ holders }: Shard): PeerId[] => Array.from(holders, ({ peer }) => peer).sort();
 
 function assign(shard: Shard, holder: Holder): void {
   shard.holders.add(holder);
@@ -65,25 +68,30 @@ function countZoneMates({ holders }: Shard, holder: Holder, replaced?: Holder): 
   let count = 0;
   if (holder.zone !== undefined) {
     for (const other of holders) {
-      if (other !== holder && other !== replaced && other.zone === holder.zone) count++;
+      if (other === holder || other === replaced) continue;
+      if (other.zone === holder.zone) count++;
     }
   }
   return count;
 }
 
+/** Sorts the best holders of a shard first: those with the fewest zone mates, then those with the least load. */
+function rankPeers(shard: Shard, peers: readonly Holder[], replaced?: Holder): Holder[] {
+  return peers.toSorted((a, b) => {
+    const byZoneMates = countZoneMates(shard, a, replaced) - countZoneMates(shard, b, replaced);
+    return byZoneMates || a.shards.size - b.shards.size;
+  });
+}
+
 /** Gives a shard `size` holders, in zones that are as distinct as possible. */
 function spread(shard: Shard, size: number): void {
-  const rank = (isHolder: boolean, replaced?: Holder): Holder[] =>
-    shard.order
-      .filter((peer) => shard.holders.has(peer) === isHolder)
-      .sort(
-        (a, b) =>
-          countZoneMates(shard, a, replaced) - countZoneMates(shard, b, replaced) ||
-          a.shards.size - b.shards.size,
-      );
   for (;;) {
-    const worst = rank(true).at(-1);
-    const [best] = rank(false, shard.holders.size === size ? worst : undefined);
+    const holders = shard.order.filter((peer) => shard.holders.has(peer));
+    const spares = shard.order.filter((peer) => !shard.holders.has(peer));
+    const worst = rankPeers(shard, holders).at(-1);
+    // A shard with enough holders gets another one only in place of its worst.
+    const replaced = holders.length === size ? worst : undefined;
+    const [best] = rankPeers(shard, spares, replaced);
     if (best && shard.holders.size < size) {
       assign(shard, best);
     } else if (worst && shard.holders.size > size) {
@@ -97,17 +105,25 @@ function spread(shard: Shard, size: number): void {
   }
 }
 
+function chooseShardToMove(from: Holder, to: Holder): Shard | undefined {
+  const movable = [...from.shards].filter((shard) => {
+    if (shard.holders.has(to)) return false;
+    // Distinct zones take priority over an even load.
+    return countZoneMates(shard, to, from) <= countZoneMates(shard, from);
+  });
+  movable.sort((a, b) => a.order.indexOf(to) - b.order.indexOf(to));
+  // A shard that is about to move anyway costs nothing to redirect.
+  const alreadyMoving = movable.find((shard) => !shard.previous.includes(from.peer));
+  return alreadyMoving ?? movable[0];
+}
+
 /** Moves one shard to a peer that has at least two fewer. Returns whether it found such a move. */
 function balanceOnce(peers: readonly Holder[]): boolean {
   const byLoad = peers.toSorted((a, b) => a.shards.size - b.shards.size);
   for (const to of byLoad) {
     for (const from of byLoad.toReversed()) {
       if (from.shards.size < to.shards.size + 2) break;
-      // A shard that is about to move anyway costs nothing to redirect.
-      const isStored = (shard: Shard): number => Number(shard.previous.includes(from.peer));
-      const [shard] = [...from.shards]
-        .filter((one) => !one.holders.has(to) && countZoneMates(one, to, from) <= countZoneMates(one, from))
-        .sort((a, b) => isStored(a) - isStored(b) || a.order.indexOf(to) - b.order.indexOf(to));
+      const shard = chooseShardToMove(from, to);
       if (!shard) continue;
       unassign(shard, from);
       assign(shard, to);

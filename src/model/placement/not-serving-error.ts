@@ -6,11 +6,12 @@ import { parseStoredName } from './stored-names.js';
 /** Creates the error for a call or a watch whose copy has stopped serving since the call started. */
 export function createNotServingError(catalog: Pick<Catalog, 'isDeleted'>, stored: BucketName): RumeurError {
   const bucket = parseStoredName(stored);
-  return catalog.isDeleted(bucket)
-    ? new RumeurError('BUCKET_UNKNOWN', `bucket '${bucket.name}' was deleted`, {
-        hint: 'a new bucket with the same name starts empty, and needs new watches and cursors',
-      })
-    : new RumeurError('BUCKET_UNAVAILABLE', `this peer's copy of bucket '${bucket.name}' is not serving`, {
-        hint: `retry. \`rumeur <config> bucket show ${bucket.name}\` lists the holders`,
-      });
+  if (catalog.isDeleted(bucket)) {
+    return new RumeurError('BUCKET_UNKNOWN', `bucket '${bucket.name}' was deleted`, {
+      hint: 'a new bucket with the same name starts empty, and needs new watches and cursors',
+    });
+  }
+  return new RumeurError('BUCKET_UNAVAILABLE', `this peer's copy of bucket '${bucket.name}' is not serving`, {
+    hint: `retry. \`rumeur <config> bucket show ${bucket.name}\` lists the holders`,
+  });
 }

@@ -15,5 +15,11 @@ export function findQuorumPeers(placement: PlacementView, bucket: BucketName): S
 }
 
 /** Lists the distinct `zone` labels of some peers. A peer without that label belongs to no zone. */
-export const listZones = (placement: PlacementView, peers: Iterable<PeerId>): string[] =>
-  [...new Set([...peers].flatMap((peer) => placement.getLabels(peer)['zone'] ?? []))].sort();
+export function listZones(placement: PlacementView, peers: Iterable<PeerId>): string[] {
+  const zones = new Set<string>();
+  for (const peer of peers) {
+    const { zone } = placement.getLabels(peer);
+    if (zone !== undefined) zones.add(zone);
+  }
+  return [...zones].sort();
+}

@@ -14,7 +14,10 @@ export const MAX_SELECTORS = 64;
 
 /** Whether the labels match at least one of the selectors. An empty list selects every peer. */
 export const matchesSelectors = (on: readonly string[], labels: Labels): boolean =>
-  on.length === 0 || on.some((selector) => selector.split(',').every((label) => hasLabel(labels, label)));
+  on.length === 0 || on.some((selector) => matchesSelector(selector, labels));
+
+const matchesSelector = (selector: string, labels: Labels): boolean =>
+  selector.split(',').every((label) => hasLabel(labels, label));
 
 /** Like `matchesSelectors`, for a peer with the role `member`. */
 export function selectsMember(bucket: string, on: readonly string[], labels: Labels): boolean {
@@ -35,9 +38,10 @@ export const formatLabels = (labels: Labels = {}): string[] =>
     .sort();
 
 /** The inverse of `formatLabels`. It skips invalid labels. */
-export const parseLabels = (list: readonly string[] = []): Labels =>
-  Object.fromEntries(
-    list
-      .map((label) => label.split('='))
-      .filter((words) => words.length === 2 && words.every((word) => LABEL_WORD.test(word))),
-  ) as Labels;
+export function parseLabels(list: readonly string[] = []): Labels {
+  const pairs = list.map((label) => label.split('='));
+  return Object.fromEntries(pairs.filter(isLabelPair));
+}
+
+const isLabelPair = (words: string[]): words is [name: string, value: string] =>
+  words.length === 2 && words.every((word) => LABEL_WORD.test(word));

@@ -26,8 +26,11 @@ export const ID_PREFIX_LENGTH = 6;
  * revision can therefore change them, in whatever order the statements arrive.
  * @param prefix up to 9 characters from `a-z 0-9`
  */
-export const createBucketId = (prefix: string, policy: PolicyName, shards = 0): string =>
-  `${prefix}${POLICIES.indexOf(policy).toString(36)}${shards.toString(36).padStart(2, '0')}`;
+export function createBucketId(prefix: string, policy: PolicyName, shards = 0): string {
+  const policyDigit = POLICIES.indexOf(policy).toString(ID_RADIX);
+  const shardDigits = shards.toString(ID_RADIX).padStart(2, '0');
+  return prefix + policyDigit + shardDigits;
+}
 
 const define = z
   .object({
@@ -56,9 +59,11 @@ const define = z
     initialHolder: peer,
     epoch: revision,
   })
-  .refine(({ id, policy, shards }) =>
-    id === CONFIG_ID ? shards === undefined : id.endsWith(createBucketId('', policy, shards)),
-  );
+  .refine(({ id, policy, shards }) => {
+    if (id === CONFIG_ID) return shards === undefined;
+    const encodedSettings = createBucketId('', policy, shards);
+    return id.endsWith(encodedSettings);
+  });
 
 /** Assigns the shards of a definition. The highest revision wins. */
 const layout = z.object({
@@ -94,7 +99,8 @@ export function toCatalogEntry(statement: CatalogStatement): {
   readonly value: string;
 } {
   const value = toCanonicalText(statement);
-  return { key: toHex(digest128(utf8(value))), value };
+  const digest = digest128(utf8(value));
+  return { key: toHex(digest), value };
 }
 
 /** Returns `undefined` if the text is not a valid statement. */

@@ -18,6 +18,7 @@ export const CONFIG_ID = 'config';
 export const BUCKET_ID = /^[a-z0-9]{1,12}$/;
 export const MAX_SHARDS = 256;
 
+/** Matches `name`, `name@id` and `name@id.shard`, and captures the three parts. The id is never `config`. */
 const STORED_NAME = /^([a-z0-9][a-z0-9_-]{0,63})(?:@(?!config\b)([a-z0-9]{1,12})(?:\.(0|[1-9]\d{0,2}))?)?$/;
 
 /** Identifies one definition of a bucket. */
@@ -35,10 +36,11 @@ export function toUserName(name: string): string {
   return at <= 0 ? name : name.slice(0, at);
 }
 
-export const toStoredName = (bucket: BucketRef, shard?: number): BucketName =>
-  (bucket.id === CONFIG_ID
-    ? bucket.name
-    : `${toQualifiedName(bucket)}${shard === undefined ? '' : `.${shard}`}`) as BucketName;
+export function toStoredName(bucket: BucketRef, shard?: number): BucketName {
+  if (bucket.id === CONFIG_ID) return bucket.name as BucketName;
+  const suffix = shard === undefined ? '' : `.${shard}`;
+  return (toQualifiedName(bucket) + suffix) as BucketName;
+}
 
 /** Lists the stored name of each shard in order, or the one stored name of an unsharded bucket. */
 export const listStoredNames = (
@@ -57,8 +59,8 @@ type ParsedName = BucketRef & { readonly shard: number | undefined };
 const PARSED = /* @__PURE__ */ new QuickLRU<BucketName, ParsedName>({ maxSize: 1024 });
 
 export function parseStoredName(stored: BucketName): ParsedName {
-  const known = PARSED.get(stored);
-  if (known) return known;
+  const cached = PARSED.get(stored);
+  if (cached) return cached;
   const [, name = stored, id = CONFIG_ID, shard] = STORED_NAME.exec(stored) ?? [];
   const parsed = { name, id, shard: shard === undefined ? undefined : Number(shard) };
   PARSED.set(stored, parsed);

@@ -29,8 +29,9 @@ const MAX_FEW_WRITER_IDS = 256;
  * context exceeds the limit only if its sequence numbers have gaps.
  */
 export function isContextTooLarge(context: VersionVector): boolean {
-  const perWriterId = context.size > MAX_FEW_WRITER_IDS ? Math.min(context.size, MAX_CONTEXT_WRITER_IDS) : 0;
-  return context.intervalCount() > MAX_CAUSAL_INTERVALS + perWriterId;
+  let limit = MAX_CAUSAL_INTERVALS;
+  if (context.size > MAX_FEW_WRITER_IDS) limit += Math.min(context.size, MAX_CONTEXT_WRITER_IDS);
+  return context.intervalCount() > limit;
 }
 
 const EMPTY_CONTEXT = new VersionVector();
@@ -43,20 +44,22 @@ const EMPTY_CONTEXT = new VersionVector();
  * Transitivity has two benefits. The current writes of a key do not depend on the order of arrival. Also,
  * removing a superseded write never brings back an older write.
  */
-export const includesContext = (later: Entry, earlier: Entry): boolean =>
-  earlier.context === undefined || earlier.context.within(later.context ?? EMPTY_CONTEXT);
+export function includesContext(later: Entry, earlier: Entry): boolean {
+  if (earlier.context === undefined) return true;
+  return earlier.context.within(later.context ?? EMPTY_CONTEXT);
+}
 
 /**
  * Whether `later` supersedes `earlier` in a `siblings` or `set` bucket. A write supersedes the older writes
  * that its causal context lists (rule "per-write context" in docs/internals/replication.md).
  */
-export const supersedesCausally = (later: Entry, earlier: Entry): boolean =>
-  later.context !== undefined &&
-  later.context.covers(earlier) &&
+export function supersedesCausally(later: Entry, earlier: Entry): boolean {
+  if (!later.context?.covers(earlier)) return false;
   // A valid write is newer than every write in its causal context. Anti-entropy sends the newest writes
   // first, so requiring this order ensures that a write arrives before the writes that it supersedes.
-  compareWrites(later, earlier) > 0 &&
-  includesContext(later, earlier);
+  if (compareWrites(later, earlier) <= 0) return false;
+  return includesContext(later, earlier);
+}
 
 /**
  * Builds the `admit` method for a policy that can store several writes per key. If two writes have the same
@@ -107,7 +110,8 @@ export function hasTooManySiblings(writes: readonly UnsealedEntry[]): boolean {
 export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector): WriteContent | undefined {
   const replaced = op.context ? resolveContext(op.key, op.context, cell, vector) : cell;
   if (op.value === null && !hasLive(replaced)) return undefined;
-  const seen = buildContext(replaced, op.context ? without(cell, replaced) : [], vector);
+  const unseen = op.context ? without(cell, replaced) : [];
+  const seen = buildContext(replaced, unseen, vector);
   if (op.value === null) checkDelete(replaced, op.key, seen);
   return buildContent(op, seen);
 }
@@ -117,9 +121,12 @@ export function prepareCausalWrite(cell: Cell, op: PutOp, vector: VersionVector)
  * survive the delete.
  */
 function checkDelete(replaced: Cell, key: string, { dots }: WriteContext): void {
-  const isSuperseded = (entry: Entry): boolean =>
-    dots.covers(entry) && (entry.context ?? EMPTY_CONTEXT).within(dots);
-  if (replaced.some((entry) => isLive(entry) && !isSuperseded(entry))) throw createHistoryError(key);
+  for (const entry of replaced) {
+    if (!isLive(entry)) continue;
+    const history = entry.context ?? EMPTY_CONTEXT;
+    const isSuperseded = dots.covers(entry) && history.within(dots);
+    if (!isSuperseded) throw createHistoryError(key);
+  }
 }
 
 const createHistoryError = (key: string): RumeurError =>
@@ -172,10 +179,11 @@ function buildPartialContext(seen: Cell): WriteContext {
   let stamp = STAMP_ZERO;
   const byHistory = [...seen].sort((a, b) => measureHistory(a) - measureHistory(b) || compareEntries(a, b));
   for (const entry of byHistory) {
-    const fits = dots.intervalCount() + measureHistory(entry) < MAX_CAUSAL_INTERVALS;
-    const wider = fits ? dots : dots.clone();
+    const surelyFits = dots.intervalCount() + measureHistory(entry) < MAX_CAUSAL_INTERVALS;
+    // An entry that may not fit is tried on a copy.
+    const wider = surelyFits ? dots : dots.clone();
     addSeen(wider, entry);
-    if (!fits && isContextTooLarge(wider)) break;
+    if (!surelyFits && isContextTooLarge(wider)) break;
     dots = wider;
     stamp = maxStamp(stamp, entry.stamp);
   }
@@ -201,7 +209,9 @@ function addSeen(dots: VersionVector, { writerId, seq, context }: Entry): void {
  */
 function widen(dots: VersionVector, vector: VersionVector, except: VersionVector): void {
   for (const [writerId, set] of [...dots.entries()]) {
-    dots.addAll(writerId, subtract(atMost(vector.get(writerId), highest(set)), except.get(writerId)));
+    const received = atMost(vector.get(writerId), highest(set));
+    const filler = subtract(received, except.get(writerId));
+    dots.addAll(writerId, filler);
   }
 }
 
@@ -221,5 +231,6 @@ export function contextWithoutOwn(entry: Entry, { firstSeq }: WriterState): Vers
 
 export function rewriteCausalEntry(entry: Entry, writer: WriterState): WriteContent {
   const context = contextWithoutOwn(entry, writer);
-  return { value: entry.value, above: entry.stamp, ...(context.size > 0 ? { context } : {}) };
+  const content = { value: entry.value, above: entry.stamp };
+  return context.size > 0 ? { ...content, context } : content;
 }

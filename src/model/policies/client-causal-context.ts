@@ -14,7 +14,7 @@ import type { WriteContext } from '../write-op.js';
 import { type Stamp, STAMP_ZERO, stampFromText, stampToText } from '../timestamp.js';
 import { VersionVector } from '../vector/version-vector.js';
 import { isId, type WriterId } from '../base/ids.js';
-import { type Intervals, isIntervals } from '../base/intervals.js';
+import { type Intervals, isIntervals, pairs } from '../base/intervals.js';
 
 /**
  * A client's causal context lists the versions of at most this many siblings. If the key has more siblings,
@@ -42,7 +42,12 @@ export function buildReadContext(cell: Cell): WriteContext {
   return { dots, stamp };
 }
 
-const hashDots = (cell: Cell): string => toHex(digest128(utf8(cell.map(dotToText).join())));
+const hashDots = (cell: Cell): string => hashToHex(cell.map(dotToText).join());
+
+function hashToHex(text: string): string {
+  const digest = digest128(utf8(text));
+  return toHex(digest);
+}
 
 /** The entries of `cell` that the context refers to. Does not validate the context. */
 export const selectEntries = (cell: Cell, { dots, stamp, hash }: WriteContext): Cell =>
@@ -53,9 +58,10 @@ export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVe
   if (context.hash !== undefined) return hashDots(selectEntries(cell, context)) === context.hash;
   // Also search the key's stored entries (`cell`), because a local write can be stored before it appears in
   // the version vector. The replica updates the vector only after it has finished handling the current event.
-  for (const [writerId, set] of context.dots.minus(vector).entries()) {
-    for (let i = 0; i < set.length; i += 2) {
-      for (let seq = set[i] as number; seq <= (set[i + 1] as number); seq++) {
+  const uncovered = context.dots.minus(vector);
+  for (const [writerId, set] of uncovered.entries()) {
+    for (const [lo, hi] of pairs(set)) {
+      for (let seq = lo; seq <= hi; seq++) {
         if (!findByDot(cell, { writerId, seq })) return false;
       }
     }
@@ -86,7 +92,8 @@ export function resolveContext(key: string, context: WriteContext, cell: Cell, v
   // The context's timestamp can be checked only if all the writes that the context refers to are still
   // stored. Skipping the check in the other cases is safe, because the new write never uses the client's
   // timestamp.
-  if (selected.length >= context.dots.count() && context.stamp > greatestStamp(selected)) {
+  const areAllStored = selected.length >= context.dots.count();
+  if (areAllStored && context.stamp > greatestStamp(selected)) {
     throw new RumeurError(
       'ARGUMENT_INVALID',
       'the timestamp of the context is later than the timestamps of the writes that it refers to',
@@ -113,8 +120,9 @@ const CHECK_DIGITS = 8;
  */
 export function contextToText({ dots, stamp, hash }: WriteContext): string {
   // `stamp;writer id:lo-hi,lo-hi;...;check`, or `stamp;hash;check`
-  const body = `${stampToText(stamp)};${hash === undefined ? dots.toText() : `${hash};`}`;
-  const check = toHex(digest128(utf8(body))).slice(0, CHECK_DIGITS);
+  const versions = hash === undefined ? dots.toText() : `${hash};`;
+  const body = `${stampToText(stamp)};${versions}`;
+  const check = hashToHex(body).slice(0, CHECK_DIGITS);
   return Buffer.from(body + check).toString('base64url');
 }
 
@@ -124,7 +132,9 @@ export function contextFromText(text: unknown): WriteContext {
   if (text.length > MAX_CONTEXT_LENGTH) {
     throw createContextError(`it has more than ${MAX_CONTEXT_LENGTH} characters`);
   }
-  const [stampText = '', ...rows] = Buffer.from(text, 'base64url').toString('latin1').split(';').slice(0, -1);
+  const decoded = Buffer.from(text, 'base64url').toString('latin1');
+  const fieldsWithoutCheck = decoded.split(';').slice(0, -1);
+  const [stampText = '', ...rows] = fieldsWithoutCheck;
   const stamp = stampFromText(stampText);
   if (stamp === undefined) throw createContextError('it was not issued by a peer');
   const [hash = ''] = rows;

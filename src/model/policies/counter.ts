@@ -56,18 +56,23 @@ const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
  * far below this length, even after a hundred restores from backup.
  */
 const MAX_TOTAL_LENGTH = 16_384;
+/** The lengths of the JSON forms of a `CounterTotal` and of a `WriterTotal`. */
+const MAX_TOTAL_ITEMS = 4;
+const WRITER_TOTAL_ITEMS = 3;
 
 export function formatTotal({ total, base, takenOver, offsets }: CounterTotal): string {
   if (offsets) return JSON.stringify([total, base, takenOver.map(toItem), offsets.map(toItem)]);
-  return JSON.stringify(takenOver.length === 0 ? [total, base] : [total, base, takenOver.map(toItem)]);
+  if (takenOver.length > 0) return JSON.stringify([total, base, takenOver.map(toItem)]);
+  return JSON.stringify([total, base]);
 }
 
 const toItem = ({ writerId, seq, total }: WriterTotal): unknown[] => [writerId, seq, total];
 
 /** Parses a total. Values from other peers may be malformed. Every peer treats a malformed value as 0. */
 export function parseTotal(value: string): CounterTotal {
-  const list = value.length > MAX_TOTAL_LENGTH ? undefined : parseJson(value);
-  if (!Array.isArray(list) || list.length < 2 || list.length > 4) return ZERO;
+  if (value.length > MAX_TOTAL_LENGTH) return ZERO;
+  const list = parseJson(value);
+  if (!Array.isArray(list) || list.length > MAX_TOTAL_ITEMS) return ZERO;
   const [total, base, takenOverItems = [], offsetItems] = list as unknown[];
   const takenOver = parseWriterTotals(takenOverItems);
   if (!isSafe(total) || !isSafe(base) || !takenOver) return ZERO;
@@ -83,7 +88,7 @@ function parseWriterTotals(items: unknown): WriterTotal[] | undefined {
 }
 
 function parseWriterTotal(item: unknown): WriterTotal | undefined {
-  if (!Array.isArray(item) || item.length !== 3) return undefined;
+  if (!Array.isArray(item) || item.length !== WRITER_TOTAL_ITEMS) return undefined;
   const [writerId, seq, total] = item as unknown[];
   if (!isId(writerId) || !isSafe(seq) || !isSafe(total)) return undefined;
   return { writerId: writerId as WriterId, seq, total };
@@ -131,8 +136,8 @@ function keepLatest(
   replaces: typeof isLater,
 ): void {
   for (const candidate of candidates) {
-    const known = latest.get(candidate.writerId);
-    if (!known || replaces(candidate, known)) latest.set(candidate.writerId, candidate);
+    const current = latest.get(candidate.writerId);
+    if (!current || replaces(candidate, current)) latest.set(candidate.writerId, candidate);
   }
 }
 
@@ -151,7 +156,7 @@ export const listTotals = (visible: Cell): WriterTotal[] => [...readState(visibl
 
 /** With equal sequence numbers, the offset 0 of `markRestart` wins, because it follows that total. */
 const isLaterOffset = (a: WriterTotal, b: WriterTotal): boolean =>
-  a.seq > b.seq || (a.seq === b.seq && a.total === 0);
+  a.seq === b.seq ? a.total === 0 : a.seq > b.seq;
 
 /**
  * Whether total `a` replaces total `b`. Both totals belong to the same writer id. They can have the same
@@ -160,7 +165,7 @@ const isLaterOffset = (a: WriterTotal, b: WriterTotal): boolean =>
  * greater amount wins.
  */
 const isLater = (a: WriterTotal, b: WriterTotal): boolean =>
-  a.seq > b.seq || (a.seq === b.seq && a.total > b.total);
+  a.seq === b.seq ? a.total > b.total : a.seq > b.seq;
 
 /**
  * A counter CRDT. Each writer keeps one running total per key, and the value of the key is the sum of these
@@ -200,7 +205,8 @@ export const counterValue = (visible: Cell): number => Number(exactSum(readState
 /** Returns the total in one write, including a restored value, or 0 if the value is malformed. */
 export function parseTotalValue(value: string): number {
   const { total, takenOver } = parseTotal(value);
-  return total + (takenOver.find(({ writerId }) => writerId === RESTORE_WRITER)?.total ?? 0);
+  const restored = takenOver.find(({ writerId }) => writerId === RESTORE_WRITER);
+  return restored ? total + restored.total : total;
 }
 
 function supersedes(later: Entry, earlier: Entry): boolean {
@@ -213,9 +219,13 @@ function supersedes(later: Entry, earlier: Entry): boolean {
  * received those totals, and even if the context is forged.
  */
 function comesAfter(later: Entry, earlier: Entry): boolean {
-  if (!hasValue(earlier)) return later.context?.covers(earlier) === true;
-  if (hasValue(later) && later.writerId === earlier.writerId && later.seq > earlier.seq) return true;
-  return later.context !== undefined && highest(later.context.get(earlier.writerId)) >= earlier.seq;
+  // A delete is not a running total, so only a context that lists it follows it.
+  if (!hasValue(earlier)) return later.context?.covers(earlier) ?? false;
+  // A writer's total includes its earlier totals.
+  const isLaterOfSameWriter = later.writerId === earlier.writerId && later.seq > earlier.seq;
+  if (isLaterOfSameWriter && hasValue(later)) return true;
+  if (later.context === undefined) return false;
+  return highest(later.context.get(earlier.writerId)) >= earlier.seq;
 }
 
 function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterState): WriteContent {
@@ -225,8 +235,10 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   const by = resolveIncrement(op, Number(sum));
   const previous = findOwnTotal(visible, writer.writerId);
   const before = readTotal(previous);
-  const isOfThisSession = previous !== undefined && previous.seq >= writer.firstSeq;
-  const next = { ...before, total: before.total + by, base: isOfThisSession ? before.base : before.total };
+  const isWrittenSinceOpen = previous !== undefined && previous.seq >= writer.firstSeq;
+  const base = isWrittenSinceOpen ? before.base : before.total;
+  const next = { ...before, total: before.total + by, base };
+  // This writer starts again from zero, so the offset of its former total must no longer apply.
   if (!previous && state.offsets?.has(writer.writerId)) next.offsets = [markRestart(cell, writer)];
   const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
   if (!isSafe || !isSafeSum(sum + BigInt(by))) {
@@ -241,7 +253,8 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   // Keep the causal context of this writer's previous total. If that total was rewritten under a new writer
   // id, the new total must still supersede the totals that were carried over from the old id.
   const context = findOwnTotal(cell, writer.writerId)?.context;
-  const meta = buildMeta(findWindowEnd(previous ? [previous] : visible, expiresAt));
+  const windowTotals = previous ? [previous] : visible;
+  const meta = buildMeta(findWindowEnd(windowTotals, expiresAt));
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
@@ -258,14 +271,15 @@ function reset(
   const { totals: replaced, offsets: earlier } = readState(visible);
   // A received total is either current or deleted. After a delete, its writer starts again from zero.
   const inTransit = resets.filter((total) => !writer.vector.covers(total));
-  keepLatest(replaced, [...inTransit, ...(earlier?.values() ?? [])], isLaterOffset);
-  const round = (replaced.get(RESTORE_WRITER)?.seq ?? 0) + 1;
+  keepLatest(replaced, inTransit, isLaterOffset);
+  if (earlier) keepLatest(replaced, earlier.values(), isLaterOffset);
+  const lastRound = replaced.get(RESTORE_WRITER)?.seq ?? 0;
   replaced.delete(RESTORE_WRITER);
   replaced.delete(writer.writerId);
   const others = [...replaced.values()].slice(0, 2 * MAX_RESET_TOTALS);
   const next = {
     ...ZERO,
-    takenOver: [{ writerId: RESTORE_WRITER, seq: round, total: value }],
+    takenOver: [{ writerId: RESTORE_WRITER, seq: lastRound + 1, total: value }],
     offsets: [markRestart(cell, writer), ...others],
   };
   const context = findOwnTotal(cell, writer.writerId)?.context;
@@ -277,7 +291,8 @@ function reset(
 function markRestart(cell: Cell, { writerId, vector }: WriterState): WriterTotal {
   // The vector does not include the writes of the current commit yet.
   const stored = cell.filter((entry) => entry.writerId === writerId).map(({ seq }) => seq);
-  return { writerId, seq: Math.max(highest(vector.get(writerId)), ...stored), total: 0 };
+  const lastSeq = Math.max(highest(vector.get(writerId)), ...stored);
+  return { writerId, seq: lastSeq, total: 0 };
 }
 
 /**
@@ -297,7 +312,8 @@ const isSafeSum = (sum: bigint): boolean => Number.isSafeInteger(Number(sum));
 function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined {
   let latest: Entry | undefined;
   for (const entry of cell) {
-    if (entry.writerId === writerId && hasValue(entry) && !(latest && latest.seq > entry.seq)) latest = entry;
+    if (entry.writerId !== writerId || !hasValue(entry)) continue;
+    if (!latest || entry.seq >= latest.seq) latest = entry;
   }
   return latest;
 }
@@ -335,15 +351,16 @@ function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
   const kept = offsets?.filter(({ writerId, seq }) => writerId !== entry.writerId || seq <= last);
   if (last > 0) context.add(entry.writerId, 1, last);
   const former: WriterTotal = { writerId: entry.writerId, seq: last, total: base };
+  const rewritten: CounterTotal = {
+    total: total - base,
+    base: 0,
+    takenOver: base === 0 ? takenOver : [...takenOver, former],
+    ...(kept && { offsets: kept }),
+  };
   return {
-    value: formatTotal({
-      total: total - base,
-      base: 0,
-      takenOver: base === 0 ? takenOver : [...takenOver, former],
-      ...(kept && { offsets: kept }),
-    }),
+    value: formatTotal(rewritten),
     above: entry.stamp,
     ...(entry.meta && { meta: entry.meta }),
-    ...(context.size > 0 ? { context } : {}),
+    ...(context.size > 0 && { context }),
   };
 }

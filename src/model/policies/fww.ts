@@ -8,7 +8,10 @@ export const fww: Policy = {
   name: 'fww',
   superseder: 'older',
 
-  admit: ([current], next) => (current && compareEntries(next, current) >= 0 ? undefined : [next]),
+  admit([current], next) {
+    const isOldest = !current || compareEntries(next, current) < 0;
+    return isOldest ? [next] : undefined;
+  },
 
   prepare(cell, op) {
     const put = asPut(op);

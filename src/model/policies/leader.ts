@@ -31,8 +31,10 @@ export const leader: Policy = {
  * write. This lets a peer detect an incomplete transaction, no matter how the transaction's writes were split
  * into messages (rule "gap-free reads").
  */
-export const toIndexStamp = (n: number, isLast: boolean): Stamp =>
-  (2n * BigInt(n) - (isLast ? 0n : 1n)) as Stamp;
+export function toIndexStamp(n: number, isLast: boolean): Stamp {
+  const even = 2n * BigInt(n);
+  return (isLast ? even : even - 1n) as Stamp;
+}
 
 export const endsTransaction = (stamp: Stamp): boolean => stamp % 2n === 0n;
 
@@ -42,8 +44,8 @@ export const endsTransaction = (stamp: Stamp): boolean => stamp % 2n === 0n;
  * @throws RumeurError `VALUE_INVALID` for any other value
  */
 export function parseSetMembers(key: string, value = '[]'): string[] {
-  const members: unknown = JSON.parse(value);
-  if (Array.isArray(members) && members.every((member) => typeof member === 'string')) return members;
+  const elements: unknown = JSON.parse(value);
+  if (Array.isArray(elements) && elements.every((element) => typeof element === 'string')) return elements;
   throw new RumeurError('VALUE_INVALID', `'${key}' is not a set: its value is not an array of strings`, {
     hint: 'read it with "get", or delete it',
   });

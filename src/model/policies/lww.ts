@@ -39,7 +39,10 @@ export const lww: Policy = {
 
   admit(cell, next) {
     const latest = cell.at(-1);
-    if (!latest || (compareEntries(next, latest) > 0 && next.meta?.amends === undefined)) return [next];
+    if (!latest) return [next];
+    // The common case: the newest set or delete replaces every stored entry.
+    const isNewest = compareEntries(next, latest) > 0;
+    if (isNewest && next.meta?.amends === undefined) return [next];
     return admitByPrecedence(cell, next);
   },
 
@@ -66,14 +69,14 @@ export const lww: Policy = {
   rewrite: rewriteUnderNewWriterId,
 };
 
-function buildValueMeta(
-  {
-    expiresAt,
-    tags,
-  }: { readonly expiresAt?: number | undefined; readonly tags?: readonly string[] | undefined },
-  owner: Owner | undefined,
-): EntryMeta | undefined {
-  return owner ? { ...buildMeta(expiresAt ?? EPHEMERAL_EXPIRY, tags), owner } : buildMeta(expiresAt, tags);
+interface ValueOptions {
+  readonly expiresAt?: number | undefined;
+  readonly tags?: readonly string[] | undefined;
+}
+
+function buildValueMeta({ expiresAt, tags }: ValueOptions, owner: Owner | undefined): EntryMeta | undefined {
+  if (!owner) return buildMeta(expiresAt, tags);
+  return { ...buildMeta(expiresAt ?? EPHEMERAL_EXPIRY, tags), owner };
 }
 
 function buildRestoreMeta(cell: Cell, put: PutOp, restores: Version, writer: WriterState): EntryMeta {
@@ -91,26 +94,29 @@ function buildRestoreMeta(cell: Cell, put: PutOp, restores: Version, writer: Wri
 function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent | undefined {
   if (!current || !hasValue(current)) return undefined;
   const { tags, owner } = current.meta ?? {};
-  const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends: toVersionRef(getVersion(current)) };
+  const amends = toVersionRef(getVersion(current));
+  const meta = { ...buildValueMeta({ expiresAt, tags }, owner), amends };
   const renewsBatch = current.batch !== undefined || current.meta?.renewsBatch;
   return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };
 }
 
 function prepareInvalidation(cell: Cell, { invalidates, owner }: InvalidateOp): WriteContent | undefined {
-  const isObsolete = (entry: Entry): boolean => {
+  const supersedesVersion = (entry: Entry): boolean => {
     const order = compareWrites(getVersion(entry), invalidates);
-    return order > 0 || (order === 0 && !hasValue(entry));
+    // A tombstone for the same version has already invalidated it.
+    if (order === 0) return !hasValue(entry);
+    return order > 0;
   };
+  const renewsVersion = (entry: Entry): boolean =>
+    isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0;
   // Normally, the invalidation is skipped if a newer version exists. However, it is still written if the key
   // has a stored renewal of the invalidated version, so that the renewal is removed.
-  const isNeeded =
-    !cell.some(isObsolete) ||
-    cell.some((entry) => isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0);
-  if (!isNeeded) return undefined;
+  if (cell.some(supersedesVersion) && !cell.some(renewsVersion)) return undefined;
   const amends = toVersionRef(invalidates);
   if (!owner) return { value: null, meta: { amends } };
   // A release keeps the tags, so that an invalidation by tag still prevents the restore.
-  return { value: null, meta: { ...buildMeta(undefined, cell[0]?.meta?.tags), amends, owner } };
+  const tags = cell[0]?.meta?.tags;
+  return { value: null, meta: { ...buildMeta(undefined, tags), amends, owner } };
 }
 
 /**
@@ -127,7 +133,9 @@ function rewriteUnderNewWriterId(
   const { value, stamp: above, meta } = entry;
   const version = getVersion(entry);
   const isOwnVersion = version.writerId === entry.writerId && version.seq >= firstSeq;
-  if (isRenewal(entry) && isOwnVersion && cell[0] && isSameDot(cell[0], entry)) {
+  const [winner] = cell;
+  const isWinner = winner !== undefined && isSameDot(winner, entry);
+  if (isRenewal(entry) && isOwnVersion && isWinner) {
     return { value, above, meta: buildValueMeta(meta ?? {}, meta?.owner) };
   }
   return { value, above, ...(meta && { meta }) };

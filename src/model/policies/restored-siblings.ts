@@ -16,10 +16,10 @@ export function withoutRestoredCopies(values: Cell): Cell {
   if (values.length < 2 || !values.some(isFromBackup)) return values;
   const newest = new Map<string | null, Entry>();
   const kept = values.toReversed().filter((entry) => {
-    const other = getOrCreate(newest, entry.value, () => entry);
+    const newestCopy = getOrCreate(newest, entry.value, () => entry);
     // The backup itself may have equal siblings.
-    if (other.writerId === entry.writerId) return true;
-    return !isFromBackup(entry) && !isFromBackup(other);
+    if (newestCopy.writerId === entry.writerId) return true;
+    return !isFromBackup(entry) && !isFromBackup(newestCopy);
   });
   return kept.reverse();
 }

@@ -32,8 +32,8 @@ export const set: Policy = {
 
   prepare(cell, op, { vector }) {
     const put = asPut(op);
-    const isMember = put.key.includes(SEPARATOR) && (put.value === null || put.value === PRESENT);
-    if (!isMember) {
+    const isAddOrRemove = put.value === PRESENT || put.value === null;
+    if (!isAddOrRemove || !put.key.includes(SEPARATOR)) {
       throw new RumeurError(
         'UNSUPPORTED_BY_POLICY',
         `'${put.key}' cannot be set to a value: its bucket stores only sets`,

@@ -23,7 +23,8 @@ export const siblings: Policy = {
   prepare(cell, op, { vector }) {
     const put = asPut(op);
     const content = prepareCausalWrite(cell, put, vector);
-    return content && put.fromBackup ? { ...content, meta: { fromBackup: true } } : content;
+    if (!content) return undefined;
+    return put.fromBackup ? { ...content, meta: { fromBackup: true } } : content;
   },
   rewrite: rewriteCausalEntry,
 };

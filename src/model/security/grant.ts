@@ -27,18 +27,27 @@ export interface Grant {
 
 const ACCESS = '(?:read|write|admin)';
 const BUCKET = `\\*|${TOPICS}|${CLUSTER}|[a-z0-9][a-z0-9_-]{0,63}`;
-const GRANT = `^(${ACCESS}(?:,${ACCESS}){0,2}) (${BUCKET}):(?=\\S)([^*\\p{Cc}\\p{Cs}]*)(\\*?)$`;
+const ACCESSES = `${ACCESS}(?:,${ACCESS}){0,2}`;
+/** Any text without a star, a control character or a lone surrogate. */
+const KEY = '[^*\\p{Cc}\\p{Cs}]*';
+/** Captures the parts of `accesses bucket:key*`. A key or the star must follow the colon directly. */
+const GRANT = `^(${ACCESSES}) (${BUCKET}):(?=\\S)(${KEY})(\\*?)$`;
 
 /**
  * Parses a grant such as `read,write carts:user7/*`. Returns `undefined` if the grant is malformed, or if it
  * is misleading, such as `admin` access limited to certain keys.
  */
 export function parseGrant(text: string): Grant | undefined {
-  const [, words, bucket = '', key = '', star] = new RegExp(GRANT, 'u').exec(text) ?? [];
-  if (words === undefined) return undefined;
+  const match = new RegExp(GRANT, 'u').exec(text);
+  if (!match) return undefined;
+  const [, words = '', bucket = '', key = '', star] = match;
   const accesses = words.split(',') as Access[];
-  if (accesses.includes('admin') && (key !== '' || bucket === TOPICS)) return undefined;
-  if (bucket === CLUSTER && (key !== '' || words !== 'read')) return undefined;
+  // `admin` applies only to whole buckets.
+  const isWholeBucket = key === '' && bucket !== TOPICS;
+  if (accesses.includes('admin') && !isWholeBucket) return undefined;
+  // The status of the cluster has no keys, and cannot be written.
+  const isPlainRead = key === '' && words === 'read';
+  if (bucket === CLUSTER && !isPlainRead) return undefined;
   return { accesses, bucket, key, isPrefix: star === '*' };
 }
 
@@ -48,5 +57,6 @@ export function covers(grant: Grant, access: Access, bucket: string, keys: Keys)
   if (!grant.accesses.includes(access) && !grant.accesses.includes('admin')) return false;
   if (keys === SOME_KEY) return true;
   if (!grant.isPrefix) return keys === grant.key;
-  return (typeof keys === 'string' ? keys : keys.prefix).startsWith(grant.key);
+  const requested = typeof keys === 'string' ? keys : keys.prefix;
+  return requested.startsWith(grant.key);
 }

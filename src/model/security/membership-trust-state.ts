@@ -23,6 +23,8 @@ type EvictionRecord = SignedRecord<StatementOf<'evict'>>;
 /** Maps each key to the admission that leads to it. The key at which a walk starts has none. */
 type Reached = ReadonlyMap<string, AdmissionRecord | undefined>;
 
+/** Of several keys that declare one peer id, the one with the highest weight gets it. */
+const CLAIM_WEIGHTS = { admin: 2, member: 1, evicted: 0 } as const;
 const NO_LABELS: PeerAccess['labels'] = {};
 
 /**
@@ -69,10 +71,12 @@ export class TrustState {
     this.#self = self;
     this.#records = records;
     for (const record of this.all('admit')) getOrCreate(this.#admissionsBy, record.by, () => []).push(record);
-    this.root = findOldestRoot(this.#admissionsBy.get(self)?.map(({ statement }) => statement.root) ?? []);
+    const ownRoots = this.#listAdmissionsBy(self).map(({ statement }) => statement.root);
+    this.root = findOldestRoot(ownRoots);
     this.#everAdmitted = this.#walk(self);
     this.#everAdmins = this.#listAdmins(this.#everAdmitted);
     const evictions = this.#applyEvictions();
+    // This second walk skips the admissions that the evictions have voided.
     this.#reached = this.#walk(self);
     this.#admins = this.#listAdmins(this.#reached);
     this.evictions = evictions.map(({ statement }) => this.#dropUnknownKeys(statement));
@@ -80,9 +84,10 @@ export class TrustState {
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);
     }
     for (const { statement } of this.#listValid('admit')) {
-      if (statement.labels && (statement.at ?? 0) >= this.getInvitationTime(statement.subject)) {
-        this.#invitations.set(statement.subject, statement);
-      }
+      const { subject, labels, at = 0 } = statement;
+      // Only an invitation has labels.
+      if (!labels) continue;
+      if (at >= this.getInvitationTime(subject)) this.#invitations.set(subject, statement);
     }
     this.catalog = this.#listValid('catalog').map(({ statement }) => statement.subject);
     for (const { statement } of this.#listValid('token')) this.tokens.set(statement.subject, statement);
@@ -147,7 +152,8 @@ export class TrustState {
    * Lists the records of all keys that were ever admitted. The admission of a signer precedes its records.
    */
   listInOrder(): SignedRecord[] {
-    const bySigner = new Map([...this.#everAdmitted.keys()].map((key) => [key, [] as SignedRecord[]]));
+    const bySigner = new Map<string, SignedRecord[]>();
+    for (const key of this.#everAdmitted.keys()) bySigner.set(key, []);
     for (const record of this.#records) bySigner.get(record.by)?.push(record);
     return [...bySigner.values()].flat();
   }
@@ -174,16 +180,20 @@ export class TrustState {
 
   /** Builds a statement that evicts the key `subject`. The valid records that it has signed stay valid. */
   buildEviction(subject: string): StatementOf<'evict'> {
-    // Also keep the admins that admitted `subject`. Admissions are mutual, so `subject` has signed an
-    // admission for each of them. Those must stay valid, even if they have not reached the local peer yet.
-    const kept = this.all('admit').flatMap((record) => {
+    const kept = new Set<string>();
+    for (const record of this.all('admit')) {
       const { by, statement } = record;
-      if (!this.#admins.has(by) || !this.#isFollowed(record)) return [];
-      if (by === subject) return statement.role === 'member' ? [] : statement.subject;
-      return statement.subject === subject ? by : [];
-    });
+      if (!this.#admins.has(by) || !this.#isFollowed(record)) continue;
+      if (by === subject) {
+        if (statement.role !== 'member') kept.add(statement.subject);
+      } else if (statement.subject === subject) {
+        // Admissions are mutual, so `subject` has also signed one for this admin. It must stay valid, even if
+        // it has not reached the local peer yet.
+        kept.add(by);
+      }
+    }
     const records = this.#records.filter((record) => record.by === subject && this.#isValid(record));
-    return { kind: 'evict', subject, kept: [...new Set(kept)].sort(), records: records.map(({ id }) => id) };
+    return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id) };
   }
 
   /**
@@ -192,42 +202,65 @@ export class TrustState {
    * admission in `addAdmissionPath`, but a client cannot know when it was signed.
    */
   #dropUnknownKeys(eviction: StatementOf<'evict'>): StatementOf<'evict'> {
-    const admitted = new Set(this.#admissionsBy.get(eviction.subject)?.map((one) => one.statement.subject));
+    const admissions = this.#listAdmissionsBy(eviction.subject);
+    const admitted = new Set(admissions.map(({ statement }) => statement.subject));
     const kept = eviction.kept.filter((key) => admitted.has(key) || this.#admins.has(key));
     return { kind: 'evict', subject: eviction.subject, kept };
   }
 
   /** Applies the evictions, beginning with the most senior signer, and returns the valid ones. */
   #applyEvictions(): EvictionRecord[] {
-    const byRank = new Map<number, EvictionRecord[]>();
+    // Any key may evict itself, but only an admin may evict another key.
     const all = this.all('evict').filter((record) =>
       isRetirement(record) ? this.#everAdmitted.has(record.by) : this.#everAdmins.has(record.by),
     );
-    const ranks = rankAdmins(all.length > 0 ? this.root?.key : undefined, this.#admissionsBy);
-    for (const record of all) {
-      getOrCreate(byRank, ranks.get(record.by) ?? Number.MAX_VALUE, () => []).push(record);
-    }
+    if (all.length === 0) return [];
     const valid: EvictionRecord[] = [];
-    for (const [, group] of [...byRank].sort(([a], [b]) => a - b)) {
+    for (const group of this.#groupBySeniority(all)) {
       // A key that has evicted itself cannot evict another key later, however senior it is.
-      for (const batch of [group.filter(isRetirement), group.filter((record) => !isRetirement(record))]) {
-        if (batch.length === 0) continue;
-        const admins = this.#listAdmins(this.#walk(this.#self));
-        const accepted = batch.filter(
-          (record) => (isRetirement(record) || admins.has(record.by)) && this.#keeps(record.by, record.id),
-        );
-        for (const { statement } of accepted) this.#evict(statement);
-        valid.push(...accepted);
-      }
+      const retirements = this.#applyTogether(group.filter(isRetirement));
+      const ofOtherKeys = this.#applyTogether(group.filter((record) => !isRetirement(record)));
+      valid.push(...retirements, ...ofOtherKeys);
     }
     for (const { statement } of all) this.#reinstated.add(statement.subject);
     return valid;
   }
 
-  #evict({ subject, kept, records = [] }: StatementOf<'evict'>): void {
-    this.#kept.set(subject, new Set([...kept, ...records].filter((other) => this.#keeps(subject, other))));
+  /** Groups evictions by the rank of their signers, the most senior first. */
+  #groupBySeniority(evictions: readonly EvictionRecord[]): EvictionRecord[][] {
+    const ranks = rankAdmins(this.root?.key, this.#admissionsBy);
+    const byRank = new Map<number, EvictionRecord[]>();
+    for (const record of evictions) {
+      const rank = ranks.get(record.by) ?? Number.MAX_VALUE;
+      getOrCreate(byRank, rank, () => []).push(record);
+    }
+    const sorted = [...byRank].sort(([rankA], [rankB]) => rankA - rankB);
+    return sorted.map(([, group]) => group);
   }
 
+  /** Judges all evictions before it applies any, so their order has no effect. Returns the valid ones. */
+  #applyTogether(evictions: readonly EvictionRecord[]): EvictionRecord[] {
+    if (evictions.length === 0) return [];
+    const admins = this.#listAdmins(this.#walk(this.#self));
+    const valid = evictions.filter((record) => {
+      const mayEvict = isRetirement(record) || admins.has(record.by);
+      return mayEvict && this.#keeps(record.by, record.id);
+    });
+    for (const { statement } of valid) this.#evict(statement);
+    return valid;
+  }
+
+  #evict({ subject, kept, records = [] }: StatementOf<'evict'>): void {
+    // A second eviction of a key cannot keep what the first has voided.
+    const stillKept = [...kept, ...records].filter((subjectOrId) => this.#keeps(subject, subjectOrId));
+    this.#kept.set(subject, new Set(stillKept));
+  }
+
+  #listAdmissionsBy(key: string): readonly AdmissionRecord[] {
+    return this.#admissionsBy.get(key) ?? [];
+  }
+
+  /** Whether something that `by` has signed survives the evictions of that key, if there are any. */
   #keeps(by: string, subjectOrId: string): boolean {
     return this.#kept.get(by)?.has(subjectOrId) ?? true;
   }
@@ -241,18 +274,23 @@ export class TrustState {
   }
 
   #isFollowed({ by, id, statement }: AdmissionRecord): boolean {
-    return this.#keeps(by, statement.role === 'member' ? id : statement.subject);
+    // An eviction lists the admission of a `member` by its id, and that of an admin by its subject.
+    const listedAs = statement.role === 'member' ? id : statement.subject;
+    return this.#keeps(by, listedAs);
   }
 
   /** Gives a disputed peer id to an admin, then to a `member`, then to an evicted key. */
   #resolvePeerIds(): void {
     const weights = new Map<string, number>();
     for (const { by, statement } of this.all('peer')) {
-      const weight = this.isMember(by) ? 1 + Number(this.#admins.has(by)) : 0;
-      const best = weights.get(statement.subject) ?? -1;
-      if (!this.#everAdmitted.has(by) || weight < best) continue;
+      if (!this.#everAdmitted.has(by)) continue;
+      const weight = CLAIM_WEIGHTS[this.getRole(by) ?? 'evicted'];
+      const best = weights.get(statement.subject) ?? -Infinity;
+      if (weight < best) continue;
       weights.set(statement.subject, weight);
-      this.#keys.set(statement.subject, weight === best ? undefined : by);
+      // Of two equal claims, neither counts.
+      const owner = weight === best ? undefined : by;
+      this.#keys.set(statement.subject, owner);
     }
   }
 
@@ -260,34 +298,39 @@ export class TrustState {
   #listAdmins(reached: Reached): Set<string> {
     const admins = new Set<string>();
     for (const [key, admission] of reached) {
-      if (admission && !admission.statement.role) admins.add(key);
+      if (admission && admitsAdmin(admission)) admins.add(key);
     }
-    const own = [...this.#admissionsBy.values()]
-      .flat()
-      .filter(({ statement }) => statement.subject === this.#self);
-    const isAdmin =
-      own.some((record) => !record.statement.role && admins.has(record.by) && this.#isFollowed(record)) ||
-      !own.some(({ by, statement }) => statement.role && admins.has(by));
-    return isAdmin ? admins.add(this.#self) : admins;
+    const admissions = [...this.#admissionsBy.values()].flat();
+    const ofSelf = admissions.filter(
+      ({ by, statement }) => statement.subject === this.#self && admins.has(by),
+    );
+    const isAdmittedAsAdmin = ofSelf.some((record) => admitsAdmin(record) && this.#isFollowed(record));
+    const isAdmittedAsMember = ofSelf.some((record) => !admitsAdmin(record));
+    if (isAdmittedAsAdmin || !isAdmittedAsMember) admins.add(this.#self);
+    return admins;
   }
 
   /** Follows the admissions of `from` and of admins breadth-first. An admission as admin takes precedence. */
   #walk(from: string): Reached {
     const admins = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
-    const members = new Map<string, AdmissionRecord>();
+    const restricted = new Map<string, AdmissionRecord>();
+    // The iteration also visits the admins that it adds.
     for (const key of admins.keys()) {
-      for (const admission of this.#admissionsBy.get(key) ?? []) {
-        const { subject, role } = admission.statement;
-        if (!admins.has(subject) && this.#isFollowed(admission)) {
-          (role ? members : admins).set(subject, admission);
-        }
+      for (const admission of this.#listAdmissionsBy(key)) {
+        const { subject } = admission.statement;
+        if (admins.has(subject) || !this.#isFollowed(admission)) continue;
+        if (admitsAdmin(admission)) admins.set(subject, admission);
+        else restricted.set(subject, admission);
       }
     }
-    for (const [key, admission] of members) {
-      if (!admins.has(key)) admins.set(key, admission);
+    const reached = new Map(admins);
+    for (const [key, admission] of restricted) {
+      if (!admins.has(key)) reached.set(key, admission);
     }
-    return admins;
+    return reached;
   }
 }
+
+const admitsAdmin = ({ statement }: AdmissionRecord): boolean => statement.role === undefined;
 
 const isRetirement = ({ by, statement }: EvictionRecord): boolean => by === statement.subject;

@@ -16,25 +16,30 @@ const MAX_APPEAL_LENGTH = 2 ** 16;
  */
 export function addRecordsFromMember(store: TrustStore, records: readonly string[]): boolean {
   let { state } = store;
-  const isAllowed = (json: string, by: string, statement: TrustStatement): boolean =>
-    isSignedByAdmin(store, state, by) ||
-    (json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement));
+  const isAllowed = (json: string, by: string, statement: TrustStatement): boolean => {
+    if (isSignedByAdmin(store, state, by)) return true;
+    return json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement);
+  };
   return records.every((json) => {
     const verdict = { isAllowed: false };
     const isStored = store.add(json, (by, statement) => {
       // Computing the state after each record would take quadratic time, so do it only before a rejection.
-      if (!isAllowed(json, by, statement)) ({ state } = store);
+      if (!isAllowed(json, by, statement)) state = store.state;
       verdict.isAllowed = isAllowed(json, by, statement);
       return verdict.isAllowed;
     });
+    // The store refuses an allowed record only because of its signature.
     return isStored || !verdict.isAllowed;
   });
 }
 
-/** A peer with the role `member` also needs the records of evicted admins, and may reach no admin. */
-const isSignedByAdmin = ({ records }: TrustStore, state: TrustState, by: string): boolean =>
-  state.getRole(by) === 'admin' ||
-  (state.isRestricted && state.wasAdmin(by) && records.length < 2 * MAX_TRUST_RECORDS);
+function isSignedByAdmin({ records }: TrustStore, state: TrustState, by: string): boolean {
+  if (state.getRole(by) === 'admin') return true;
+  // A peer with the role `member` also needs the records of evicted admins, and may reach no admin.
+  if (!state.isRestricted || !state.wasAdmin(by)) return false;
+  // An evicted key may be stolen, and must not grow the store without a limit.
+  return records.length < 2 * MAX_TRUST_RECORDS;
+}
 
 function isOwnStatement(
   store: TrustStore,
@@ -43,23 +48,31 @@ function isOwnStatement(
   { kind, subject }: TrustStatement,
 ): boolean {
   if (state.getRole(by) !== 'member') return false;
+  // A key that has reached its limit can still evict itself.
   if (kind === 'evict') return subject === by && store.countSignedBy(by) < 2 * MAX_MEMBER_RECORDS;
   if (store.countSignedBy(by) >= MAX_MEMBER_RECORDS) return false;
   if (kind === 'admit') return state.wasAdmin(subject);
-  return kind === 'peer' && !state.isMember(state.findKey(subject) ?? '');
+  if (kind !== 'peer') return false;
+  // A key may not claim the peer id of a current member.
+  const owner = state.findKey(subject);
+  return owner === undefined || !state.isMember(owner);
 }
 
 /** Lists the latest evictions of admins that other admins have signed, for `applyAppeal` at another peer. */
 export function buildAppeal({ records, state, self }: TrustStore): string[] {
+  const evictions = records.filter(({ by, statement }) => {
+    if (statement.kind !== 'evict' || !state.wasAdmin(statement.subject)) return false;
+    return by !== self && state.getRole(by) === 'admin';
+  });
+  const newestFirst = evictions.slice(-MAX_APPEAL_RECORDS).reverse();
+  const appeal: string[] = [];
   let length = 0;
-  return records
-    .filter(
-      ({ by, statement: { kind, subject } }) =>
-        kind === 'evict' && by !== self && state.getRole(by) === 'admin' && state.wasAdmin(subject),
-    )
-    .slice(-MAX_APPEAL_RECORDS)
-    .reverse()
-    .flatMap(({ json }) => ((length += json.length) > MAX_APPEAL_LENGTH ? [] : json));
+  for (const { json } of newestFirst) {
+    length += json.length;
+    if (length > MAX_APPEAL_LENGTH) break;
+    appeal.push(json);
+  }
+  return appeal;
 }
 
 /**

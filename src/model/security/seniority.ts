@@ -4,8 +4,15 @@ import type { ClusterRoot, StatementOf } from './trust-statement-schemas.js';
 type AdmissionsBy = ReadonlyMap<string, readonly { readonly statement: StatementOf<'admit'> }[]>;
 
 /** Returns the root that was admitted first. */
-export const findOldestRoot = (roots: readonly (ClusterRoot | undefined)[]): ClusterRoot | undefined =>
-  roots.flatMap((root) => root ?? []).sort((a, b) => a.at - b.at || (a.key < b.key ? -1 : 1))[0];
+export function findOldestRoot(roots: readonly (ClusterRoot | undefined)[]): ClusterRoot | undefined {
+  const [oldest] = roots.filter((root) => root !== undefined).sort(compareRoots);
+  return oldest;
+}
+
+function compareRoots(a: ClusterRoot, b: ClusterRoot): number {
+  if (a.at !== b.at) return a.at - b.at;
+  return a.key < b.key ? -1 : 1;
+}
 
 /**
  * Returns the rank of each admin that a chain of admissions reaches from `root`. A lower rank is more senior.
@@ -13,15 +20,20 @@ export const findOldestRoot = (roots: readonly (ClusterRoot | undefined)[]): Clu
  * raise its own rank, or create a key that is senior to it.
  */
 export function rankAdmins(root: string | undefined, admissionsBy: AdmissionsBy): Map<string, number> {
-  const ranks = new Map(root === undefined ? [] : [[root, 0]]);
+  const ranks = new Map<string, number>();
+  if (root !== undefined) ranks.set(root, 0);
   // Bellman-Ford with a queue. The iteration of a `Set` also visits the keys that are added meanwhile.
   const queue = new Set(ranks.keys());
   for (const key of queue) {
     queue.delete(key);
-    for (const { statement } of admissionsBy.get(key) ?? []) {
+    const signerRank = ranks.get(key) ?? 0;
+    const admissions = admissionsBy.get(key) ?? [];
+    for (const { statement } of admissions) {
       const { subject, role, at = 0 } = statement;
-      const rank = Math.max(at, (ranks.get(key) ?? 0) + 1);
-      if (role === 'member' || rank >= (ranks.get(subject) ?? Infinity)) continue;
+      if (role === 'member') continue;
+      const rank = Math.max(at, signerRank + 1);
+      const bestRank = ranks.get(subject) ?? Infinity;
+      if (rank >= bestRank) continue;
       ranks.set(subject, rank);
       queue.add(subject);
     }

@@ -9,8 +9,11 @@ const digest = z.string().regex(DIGEST);
 /** A display name. It appears in logs and terminals, so control characters are not allowed. */
 export const label = z.string().regex(/^[^\p{Cc}]{1,64}$/u);
 const epochMs = z.int().nonnegative();
+const MAX_SIGNED_LABELS = 16;
 const labelWord = z.string().regex(LABEL_WORD);
-export const signedLabels = z.record(labelWord, labelWord).refine((all) => Object.keys(all).length <= 16);
+export const signedLabels = z
+  .record(labelWord, labelWord)
+  .refine((labels) => Object.keys(labels).length <= MAX_SIGNED_LABELS);
 /** The most senior key of a cluster, and the time of its first admission. */
 export const clusterRoot = z.object({ key: digest, at: epochMs });
 export type ClusterRoot = z.output<typeof clusterRoot>;
@@ -20,7 +23,7 @@ export type ClusterRoot = z.output<typeof clusterRoot>;
  * which is expensive if an attacker sends 100,000 of them.
  */
 export const failFastList = (item: z.ZodString): z.ZodType<string[]> =>
-  z.custom<string[]>((list) => Array.isArray(list) && list.every((one) => item.safeParse(one).success));
+  z.custom<string[]>((list) => Array.isArray(list) && list.every((value) => item.safeParse(value).success));
 
 const statement = z.discriminatedUnion('kind', [
   /**
@@ -89,6 +92,7 @@ export function readRecord(
   json: string,
 ): (z.output<typeof envelope> & { statement: TrustStatement }) | undefined {
   const record = parseAs(envelope, json);
-  const parsed = record && parseAs(statement, record.says);
+  if (!record) return undefined;
+  const parsed = parseAs(statement, record.says);
   return parsed && { ...record, statement: parsed };
 }

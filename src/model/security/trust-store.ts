@@ -9,6 +9,11 @@ import { readRecord, type TrustStatement } from './trust-statement-schemas.js';
  */
 export const MAX_TRUST_RECORDS = 20_000;
 
+function isRefusedWhenFull(statement: TrustStatement): boolean {
+  if (statement.kind === 'catalog') return statement.subject.kind !== 'delete';
+  return statement.kind === 'admit' || statement.kind === 'token';
+}
+
 /** Adds a domain separator, so that a handshake signature cannot be used as a record signature. */
 const signable = (says: string): string => `rumeur record\n${says}`;
 
@@ -34,6 +39,7 @@ export class TrustStore {
   constructor(signer: Signer, stored: Iterable<string> = [], onAdded: () => void = () => undefined) {
     this.signer = signer;
     this.self = computeFingerprint(signer.publicKey);
+    // The stored records are not reported.
     this.#onAdded = () => undefined;
     for (const json of stored) this.add(json);
     this.#onAdded = onAdded;
@@ -46,16 +52,15 @@ export class TrustStore {
 
   /** The cluster members and client tokens. The result is cached until a record is added. */
   get state(): TrustState {
-    return (this.#state ??= this.evaluateWith([]));
+    this.#state ??= this.evaluateWith([]);
+    return this.#state;
   }
 
   /** Returns the state that the store would have with further records. */
   evaluateWith(more: readonly SignedRecord[]): TrustState {
     // Sort by id, so that every peer resolves conflicting records in the same way.
-    return new TrustState(
-      this.self,
-      [...this.#records, ...more].sort((a, b) => (a.id < b.id ? -1 : 1)),
-    );
+    const sorted = [...this.#records, ...more].sort((a, b) => (a.id < b.id ? -1 : 1));
+    return new TrustState(this.self, sorted);
   }
 
   /**
@@ -64,11 +69,12 @@ export class TrustStore {
    */
   get inviters(): string[] {
     const { state, self } = this;
-    return state
-      .all('admit')
-      .flatMap(({ by, statement: { subject, url = [] } }) =>
-        by === self && state.isMember(subject) ? url : [],
-      );
+    const urls: string[] = [];
+    for (const { by, statement } of state.all('admit')) {
+      if (by !== self || statement.url === undefined) continue;
+      if (state.isMember(statement.subject)) urls.push(statement.url);
+    }
+    return urls;
   }
 
   /** @throws RumeurError `FORBIDDEN` if the local peer has the role `member` */
@@ -86,10 +92,7 @@ export class TrustStore {
    */
   declare(statement: TrustStatement): string {
     const { kind } = statement;
-    if (
-      (kind === 'admit' || kind === 'token' || (kind === 'catalog' && statement.subject.kind !== 'delete')) &&
-      this.#records.length >= MAX_TRUST_RECORDS
-    ) {
+    if (isRefusedWhenFull(statement) && this.#records.length >= MAX_TRUST_RECORDS) {
       throw new RumeurError(
         'OVERLOADED',
         `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member, token and bucket records`,
@@ -144,8 +147,11 @@ export class TrustStore {
     // Reject admissions signed by a public key that was evicted from the cluster, even if the eviction lists
     // them in `kept`. An attacker who stole the private key could have signed both the admission and the
     // eviction, and then withheld the admission until now.
-    path.every((json) =>
-      this.add(json, (by, { kind }) => kind === 'admit' && this.state.getRole(by) === 'admin'),
-    );
+    const isAdmissionByAdmin = (by: string, { kind }: TrustStatement): boolean =>
+      kind === 'admit' && this.state.getRole(by) === 'admin';
+    for (const json of path) {
+      const isStored = this.add(json, isAdmissionByAdmin);
+      if (!isStored) return;
+    }
   }
 }

@@ -1,6 +1,7 @@
 /* The coordinator of two-phase commit. The rules in comments are those of docs/internals/transactions.md. */
 import { RumeurError } from '../base/errors.js';
 import type { BucketName } from '../base/ids.js';
+import type { OpResultRow } from '../consensus/op-result-row.js';
 import { hashText } from '../idempotency-record-keys.js';
 import { toUserName } from '../placement/stored-names.js';
 import {
@@ -15,6 +16,7 @@ import {
   type TransactionOutcome,
   type TransactionPart,
   type TransactionPlan,
+  type TransactionStep,
 } from './transaction-types.js';
 
 /** How many times the coordinator sends its decision before it leaves the transaction to recovery. */
@@ -26,7 +28,8 @@ type Idempotent = Pick<TransactionPart, 'idempotency'>;
 /** Runs one attempt to commit. Exactly one of the rounds has an `outcome`. */
 export function* coordinate(plan: TransactionPlan): StepMachine {
   const { checks, ops } = plan;
-  const buckets = [...new Set([...checks, ...ops].map(({ bucket }) => bucket))].sort();
+  const names = [...checks, ...ops].map(({ bucket }) => bucket);
+  const buckets = [...new Set(names)].sort();
   const [decider] = buckets;
   if (decider === undefined) {
     yield { steps: [], outcome: { rows: [] } };
@@ -48,14 +51,16 @@ function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets:
   const { id, startedAt } = plan;
   const header = { id, startedAt, buckets };
   const idempotent = describeIdempotency(plan);
-  const replies = yield {
-    steps: buckets.map((bucket) => ({
-      bucket,
-      command: { do: 'prepare', header, ...selectPart(plan, bucket), ...(bucket === decider && idempotent) },
-    })),
-  };
+  const steps = buckets.map((bucket): TransactionStep => {
+    const command = { do: 'prepare', header, ...selectPart(plan, bucket) } as const;
+    // Only the decider records the outcome.
+    if (bucket === decider) return { bucket, command: { ...command, ...idempotent } };
+    return { bucket, command };
+  });
+  const replies = yield { steps };
   const votes = buckets.map((bucket, i) => toVote(toResult(replies[i], bucket)));
-  const result = yield* decide(id, decider, combineVotes(plan, buckets, votes), idempotent);
+  const proposed = combineVotes(plan, buckets, votes);
+  const result = yield* decide(id, decider, proposed, idempotent);
   // Rule "unknown outcome": the participants stay prepared until recovery has asked the decider.
   if (result === undefined) yield { steps: [], outcome: createUnknownError() };
   else yield* finish(plan, buckets, result);
@@ -72,18 +77,28 @@ function combineVotes(
   // the earlier attempt has changed the keys.
   if (!(first instanceof RumeurError) && first?.replayOf !== undefined) return first;
   const errors = votes.filter((vote) => vote instanceof RumeurError);
+  // A retry is useless if any bucket has failed permanently.
   const error = errors.find(({ retryable }) => !retryable) ?? errors[0];
   if (error) return error;
   const verdicts = votes.map((vote) => (vote as Required<StepResult>).verdict);
   const failed = verdicts.flatMap((verdict, i) => {
-    const indexes = checks.flatMap(({ bucket }, index) => (bucket === buckets[i] ? index : []));
-    return 'failed' in verdict ? indexes.filter((_, at) => verdict.failed.includes(at)) : [];
+    if (!('failed' in verdict)) return [];
+    // A verdict counts only the checks of its bucket. The client needs their indexes in the whole plan.
+    const planIndexes = [...checks.keys()].filter((index) => checks[index]?.bucket === buckets[i]);
+    return planIndexes.filter((_, partIndex) => verdict.failed.includes(partIndex));
   });
   if (failed.length > 0) return { verdict: { failed: failed.sort((a, b) => a - b) } };
   const refusal = verdicts.find((verdict) => !('rows' in verdict));
   if (refusal) return { verdict: refusal };
-  const rows = verdicts.map((verdict) => ('rows' in verdict ? [...verdict.rows] : []));
-  return { verdict: { rows: ops.flatMap(({ bucket }) => rows[buckets.indexOf(bucket)]?.shift() ?? []) } };
+  // Each bucket returns its rows in the order of its ops.
+  const rowsByBucket = verdicts.map((verdict) => ('rows' in verdict ? [...verdict.rows] : []));
+  const rows: OpResultRow[] = [];
+  for (const { bucket } of ops) {
+    const remaining = rowsByBucket[buckets.indexOf(bucket)];
+    const row = remaining?.shift();
+    if (row) rows.push(row);
+  }
+  return { verdict: { rows } };
 }
 
 /** Sends the decision to the decider, if it needs a record. Returns `undefined` if the outcome is unknown. */
@@ -93,17 +108,20 @@ function* decide(
   proposed: StepResult | RumeurError,
   idempotent: Idempotent,
 ): Phase<StepResult | RumeurError | undefined> {
-  if (proposed instanceof RumeurError || !proposed.verdict || proposed.replayOf !== undefined) {
-    return proposed;
-  }
+  if (proposed instanceof RumeurError || !proposed.verdict) return proposed;
+  // An earlier attempt has recorded this outcome.
+  if (proposed.replayOf !== undefined) return proposed;
   const { verdict } = proposed;
   const steps = toSteps([bucket], { do: 'decide', id, verdict, ...idempotent });
   // Only this coordinator can propose a commit, so an abort needs no record, except to answer a retry.
   if (!('rows' in verdict)) {
-    return idempotent.idempotency ? toVote(toResult((yield { steps })[0], bucket)) : proposed;
+    if (!idempotent.idempotency) return proposed;
+    const [reply] = yield { steps };
+    return toVote(toResult(reply, bucket));
   }
   for (let attempt = 0; attempt < MAX_DECIDE_ATTEMPTS; attempt++) {
-    const result = toResult((yield { steps })[0], bucket);
+    const [reply] = yield { steps };
+    const result = toResult(reply, bucket);
     if (result instanceof RumeurError) continue;
     if (result.verdict) return result;
     // Rule "unknown outcome": an earlier `decide` may have committed, and recovery may have deleted its record.
@@ -121,47 +139,60 @@ function* finish(
   const outcome = toOutcome(result);
   // The id of the attempt that has committed, if any. After a replay, that is an earlier attempt. Its
   // coordinator may have died, so this coordinator finishes that attempt and aborts its own.
-  const committed = 'rows' in outcome ? ((result as StepResult).replayOf ?? id) : undefined;
+  let committed: string | undefined;
+  if ('rows' in outcome) committed = (result as StepResult).replayOf ?? id;
   const command = { do: 'finish', ...(repliesEarly && { lazy: true as const }) } as const;
-  const steps = [
-    ...(committed === id ? [] : toSteps(buckets, { ...command, id, commit: false })),
-    ...(committed === undefined
-      ? []
-      : toSteps(buckets.slice(1), { ...command, id: committed, commit: true })),
-  ];
-  const replies = yield { steps, ...(repliesEarly && { outcome }) };
+  const steps: TransactionStep[] = [];
+  if (committed !== id) steps.push(...toSteps(buckets, { ...command, id, commit: false }));
+  if (committed !== undefined) {
+    // The decider has applied its part together with the decision.
+    const otherBuckets = buckets.slice(1);
+    steps.push(...toSteps(otherBuckets, { ...command, id: committed, commit: true }));
+  }
+  const finishRound = repliesEarly ? { steps, outcome } : { steps };
+  const replies = yield finishRound;
   // Rule "forget last": a participant that has not finished still needs the decision.
-  const mayForget = committed !== undefined && !replies.some((reply) => reply instanceof RumeurError);
-  yield {
-    steps: mayForget ? toSteps(buckets.slice(0, 1), { do: 'forget', id: committed }) : [],
-    ...(!repliesEarly && { outcome }),
-  };
+  const haveAllFinished = !replies.some((reply) => reply instanceof RumeurError);
+  const forgetSteps: TransactionStep[] = [];
+  if (committed !== undefined && haveAllFinished) {
+    const decider = buckets[0] as BucketName;
+    forgetSteps.push({ bucket: decider, command: { do: 'forget', id: committed } });
+  }
+  yield repliesEarly ? { steps: forgetSteps } : { steps: forgetSteps, outcome };
 }
 
 function selectPart({ checks, ops }: TransactionPlan, bucket: BucketName): TransactionPart {
-  const select = <T>(items: readonly InBucket<T>[]): T[] =>
-    items.flatMap(({ bucket: name, ...item }) => (name === bucket ? [item as T] : []));
-  return { checks: select(checks), ops: select(ops) };
+  return { checks: selectItems(checks, bucket), ops: selectItems(ops, bucket) };
+}
+
+/** Returns the items of one bucket, without their `bucket` field. */
+function selectItems<T>(items: readonly InBucket<T>[], wanted: BucketName): T[] {
+  const selected: T[] = [];
+  for (const { bucket, ...item } of items) {
+    if (bucket === wanted) selected.push(item as T);
+  }
+  return selected;
 }
 
 function describeIdempotency({ idempotencyKey: key, checks, ops }: TransactionPlan): Idempotent {
   if (key === undefined) return {};
-  const fields = [
-    checks.map((check) => [check.bucket, check.key, check.version]),
-    ops.map((op) => [
-      op.bucket,
-      op.key,
-      'increment' in op ? op.increment : [op.value, op.tags],
-      op.ttlMs ?? [op.expiresAt],
-    ]),
-  ];
-  return { idempotency: { key, fingerprint: hashText(JSON.stringify(fields)) } };
+  const checkFields = checks.map((check) => [check.bucket, check.key, check.version]);
+  const opFields = ops.map((op) => {
+    const change = 'increment' in op ? op.increment : [op.value, op.tags];
+    // The list keeps a time distinct from a TTL with the same number.
+    const expiry = op.ttlMs ?? [op.expiresAt];
+    return [op.bucket, op.key, change, expiry];
+  });
+  const fingerprint = hashText(JSON.stringify([checkFields, opFields]));
+  return { idempotency: { key, fingerprint } };
 }
 
-const toResult = (reply: StepReply | undefined, bucket: BucketName): StepResult | RumeurError =>
-  reply === 'deleted'
-    ? new RumeurError('BUCKET_UNKNOWN', `bucket '${toUserName(bucket)}' was deleted`)
-    : (reply ?? createUnknownError());
+function toResult(reply: StepReply | undefined, bucket: BucketName): StepResult | RumeurError {
+  if (reply === 'deleted') {
+    return new RumeurError('BUCKET_UNKNOWN', `bucket '${toUserName(bucket)}' was deleted`);
+  }
+  return reply ?? createUnknownError();
+}
 
 /** Interprets the reply to a step that cannot commit. If its outcome is unknown, the coordinator aborts. */
 function toVote(result: StepResult | RumeurError): StepResult | RumeurError {

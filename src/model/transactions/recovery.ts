@@ -1,4 +1,5 @@
 import { RumeurError } from '../base/errors.js';
+import type { BucketName } from '../base/ids.js';
 import { type PendingTransaction, type StepMachine, type StepReply, toSteps } from './transaction-types.js';
 
 /**
@@ -7,18 +8,25 @@ import { type PendingTransaction, type StepMachine, type StepReply, toSteps } fr
  * because each participant recovers its own record.
  */
 export function* recover({ id, startedAt, bucket, buckets, state }: PendingTransaction): StepMachine {
+  const [decider, ...otherBuckets] = buckets as readonly [BucketName, ...BucketName[]];
   if (state === 'committed') {
-    const replies = yield { steps: toSteps(buckets.slice(1), { do: 'inquire', id }) };
+    const replies = yield { steps: toSteps(otherBuckets, { do: 'inquire', id }) };
     // Rule "forget last": a participant that is still prepared needs the decision.
     if (replies.every(hasFinished)) yield { steps: toSteps([bucket], { do: 'forget', id }) };
     return;
   }
-  const [reply] = yield { steps: toSteps(buckets.slice(0, 1), { do: 'resolve', id, startedAt }) };
-  if (reply === undefined || reply instanceof RumeurError || bucket === buckets[0]) return;
+  const [reply] = yield { steps: toSteps([decider], { do: 'resolve', id, startedAt }) };
+  // Only the decider knows the outcome, so the record stays until it answers.
+  if (reply === undefined || reply instanceof RumeurError) return;
+  // `resolve` has already settled the decider's own record.
+  if (bucket === decider) return;
   // A deleted decider had no decision left (rule "seal before delete"), so the transaction has not committed.
   const commit = reply !== 'deleted' && reply.isCommitted === true;
   yield { steps: toSteps([bucket], { do: 'finish', id, commit }) };
 }
 
-const hasFinished = (reply: StepReply): boolean =>
-  reply === 'deleted' || (!(reply instanceof RumeurError) && reply.isPrepared === false);
+function hasFinished(reply: StepReply): boolean {
+  if (reply === 'deleted') return true;
+  if (reply instanceof RumeurError) return false;
+  return reply.isPrepared === false;
+}

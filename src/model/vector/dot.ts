@@ -24,6 +24,9 @@ export function dotFromText(text: string): Dot {
 /** Extracts only the writer id, which is faster than `dotFromText`. */
 export const parseDotWriterId = (text: string): WriterId => text.slice(0, text.indexOf('.')) as WriterId;
 
-/** Whether `text` has the format of `dotToText`. A rebuilt leader bucket uses all 16 digits. */
+/** A writer id and a positive number of up to 16 digits, all of which a rebuilt leader bucket uses. */
+const DOT_TEXT = /^[\w-]{21}\.[1-9]\d{0,15}$/;
+
+/** Whether `text` has the format of `dotToText`. */
 export const isDotText = (text: string): boolean =>
-  /^[\w-]{21}\.[1-9]\d{0,15}$/.test(text) && Number.isSafeInteger(dotFromText(text).seq);
+  DOT_TEXT.test(text) && Number.isSafeInteger(dotFromText(text).seq);

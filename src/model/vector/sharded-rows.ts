@@ -56,8 +56,9 @@ export class ShardedRows {
 
   set(writerId: WriterId, set: Intervals): void {
     const rows = this.#writableRows(writerId);
-    this.size -= rows.size;
-    this.size += rows.set(writerId, set).size;
+    const sizeBefore = rows.size;
+    rows.set(writerId, set);
+    this.size += rows.size - sizeBefore;
   }
 
   delete(writerId: WriterId): boolean {
@@ -69,7 +70,10 @@ export class ShardedRows {
   #writableRows(writerId: WriterId): Shard['rows'] {
     const index = shardIndex(writerId);
     let shard = this.#shards[index] as Shard;
-    if (shard.isShared) shard = this.#shards[index] = createShard(new Map(shard.rows));
+    if (shard.isShared) {
+      shard = createShard(new Map(shard.rows));
+      this.#shards[index] = shard;
+    }
     shard.hash = undefined;
     return shard.rows;
   }
@@ -98,22 +102,33 @@ export class ShardedRows {
       if (ours === theirs) continue;
       const before = differing.length;
       ours.rows.forEach((set, writerId) => {
-        if (!equal(set, theirs.rows.get(writerId) ?? NO_INTERVALS)) differing.push([writerId, set]);
+        const theirSet = theirs.rows.get(writerId) ?? NO_INTERVALS;
+        if (!equal(set, theirSet)) differing.push([writerId, set]);
       });
-      if (differing.length > before || ours.rows.size !== theirs.rows.size) continue;
+      const areEqual = differing.length === before && ours.rows.size === theirs.rows.size;
+      if (!areEqual) continue;
       const older = ours.serial < theirs.serial ? ours : theirs;
       older.isShared = true;
       older.hash ??= ours.hash ?? theirs.hash;
-      this.#shards[i] = other.#shards[i] = older;
+      this.#shards[i] = older;
+      other.#shards[i] = older;
     }
     return differing;
   }
 
   /** Returns a 16-byte hash of the hashes of all shards. */
   hash(): Uint8Array {
-    const hashes = this.#shards.map((shard) => (shard.hash ??= digest128(utf8(rowsToText(shard.rows)))));
+    const hashes = this.#shards.map(hashShard);
     return digest128(Buffer.concat(hashes));
   }
+}
+
+function hashShard(shard: Shard): Uint8Array {
+  if (!shard.hash) {
+    const text = rowsToText(shard.rows);
+    shard.hash = digest128(utf8(text));
+  }
+  return shard.hash;
 }
 
 /** The canonical text of rows: `writerId:lo-hi,lo-hi;` for each writer id, sorted by writer id. */
@@ -122,7 +137,10 @@ export function rowsToText(rows: ReadonlyMap<WriterId, Intervals>): string {
   for (const writerId of [...rows.keys()].sort()) {
     const set = rows.get(writerId) as Intervals;
     text += `${writerId}:`;
-    for (let i = 0; i < set.length; i += 2) text += `${i > 0 ? ',' : ''}${set[i] ?? 0}-${set[i + 1] ?? 0}`;
+    for (let i = 0; i < set.length; i += 2) {
+      if (i > 0) text += ',';
+      text += `${set[i]}-${set[i + 1]}`;
+    }
     text += ';';
   }
   return text;

@@ -54,9 +54,12 @@ export class VersionVector {
       if (list) list.push(seq);
       else lists.set(writerId, [seq]);
     }
-    return new VersionVector(
-      [...lists].map(([writerId, list]) => [writerId, intervals.fromAscending(ascending(list))] as const),
-    );
+    const vector = new VersionVector();
+    for (const [writerId, seqs] of lists) {
+      seqs.sort((a, b) => a - b);
+      vector.#set(writerId, intervals.fromAscending(seqs));
+    }
+    return vector;
   }
 
   /**
@@ -81,7 +84,8 @@ export class VersionVector {
   #rowsToCompare(other: VersionVector): Iterable<[WriterId, Intervals]> {
     const ours = this.#writerIds;
     const theirs = other.#writerIds;
-    return ours instanceof Map || theirs instanceof Map ? ours.entries() : ours.differingFrom(theirs);
+    if (ours instanceof Map || theirs instanceof Map) return ours.entries();
+    return ours.differingFrom(theirs);
   }
 
   /** The patch that turns `base` into this vector. */
@@ -94,7 +98,8 @@ export class VersionVector {
       if (!intervals.equal(set, before)) rows.#set(writerId, set);
     }
     const removed: WriterId[] = [];
-    if (base.size + added > this.size) {
+    const hasRemovedRows = base.size + added > this.size;
+    if (hasRemovedRows) {
       for (const [writerId] of base.#rowsToCompare(this)) {
         if (this.get(writerId).length === 0) removed.push(writerId);
       }
@@ -107,8 +112,10 @@ export class VersionVector {
    * vector.
    */
   compactDiff(base: VersionVector): VectorPatch | undefined {
-    const patch = this.isLarge ? this.diff(base) : undefined;
-    return patch && 2 * (patch.rows.size + patch.removed.length) < this.size ? patch : undefined;
+    if (!this.isLarge) return undefined;
+    const patch = this.diff(base);
+    const patchSize = patch.rows.size + patch.removed.length;
+    return patchSize < this.size / 2 ? patch : undefined;
   }
 
   /** A copy of this vector with the patch applied. */
@@ -159,7 +166,8 @@ export class VersionVector {
     this.#bounds += set.length - former.length;
     this.#writerIds.set(writerId, set);
     this.#hash = undefined;
-    if (former.length === 0 && this.isLarge && this.#writerIds instanceof Map) {
+    const hasGrownLarge = former.length === 0 && this.isLarge;
+    if (hasGrownLarge && this.#writerIds instanceof Map) {
       this.#writerIds = new ShardedRows(this.#writerIds);
     }
   }
@@ -168,7 +176,10 @@ export class VersionVector {
   removeAll(writerId: WriterId, set: Intervals): void {
     const former = this.get(writerId);
     const rest = intervals.subtract(former, set);
-    if (rest.length > 0) return this.#set(writerId, rest);
+    if (rest.length > 0) {
+      this.#set(writerId, rest);
+      return;
+    }
     if (!this.#writerIds.delete(writerId)) return;
     this.#bounds -= former.length;
     this.#hash = undefined;
@@ -234,18 +245,22 @@ export class VersionVector {
    * the hashes of its shards instead.
    */
   hash(): Uint8Array {
+    this.#hash ??= this.#computeHash();
+    return this.#hash;
+  }
+
+  #computeHash(): Uint8Array {
     const rows = this.#writerIds;
-    return (this.#hash ??=
-      this.isLarge && rows instanceof ShardedRows ? rows.hash() : digest128(utf8(this.toText())));
+    if (this.isLarge && rows instanceof ShardedRows) return rows.hash();
+    return digest128(utf8(this.toText()));
   }
 
   /** The canonical text: `writerId:lo-hi,lo-hi;` for each writer id, sorted by writer id. */
   toText(): string {
-    return rowsToText(this.#writerIds instanceof Map ? this.#writerIds : new Map(this.entries()));
+    const rows = this.#writerIds instanceof Map ? this.#writerIds : new Map(this.entries());
+    return rowsToText(rows);
   }
 }
-
-const ascending = (list: number[]): number[] => list.sort((a, b) => a - b);
 
 /**
  * The number of recent writer ids that `RecentWriters` is guaranteed to remember. It may hold up to twice as
@@ -272,7 +287,10 @@ export class RecentWriters {
     this.#last = writer;
     this.#writers.delete(writer);
     this.#writers.add(writer);
-    if (this.#writers.size > 2 * MAX_WRITERS) this.#writers = new Set([...this.#writers].slice(-MAX_WRITERS));
+    if (this.#writers.size > 2 * MAX_WRITERS) {
+      const newest = [...this.#writers].slice(-MAX_WRITERS);
+      this.#writers = new Set(newest);
+    }
   }
 
   /** Up to `count` writers, newest first. */

@@ -226,7 +226,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('balance: a new peer gets no shards', /not converged/, 61, [
     LAYOUT,
-    'while (balanceOnce(peers));',
+    'while (mayImprove) mayImprove = balanceOnce(peers);',
     '',
   ]),
   mutant('distinct zones: a layout ignores the zones', /not converged/, 121, [

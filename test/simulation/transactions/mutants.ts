@@ -112,11 +112,11 @@ export const MUTANTS: readonly TransactionMutant[] = [
     'exclusive.add(toRecordId(idempotency.key));',
     ';',
   ]),
-  mutant('recovery: a participant does not finish', /locked/, [RECOVERY, 'bucket === buckets[0]', 'true']),
+  mutant('recovery: a participant does not finish', /locked/, [RECOVERY, 'bucket === decider', 'true']),
   mutant('recovery: a participant aborts without the decider', ANOMALY, [
     RECOVERY,
-    'reply instanceof RumeurError || bucket',
-    'bucket',
+    ' || reply instanceof RumeurError',
+    '',
   ]),
   mutant('recovery: a new leader ignores the records of earlier leaders', /locked/, [
     TABLE,

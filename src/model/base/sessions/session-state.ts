@@ -81,21 +81,29 @@ export const listDifference = (session: Session, other: Session): SessionRow[] =
 export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: SessionCall): SessionRow[] {
   // The items of a transaction name their own buckets, none of which is sharded.
   if (name === 'txn') return [...rows].filter(({ shards }) => !shards);
-  const given = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
-  const bucket = given.includes('@') ? given.split('@')[0] : given;
+  const qualifiedName = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
+  const bucket = qualifiedName.includes('@') ? qualifiedName.split('@')[0] : qualifiedName;
   const prefix = `${bucket}@`;
   const selected = [...rows].filter(
     (row) => row.bucket === bucket || row.bucket === ALL_BUCKETS || row.bucket.startsWith(prefix),
   );
   const shards = selected.find((row) => row.shards)?.shards;
   if (!shards || !KEYED_CALLS.test(name)) return selected;
-  const used = new Set([args[0]].flat().map((item) => findShard(getItemKey(item), shards)));
-  return selected.filter((row) => row.shards !== shards || used.has(Number(row.bucket.split('.')[1])));
+  // The first argument is one item or a list of items.
+  const items = [args[0]].flat();
+  const usedShards = new Set(items.map((item) => findShard(getItemKey(item), shards)));
+  return selected.filter((row) => {
+    // The row is coarse, or belongs to another definition of the bucket.
+    if (row.shards !== shards) return true;
+    const shard = Number(row.bucket.split('.')[1]);
+    return usedShards.has(shard);
+  });
 }
 
 /** An item is a key, a pair that starts with a key, or an object that has one. Anything else has the key `''`. */
 export function getItemKey(item: unknown): string {
   if (typeof item === 'string') return item;
-  const { 0: first, key = first } = Object(item) as Record<string, unknown>;
+  const fields = Object(item) as Record<string, unknown>;
+  const { key = fields[0] } = fields;
   return typeof key === 'string' ? key : '';
 }
