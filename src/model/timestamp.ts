@@ -20,6 +20,8 @@ export function createStamp(millis: number, counter = 0): Stamp {
 
 export const stampMillis = (stamp: Stamp): number => Number(stamp >> COUNTER_BITS);
 
+export const maxStamp = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
+
 export const stampToText = (stamp: Stamp): string => stamp.toString(16).padStart(16, '0');
 
 export function stampFromText(text: string): Stamp | undefined {

@@ -2,7 +2,7 @@ import { ERROR_TABLE, type ErrorCode } from './error-table.js';
 
 export type { ErrorCode };
 
-export const ERROR_CODES = /* @__PURE__ */ Object.keys(ERROR_TABLE) as readonly ErrorCode[];
+export const ERROR_CODES = Object.keys(ERROR_TABLE) as readonly ErrorCode[];
 
 /** An error as it is sent to a remote client. `hint` suggests a fix. */
 export interface ErrorBody {

@@ -5,7 +5,7 @@ import { compareEntries, compareWrites, type Entry, type UnsealedEntry } from '.
 import { atMost, highest, subtract } from '../base/intervals.js';
 import type { PutOp, WriteContext } from '../write-op.js';
 import type { WriteContent, WriterState } from './policy.js';
-import { type Stamp, STAMP_ZERO } from '../timestamp.js';
+import { maxStamp, STAMP_ZERO } from '../timestamp.js';
 import { VersionVector } from '../vector/version-vector.js';
 import { greatestStamp, resolveContext } from './client-causal-context.js';
 
@@ -214,8 +214,6 @@ function widen(dots: VersionVector, vector: VersionVector, except: VersionVector
     dots.addAll(writerId, filler);
   }
 }
-
-const maxStamp = (a: Stamp, b: Stamp): Stamp => (a > b ? a : b);
 
 /**
  * Returns the causal context for an entry that must be rewritten because its writer id was reused. The result

@@ -59,22 +59,21 @@ export class BucketLocks {
     const requestId = randomUUID();
     // Errors can be ignored. If the leader is unreachable, it has already removed this request from the
     // lock's queue, which it does when the link closes.
-    const cancel = (): void =>
-      void this.#proposer.propose({ do: 'cancelWait', name: request.name, requestId }).catch(() => undefined);
+    const cancel = (): void => {
+      this.#proposer.propose({ do: 'cancelWait', name: request.name, requestId }).catch(() => undefined);
+    };
     const removeListener = disconnected && whenAborted(disconnected, cancel);
     const attempt = (): Promise<Grant> => {
-      if (disconnected?.aborted === true) throw lockedError(request.name);
+      if (disconnected?.aborted) throw lockedError(request.name);
       const waitMs = Math.max(0, request.waitMs - elapsedMs());
       const waitedMs = request.waitedMs + elapsedMs();
       return this.lock({ ...request, requestId, waitMs, waitedMs });
     };
+    const retryForMs = Math.max(request.waitMs, this.#proposer.defaultTimeoutMs);
+    const mayRetry = (): boolean => !this.#proposer.isClosed && elapsedMs() < retryForMs;
     this.#waits.add(cancel);
     try {
-      return await retryWhile(
-        attempt,
-        () =>
-          !this.#proposer.isClosed && elapsedMs() < Math.max(request.waitMs, this.#proposer.defaultTimeoutMs),
-      );
+      return await retryWhile(attempt, mayRetry);
     } catch (thrown) {
       const { code } = toRumeurError(thrown);
       if (code !== 'LOCKED' && code !== 'NOT_LEADER') throw thrown;
@@ -99,12 +98,14 @@ export class BucketLocks {
 
   /** @returns whether the lock was held under this id */
   async unlock(name: string, id: string): Promise<boolean> {
-    return (await this.#proposer.propose({ do: 'unlock', name, id })).held !== undefined;
+    const { held } = await this.#proposer.propose({ do: 'unlock', name, id });
+    return held !== undefined;
   }
 
   /** Releases the lock for all holders, and returns the former holders. */
   async forceUnlock(name: string): Promise<readonly LockInfo[]> {
-    return (await this.#proposer.propose({ do: 'forceUnlock', name })).locks ?? [];
+    const { locks } = await this.#proposer.propose({ do: 'forceUnlock', name });
+    return locks ?? [];
   }
 
   async query(): Promise<LockState> {
@@ -117,8 +118,9 @@ export class BucketLocks {
 }
 
 /** @throws `ARGUMENT_INVALID` */
-export function parseLockIdentifier(given: unknown, field: 'name' | 'id'): string {
-  checkString(given, `the ${field} of a lock`);
-  if (given !== '' && given.isWellFormed() && Buffer.byteLength(given) <= MAX_LOCK_NAME_BYTES) return given;
+export function parseLockIdentifier(text: unknown, field: 'name' | 'id'): string {
+  checkString(text, `the ${field} of a lock`);
+  const hasValidLength = text !== '' && Buffer.byteLength(text) <= MAX_LOCK_NAME_BYTES;
+  if (hasValidLength && text.isWellFormed()) return text;
   throw invalidArgument(`the ${field} of a lock must be valid Unicode of 1 to ${MAX_LOCK_NAME_BYTES} bytes`);
 }

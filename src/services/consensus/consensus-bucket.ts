@@ -33,7 +33,7 @@ export class ConsensusBucket {
 
   /** Whether a retry at this peer is pointless, because the peer is closed or no longer serves the bucket. */
   get isClosed(): boolean {
-    return (this.#engine.closedError ?? this.copyError) !== undefined;
+    return this.#engine.closedError !== undefined || this.copyError !== undefined;
   }
 
   /** Set while this peer's copy does not serve. */
@@ -48,7 +48,8 @@ export class ConsensusBucket {
   async propose(command: LeaderCommand, timeoutMs = this.defaultTimeoutMs): Promise<CommandResult> {
     const reply = this.#engine.propose(this.name, command, timeoutMs);
     if (command.do === 'finish' && command.commit && command.lazy) this.#delayReads(reply);
-    return (await reply).result;
+    const { result } = await reply;
+    return result;
   }
 
   /** The leader answers the steps in order, so reads wait only for the latest one. */
@@ -65,12 +66,14 @@ export class ConsensusBucket {
    * @param keys the keys whose prepared transactions must finish first. Default: all keys
    */
   readBarrier(keys?: readonly string[]): Promise<unknown> {
-    return this.propose(keys ? { do: 'read', keys } : { do: 'read' });
+    if (!keys) return this.propose({ do: 'read' });
+    return this.propose({ do: 'read', keys });
   }
 
   /** Makes this peer the only voter. @throws `INVALID_STATE` while a majority is reachable, `CATCHING_UP` */
   async recoverQuorum(isDryRun: boolean): Promise<QuorumRecoveryResult> {
-    return (await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name, isDryRun })).result;
+    const { result } = await this.#engine.request({ kind: 'recoverQuorum', bucket: this.name, isDryRun });
+    return result;
   }
 
   /**
@@ -78,9 +81,9 @@ export class ConsensusBucket {
    * docs/internals/consensus.md).
    */
   get readError(): RumeurError | undefined {
-    return (
-      this.#engine.state.error ?? (this.state.isConsistent ? undefined : createCatchingUpError(this.name))
-    );
+    const { error } = this.#engine.state;
+    if (error) return error;
+    return this.state.isConsistent ? undefined : createCatchingUpError(this.name);
   }
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */

@@ -11,6 +11,8 @@ import { getPolicy } from '../../model/policies/registry.js';
 
 /** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
 const MAX_SNAPSHOT_WAIT_MS = 250;
+/** By default, a request waits for at least this many election timeouts, so that it outlasts a split vote. */
+const ELECTIONS_PER_REQUEST = 4;
 
 const EXAMPLE_CONFIG =
   '"buckets": { "locks": { "policy": "leader", "voters": ["host1:3001", "host2:3001", "host3:3001"] } }';
@@ -40,12 +42,13 @@ export class ConsensusService {
       return this.#buckets;
     }
     const { name: peerName, leader } = this.#config;
-    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, 4 * leader.electionTimeoutMs);
+    const timeoutMs = Math.max(DEFAULT_ACK_TIMEOUT_MS, ELECTIONS_PER_REQUEST * leader.electionTimeoutMs);
     const open = (name: BucketName): ConsensusBucket =>
       this.#buckets.get(name) ?? new ConsensusBucket(name, this.#engine, peerName, timeoutMs);
     const held = this.#engine.buckets().filter(({ policy }) => policy.usesConsensus);
     this.#builtFrom = { placement, version: placement.version };
-    return (this.#buckets = new Map(held.map(({ name }) => [name, open(name)])));
+    this.#buckets = new Map(held.map(({ name }) => [name, open(name)]));
+    return this.#buckets;
   }
 
   /**
@@ -57,16 +60,17 @@ export class ConsensusService {
     const bucket = name === undefined ? undefined : this.buckets.get(name);
     if (bucket) return bucket;
     const names = [...this.buckets.keys()].map(toUserName).join(', ');
-    const message =
-      name === undefined
-        ? 'this operation requires a leader bucket'
-        : `the bucket '${toUserName(this.#engine.bucket(name).name)}' is not a leader bucket`;
-    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, {
-      hint:
-        names === ''
-          ? `run \`rumeur <config> bucket create locks --policy leader\`, or add one to the config of each peer: ${EXAMPLE_CONFIG}`
-          : `specify one of the leader buckets: ${names}`,
-    });
+    const hint =
+      names === ''
+        ? `run \`rumeur <config> bucket create locks --policy leader\`, or add one to the config of each peer: ${EXAMPLE_CONFIG}`
+        : `specify one of the leader buckets: ${names}`;
+    if (name === undefined) {
+      throw new RumeurError('UNSUPPORTED_BY_POLICY', 'this operation requires a leader bucket', { hint });
+    }
+    // This throws `BUCKET_UNKNOWN` if there is no such bucket.
+    const stored = this.#engine.bucket(name);
+    const message = `the bucket '${toUserName(stored.name)}' is not a leader bucket`;
+    throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint });
   }
 
   /**
@@ -78,10 +82,13 @@ export class ConsensusService {
   findDefaultName(): string | undefined {
     const isLeader = ({ policy }: { readonly policy: PolicyName }): boolean =>
       getPolicy(policy).usesConsensus;
-    const names = Object.entries(this.#config.buckets).flatMap(([name, one]) => (isLeader(one) ? name : []));
-    const configured =
-      names.length === 1 ? names[0] : ['locks', DEFAULT_BUCKET].find((name) => names.includes(name));
-    return configured ?? this.#engine.placement.catalog.find('locks').find(isLeader)?.name;
+    const configured = Object.entries(this.#config.buckets).filter(([, bucket]) => isLeader(bucket));
+    const names = configured.map(([name]) => name);
+    if (names.length === 1) return names[0];
+    if (names.includes('locks')) return 'locks';
+    if (names.includes(DEFAULT_BUCKET)) return DEFAULT_BUCKET;
+    const definitions = this.#engine.placement.catalog.find('locks');
+    return definitions.find(isLeader)?.name;
   }
 
   /**
@@ -89,10 +96,9 @@ export class ConsensusService {
    * caller must check each bucket afterwards.
    */
   waitUntilReadable(): Promise<unknown> {
-    return Promise.allSettled(
-      [...this.buckets.values()].map(async (bucket) =>
-        bucket.whenReadable(() => undefined, MAX_SNAPSHOT_WAIT_MS),
-      ),
+    const waits = [...this.buckets.values()].map(async (bucket) =>
+      bucket.whenReadable(() => undefined, MAX_SNAPSHOT_WAIT_MS),
     );
+    return Promise.allSettled(waits);
   }
 }

@@ -16,12 +16,15 @@ const FIRST_PAUSE_MS = 250;
  * Runs `read` at once or, if it is linearizable, after a read barrier. The barrier transfers no values.
  * @param keys the keys that `read` accesses. Default: any key
  */
-export const readWithConsistency = <T>(
+export function readWithConsistency<T>(
   reads: Reads,
   { consistency, bucket = DEFAULT_BUCKET }: Pick<Options, 'bucket' | 'consistency'>,
   read: () => MaybePromise<T>,
   keys?: readonly string[],
-): MaybePromise<T> => (consistency === 'linearizable' ? reads.readBarrier(bucket, keys).then(read) : read());
+): MaybePromise<T> {
+  if (consistency !== 'linearizable') return read();
+  return reads.readBarrier(bucket, keys).then(read);
+}
 
 /**
  * Like `readWithConsistency`, for a read of several keys. A linearizable one sees them at one point in the
@@ -37,7 +40,8 @@ export function readManyWithConsistency<T extends object>(
   if (consistency !== 'linearizable') return read();
   return services.kv.readBarrier(bucket, toBarrierKeys(readSet)).then(async () => {
     const group = services.consensus.bucket(bucket);
-    return (await tryRead(group, read, readSet)) ?? readDuringPause(group, read, readSet);
+    const result = await tryRead(group, read, readSet);
+    return result ?? readDuringPause(group, read, readSet);
   });
 }
 
@@ -66,16 +70,19 @@ async function readDuringPause<T>(
   readSet: ReadSet,
 ): Promise<T> {
   const id = nanoid();
+  const pauseFor = (durationMs: number): void => {
+    // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
+    group.propose({ do: 'pause', id, durationMs }).catch(() => undefined);
+  };
   try {
     for (let durationMs = FIRST_PAUSE_MS; durationMs <= MAX_PREPARE_PAUSE_MS; durationMs *= 2) {
-      // The read needs no reply to a pause: if the pause is lost, `tryRead` still detects every conflict.
-      void Promise.allSettled([group.propose({ do: 'pause', id, durationMs })]);
+      pauseFor(durationMs);
       await group.readBarrier(toBarrierKeys(readSet));
       const result = await tryRead(group, read, readSet);
       if (result !== undefined) return result;
     }
   } finally {
-    void Promise.allSettled([group.propose({ do: 'pause', id, durationMs: 0 })]);
+    pauseFor(0);
   }
   throw new RumeurError('TIMEOUT', 'transactions kept locking the keys of a linearizable read', {
     hint: 'try again; `status` lists the pending transactions',

@@ -22,7 +22,7 @@ const LOCK_NAME: Argument<string> = {
   description: `the name of a lock: at most ${MAX_LOCK_NAME_BYTES} bytes of UTF-8`,
   example: 'backup',
   schema: () => boundedString(MAX_LOCK_NAME_BYTES),
-  parse: (given) => parseLockIdentifier(given, 'name'),
+  parse: (input) => parseLockIdentifier(input, 'name'),
 };
 
 /** The list of voters. It is validated in `setVoters`, not here. */
@@ -31,7 +31,7 @@ const VOTERS: Argument = {
   description: 'the url, name or id of each voter',
   example: ['node1', 'node2', 'node4'],
   schema: () => z.array(PEER.schema()).min(1).max(MAX_VOTERS),
-  parse: (given) => given,
+  parse: (input) => input,
 };
 
 const HOLDER_OPTIONS = {
@@ -86,7 +86,7 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
       const grant = await locks.wait(request, disconnected);
       // The client disconnected before it received the generated id, so it can neither use nor release the
       // lock. Release the lock on its behalf.
-      if (disconnected?.aborted === true && options.id === undefined) await locks.unlock(name, id);
+      if (disconnected?.aborted && options.id === undefined) await locks.unlock(name, id);
       return { value: { id, ...grant } };
     },
   }),
@@ -103,9 +103,11 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ignoresPendingLimit: true,
     http: { method: 'PUT', path: '/locks/{name}' },
     uses: ['consensus'],
-    handler: async ({ services }, [name], { bucket, id }) => ({
-      value: await services.consensus.bucket(bucket).locks.renew(name, parseLockIdentifier(id, 'id')),
-    }),
+    handler: async ({ services }, [name], { bucket, id }) => {
+      const { locks } = services.consensus.bucket(bucket);
+      const grant = await locks.renew(name, parseLockIdentifier(id, 'id'));
+      return { value: grant };
+    },
   }),
   defineOperation({
     name: 'unlock',
@@ -118,11 +120,11 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ignoresPendingLimit: true,
     http: { method: 'DELETE', path: '/locks/{name}' },
     uses: ['consensus'],
-    handler: async ({ services }, [name], { bucket, id }) => ({
-      value: {
-        released: await services.consensus.bucket(bucket).locks.unlock(name, parseLockIdentifier(id, 'id')),
-      },
-    }),
+    handler: async ({ services }, [name], { bucket, id }) => {
+      const { locks } = services.consensus.bucket(bucket);
+      const released = await locks.unlock(name, parseLockIdentifier(id, 'id'));
+      return { value: { released } };
+    },
   }),
   defineOperation({
     name: 'forceUnlock',
@@ -134,9 +136,11 @@ export const CONSENSUS_OPERATIONS: readonly Operation[] = [
     ...ON_LOCK,
     http: { method: 'DELETE', path: '/lock-holders/{name}' },
     uses: ['consensus'],
-    handler: async ({ services }, [name], { bucket }) => ({
-      value: { holders: await services.consensus.bucket(bucket).locks.forceUnlock(name) },
-    }),
+    handler: async ({ services }, [name], { bucket }) => {
+      const { locks } = services.consensus.bucket(bucket);
+      const holders = await locks.forceUnlock(name);
+      return { value: { holders } };
+    },
   }),
   defineOperation({
     name: 'locks',

@@ -11,15 +11,15 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 
 /**
  * Replaces the voters of a bucket.
- * @param given the name, url or id of each voter
+ * @param voters the name, url or id of each voter
  * @returns the leader and the voters after the change is committed
  */
 export async function setVoters(
   services: Pick<Services, 'cluster' | 'consensus'>,
-  given: unknown,
+  voters: unknown,
   { bucket }: { readonly bucket?: string | undefined },
 ): Promise<Leadership> {
-  const names = parseList(given, 'peers').map((peer) => String(PEER.parse(peer)));
+  const names = parseList(voters, 'peers').map((peer) => String(PEER.parse(peer)));
   if (names.length === 0 || names.length > MAX_VOTERS) {
     throw invalidArgument(`a bucket must have 1 to ${MAX_VOTERS} voters, got ${names.length}`);
   }
@@ -31,8 +31,10 @@ export async function setVoters(
       hint: 'start that peer, then connect to it with addPeer',
     });
   });
-  const duplicate = names.find((_, i) => peers.indexOf(peers[i] as PeerId) < i);
-  if (duplicate !== undefined) throw invalidArgument(`${quote(duplicate)} is listed twice as a voter`);
+  for (const [i, peer] of peers.entries()) {
+    const isDuplicate = peers.indexOf(peer) < i;
+    if (isDuplicate) throw invalidArgument(`${quote(names[i] as string)} is listed twice as a voter`);
+  }
   await group.propose({ do: 'voters', peers });
   return group.whenReadable(() => group.state.leadership);
 }
@@ -51,7 +53,8 @@ export async function recoverQuorum(
   { cluster, consensus, placement }: Pick<Services, 'cluster' | 'consensus' | 'placement'>,
   { bucket, acceptDataLoss = false, dryRun = false }: QuorumRecoveryOptions,
 ): Promise<QuorumRecoveryResult> {
-  if (bucket === undefined || !(acceptDataLoss || dryRun)) {
+  const isConfirmed = acceptDataLoss || dryRun;
+  if (bucket === undefined || !isConfirmed) {
     throw invalidArgument(
       'quorum recovery may lose acknowledged writes',
       'if a majority of the voters is permanently lost, confirm the recovery: set the "bucket" option, and set "acceptDataLoss" to true',

@@ -105,7 +105,8 @@ export class KvService implements Reads, EngineListener {
   }
 
   buckets(): Record<string, BucketInfo> {
-    return Object.fromEntries(this.#engine.buckets().map(({ name }) => [name, this.describe(name)]));
+    const rows = this.#engine.buckets().map(({ name }) => [name, this.describe(name)] as const);
+    return Object.fromEntries(rows);
   }
 
   describe(name: string): BucketInfo {
@@ -141,9 +142,10 @@ export class KvService implements Reads, EngineListener {
   scan(name: string, range: ScanRange): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
     const read = (current = bucket): MaybePromise<Page<Row>> => {
-      const building = range.conflicts === true ? undefined : this.#reads.whenOrdered(bucket.name);
+      const building = range.conflicts ? undefined : this.#reads.whenOrdered(bucket.name);
       // Start over after the build, because a leader bucket may no longer be readable by then.
-      return building ? building.then(() => this.scan(name, range)) : this.#reads.reader.scan(current, range);
+      if (building) return building.then(() => this.scan(name, range));
+      return this.#reads.reader.scan(current, range);
     };
     // A bulk delete shows no data, and must be able to free memory at a peer that cannot catch up.
     return range.withExpired ? this.whenReadable(bucket, () => read()) : this.#readWhole(bucket, read);
@@ -185,7 +187,9 @@ export class KvService implements Reads, EngineListener {
       findCopyError(this.#engine, name) ??
       this.#consensus.buckets.get(name)?.readError ??
       findRepairError(this.#engine, this.#engine.bucket(name));
-    return this.#snapshots.take(new Map(this.#engine.buckets().map(({ name }) => [name, findError(name)])));
+    const readErrors = new Map<string, RumeurError | undefined>();
+    for (const { name } of this.#engine.buckets()) readErrors.set(name, findError(name));
+    return this.#snapshots.take(readErrors);
   }
 
   /**
@@ -199,7 +203,8 @@ export class KvService implements Reads, EngineListener {
    */
   write(name: string, ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
     const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
-    return bucketEngine.write(ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops, options);
+    const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
+    return bucketEngine.write(resolved, options);
   }
 
   #resolveTtls(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
@@ -210,11 +215,13 @@ export class KvService implements Reads, EngineListener {
     const now = this.#engine.now();
     return ops.map((op) => {
       const expiresAt = resolveExpiry(op, now);
+      const expiry = expiresAt === undefined ? undefined : { expiresAt };
       // Keep `ttlMs` in the op, because the fingerprint of an idempotent request is computed from it. The
       // fingerprint cannot use `expiresAt`, which differs on each retry. `Object.assign` is about nine times
       // faster here than a spread.
-      const resolved = Object.assign({}, op, expiresAt === undefined ? undefined : { expiresAt });
-      const canExpire = 'touch' in op || ('value' in op && op.value !== null);
+      const resolved = Object.assign({}, op, expiry);
+      const isSet = 'value' in op && op.value !== null;
+      const canExpire = isSet || 'touch' in op;
       if (!canExpire) Reflect.deleteProperty(resolved, 'expiresAt');
       return resolved;
     });
@@ -232,7 +239,7 @@ export class KvService implements Reads, EngineListener {
   #buildIncrement(key: string, increment: number, options: IncrementOptions = {}): IncrementOp {
     const { ttlMs, expiresAt, min } = options;
     const op = min === undefined ? { key, increment } : { key, increment, min };
-    if ((ttlMs ?? expiresAt) === undefined) return op;
+    if (ttlMs === undefined && expiresAt === undefined) return op;
     const resolved = resolveExpiry({ ttlMs, expiresAt }, this.#engine.now()) as number;
     return { ...op, ...(ttlMs !== undefined && { ttlMs }), expiresAt: resolved };
   }
@@ -312,34 +319,34 @@ export class KvService implements Reads, EngineListener {
       withinMs,
     });
     const { inspector, placement } = this.#engine;
-    const missing = reply.isReached ? undefined : findQuorumPeers(placement, bucket.name);
-    const zones = missing &&
-      getZoneCount(wanted) !== undefined && {
-        confirmed: listZones(placement, reply.holders),
-        all: listZones(placement, missing),
-      };
-    for (const peer of reply.holders) missing?.delete(peer);
-    return {
-      ...reply,
-      ...(zones && { zones }),
-      ...(missing && { isMember: placement.getRole(this.#engine.peerId) === 'member' }),
-      holders: reply.holders.map((peer) => inspector.identifyPeer(peer)),
-      missing: missing ? inspector.members().filter(({ id }) => missing.has(id)) : [],
-    };
+    const holders = reply.holders.map((peer) => inspector.identifyPeer(peer));
+    if (reply.isReached) return { ...reply, holders, missing: [] };
+
+    const quorumPeers = findQuorumPeers(placement, bucket.name);
+    const missing = inspector
+      .members()
+      .filter(({ id }) => quorumPeers.has(id) && !reply.holders.includes(id));
+    const hasMemberRole = placement.getRole(this.#engine.peerId) === 'member';
+    const failure = { ...reply, holders, missing, hasMemberRole };
+    if (getZoneCount(wanted) === undefined) return failure;
+    const zones = { confirmed: listZones(placement, reply.holders), all: listZones(placement, quorumPeers) };
+    return { ...failure, zones };
   }
 
   async #findDotsToConfirm(bucket: BucketState, target: QuorumTarget): Promise<VersionVector> {
     const collect = (): Promise<VersionVector> => collectDots(this.#reads.reader, bucket, target);
     try {
+      if (target.keys.length === 0) return await collect();
       // `target.keys` lists the keys that the request left unchanged. For those keys, the writes to confirm are
       // the ones currently stored, so they must be looked up. Before that lookup, a follower must catch up to
       // the state in which the leader evaluated the request.
-      return await (target.keys.length === 0 ? collect() : this.whenReadable(bucket, collect));
+      return await this.whenReadable(bucket, collect);
     } catch (thrown) {
       if (bucket.copy !== 'leaving') throw thrown;
       // A leaving copy cannot be read. The new holders get all of its writes, which include the target.
       const dots = bucket.vector.clone();
-      const position = bucket.policy.usesConsensus && this.#engine.consensusState(bucket.name).position;
+      if (!bucket.policy.usesConsensus) return dots;
+      const { position } = this.#engine.consensusState(bucket.name);
       if (position) dots.add(position.writerId, 1, position.seq);
       return dots;
     }
@@ -361,7 +368,8 @@ export class KvService implements Reads, EngineListener {
 
   onCopyChange({ bucket, after }: CopyChange): void {
     if (after === 'serving') this.#invalidations.observe(bucket);
-    if (after !== undefined) return;
+    const isWiped = after === undefined;
+    if (!isWiped) return;
     this.#bucketEngines.delete(bucket);
     this.#invalidations.forget(bucket);
     this.#snapshots.forget(bucket, createNotServingError(this.#engine.placement.catalog, bucket));
@@ -392,7 +400,7 @@ export class KvService implements Reads, EngineListener {
 }
 
 const hasMetadata = (op: WriteOp): boolean =>
-  (op.ttlMs ?? op.expiresAt) !== undefined || 'tags' in op || 'owner' in op;
+  op.ttlMs !== undefined || op.expiresAt !== undefined || 'tags' in op || 'owner' in op;
 
 function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): BucketEngine {
   const { name, policy } = bucket;
@@ -432,7 +440,8 @@ class GossipEngine implements BucketEngine {
     const ops = withIdempotencyKey([op], options?.idempotencyKey);
     const write = (): Promise<IncrementResult> => this.#engine.write(this.#bucket, ops, toIncrementResult);
     if (options?.idempotencyKey === undefined) return this.#latency.track(write());
-    return this.#latency.track(Promise.resolve(retryWhileCatchingUp(write)));
+    const result = retryWhileCatchingUp(write);
+    return this.#latency.track(Promise.resolve(result));
   }
 
   async runBulkDelete(run: () => Promise<number>): Promise<number> {

@@ -43,7 +43,7 @@ const KEYS: Argument<string[]> = {
   description: `at most ${MAX_LIST} keys`,
   example: ['city', 'country'],
   schema: () => z.array(KEY.schema()).max(MAX_LIST),
-  parse: (given, context, options) => parseList(given, 'keys').map((key) => KEY.parse(key, context, options)),
+  parse: (input, context, options) => parseList(input, 'keys').map((key) => KEY.parse(key, context, options)),
 };
 
 const RANGE = ['prefix', 'from', 'to'] as const;
@@ -113,7 +113,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: (caller, [key, value], options) => {
       const op = { key, value, ...parseWriteOptions(options) };
       if (options.lease !== undefined) return writeLeased(caller, op, options.lease, options);
-      if (options.ephemeral !== true && options.restores === undefined) {
+      const isEphemeral = options.ephemeral === true || options.restores !== undefined;
+      if (!isEphemeral) {
         return writeOne(caller, op, options, toWritten);
       }
       return writeEphemeral(caller, getBucket(options), op, options, (owned) =>
@@ -197,19 +198,16 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'POST', path: '/get-many', list: 'values' },
     route: routeKeyList,
     uses: ['consensus', 'kv'],
-    handler: ({ services, codec }, [keys], options) =>
-      andThen(
-        readManyWithConsistency(services, options, () => services.kv.readMany(getBucket(options), keys), {
-          keys,
-        }),
-        (texts) => ({
-          value: texts.map((text, i) => ({
-            key: keys[i] as string,
-            found: text !== undefined,
-            ...(text !== undefined && codec.decodeListed(text, options)),
-          })),
-        }),
-      ),
+    handler: ({ services, codec }, [keys], options) => {
+      const read = () => services.kv.readMany(getBucket(options), keys);
+      const toRow = (text: string | undefined, i: number) => {
+        const key = keys[i] as string;
+        if (text === undefined) return { key, found: false };
+        return { key, found: true, ...codec.decodeListed(text, options) };
+      };
+      const texts = readManyWithConsistency(services, options, read, { keys });
+      return andThen(texts, (found) => ({ value: found.map(toRow) }));
+    },
   }),
   defineOperation({
     name: 'setMany',
@@ -272,17 +270,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
     http: { method: 'DELETE', path: '/keys' },
     route: routeCount,
     uses: ['kv'],
-    handler: async ({ services, signal, auth }, _args, options) => ({
-      value: {
-        count: await clearRange(
-          services.kv,
-          getBucket(options),
-          parseRange(options),
-          { ...options, signal },
-          auth.callerId,
-        ),
-      },
-    }),
+    handler: async ({ services, signal, auth }, _args, options) => {
+      const bucket = getBucket(options);
+      const range = parseRange(options);
+      const count = await clearRange(services.kv, bucket, range, { ...options, signal }, auth.callerId);
+      return { value: { count } };
+    },
   }),
   defineOperation({
     name: 'invalidate',
@@ -316,7 +309,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
         caller.services.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
-      return { value: { added: await caller.trackWrite(measureMembers(key, members), write) } };
+      const added = await caller.trackWrite(measureMembers(key, members), write);
+      return { value: { added } };
     },
   }),
   defineOperation({
@@ -333,7 +327,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
         caller.services.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
-      return { value: { removed: await caller.trackWrite(measureMembers(key, members), write) } };
+      const removed = await caller.trackWrite(measureMembers(key, members), write);
+      return { value: { removed } };
     },
   }),
   defineOperation({
@@ -351,25 +346,19 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkSetMember(after);
       const range = after === undefined ? { limit } : { limit, after };
-      const page = readWithConsistency(
-        services.kv,
-        options,
-        () => services.kv.members(getBucket(options), key, range),
-        [key],
-      );
-      return andThen(page, (found) => toPageReply(found, (member) => member));
+      const read = () => services.kv.members(getBucket(options), key, range);
+      const page = readWithConsistency(services.kv, options, read, [key]);
+      return andThen(page, (found) => toPageReply(found, unchanged));
     },
   }),
   defineOperation({
     name: 'buckets',
     summary: 'lists the buckets with their policies and key counts',
-    output: ({ reply, bucketInfo, policy }) =>
-      reply(
-        z.record(
-          z.string(),
-          z.union([bucketInfo, z.strictObject({ policy, notReady: bucketInfo.shape.notReady })]),
-        ),
-      ),
+    output: ({ reply, bucketInfo, policy }) => {
+      const withoutCounts = z.strictObject({ policy, notReady: bucketInfo.shape.notReady });
+      const row = z.union([bucketInfo, withoutCounts]);
+      return reply(z.record(z.string(), row));
+    },
     access: 'read',
     resource: 'own',
     http: { method: 'GET', path: '/buckets' },
@@ -378,7 +367,8 @@ export const KV_OPERATIONS: readonly Operation[] = [
       const notReady = caller.services.status.readiness().sync !== undefined;
       const rows = listVisibleBuckets(caller).map(async ({ bucket, mayCount }) => {
         const info = mayCount ? await countKeys(caller, bucket) : { policy: bucket.policy.name };
-        return [bucket.uniqueName, { ...info, ...(notReady && { notReady }) }] as const;
+        const row = notReady ? { ...info, notReady } : info;
+        return [bucket.uniqueName, row] as const;
       });
       return { value: Object.fromEntries(await Promise.all(rows)) };
     },
@@ -402,9 +392,9 @@ function checkAttachments(siblings: readonly unknown[]): void {
       hint,
     });
   }
-  if (
-    siblings.some((one) => one instanceof JsonText && measureDepth(one.text) > MAX_DEPTH_WITH_ATTACHMENTS)
-  ) {
+  const isTooDeep = (sibling: unknown): boolean =>
+    sibling instanceof JsonText && measureDepth(sibling.text) > MAX_DEPTH_WITH_ATTACHMENTS;
+  if (siblings.some(isTooDeep)) {
     const message = `the key has a binary sibling, and one nested deeper than ${MAX_DEPTH_WITH_ATTACHMENTS} levels`;
     throw new RumeurError('VALUE_TOO_LARGE', message, { hint });
   }
@@ -415,10 +405,11 @@ function readValue(
   key: string,
   options: Options,
 ): MaybePromise<HandlerReply<'get'>> {
-  if (options.siblings !== true) {
-    return andThen(services.kv.read(getBucket(options), key), (text) =>
-      text === undefined ? NOT_FOUND : { value: codec.decode(text, options), found: true },
-    );
+  if (!options.siblings) {
+    return andThen(services.kv.read(getBucket(options), key), (text) => {
+      if (text === undefined) return NOT_FOUND;
+      return { value: codec.decode(text, options), found: true };
+    });
   }
   return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
@@ -432,21 +423,20 @@ function readEntry(
   key: string,
   options: Options,
 ): MaybePromise<HandlerReply<'entry'>> {
-  if (options.siblings !== true) {
-    return andThen(services.kv.entry(getBucket(options), key), (row) =>
-      row === undefined
-        ? NOT_FOUND
-        : { value: { ...row, value: codec.decode(row.value, options) }, found: true },
-    );
+  if (!options.siblings) {
+    return andThen(services.kv.entry(getBucket(options), key), (row) => {
+      if (row === undefined) return NOT_FOUND;
+      const decoded = { ...row, value: codec.decode(row.value, options) };
+      return { value: decoded, found: true };
+    });
   }
-  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => ({
-    value: {
-      key,
-      values: values.map(({ value, ...rest }) => ({ ...codec.decodeListed(value, options), ...rest })),
-    },
-    context: context ?? null,
-    found: values.length > 0,
-  }));
+  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
+    const decoded = values.map(({ value, ...writeId }) => ({
+      ...codec.decodeListed(value, options),
+      ...writeId,
+    }));
+    return { value: { key, values: decoded }, context: context ?? null, found: values.length > 0 };
+  });
 }
 
 /** How the rows of a scan appear in the reply. */
@@ -466,12 +456,8 @@ function createEntryFormat(
   const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
     const writerId = parseDotWriterId(rest.version);
     if (!writers.has(writerId)) writers.set(writerId, services.diagnostics.getWriterName(writerId));
-    return {
-      key,
-      ...(rest.omitted === undefined && codec.decodeListed(value, options)),
-      ...rest,
-      by: writers.get(writerId),
-    };
+    const valueFields = rest.omitted === undefined ? codec.decodeListed(value, options) : undefined;
+    return { key, ...valueFields, ...rest, by: writers.get(writerId) };
   };
   return { keysOnly: false, format };
 }
@@ -520,9 +506,8 @@ function writeOne<T extends Partial<SetResult>>(
     if (result === undefined) throw new RumeurError('INTERNAL', 'the write returned no result');
     const value = format(result);
     if (options.acks === undefined) return { value };
-    return andThen(awaitQuorum(caller.services.kv, bucket, op.key, value, options), (acked) => ({
-      value: acked,
-    }));
+    const quorum = awaitQuorum(caller.services.kv, bucket, op.key, value, options);
+    return quorum.then((acked) => ({ value: acked }));
   });
 }
 
@@ -556,13 +541,13 @@ async function writeAll<T extends Partial<SetResult>>(
   format: (results: WriteResult[]) => T[],
 ): Promise<Reply<{ count: number; results: T[] }>> {
   const bucket = getBucket(options);
-  // An empty batch writes nothing, but it must still fail if the bucket is unknown. This read checks the
-  // bucket.
-  if (ops.length === 0) await caller.services.kv.readMany(bucket, []);
-  const results =
-    ops.length === 0
-      ? []
-      : await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
+  let results: WriteResult[] = [];
+  if (ops.length > 0) {
+    results = await caller.write(bucket, withIdempotencyKey(ops, options.idempotencyKey), options);
+  } else {
+    // An empty batch writes nothing, but it must still fail if the bucket is unknown. This read checks that.
+    await caller.services.kv.readMany(bucket, []);
+  }
   const acked = await awaitBatchQuorum(caller.services.kv, bucket, ops, format(results), options);
   return { value: { count: ops.length, results: acked } };
 }

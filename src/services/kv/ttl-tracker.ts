@@ -94,11 +94,14 @@ export class ExpiryQueue {
   }
 
   readTimes(bucket: BucketName): ExpiryTimes {
-    const since = this.#loading?.since;
-    return {
-      emittedUpTo: Math.floor(Math.min(this.#now(), this.nextAt - 1, since ?? Infinity)),
-      lastExpiredAt: Math.ceil(Math.max(this.#lastExpired.get(bucket) ?? 0, since ?? 0)),
-    };
+    let emittedUpTo = Math.min(this.#now(), this.nextAt - 1);
+    let lastExpiredAt = this.#lastExpired.get(bucket) ?? 0;
+    // The scan may still find values that expire after its start, and reports none that expired before.
+    if (this.#loading) {
+      emittedUpTo = Math.min(emittedUpTo, this.#loading.since);
+      lastExpiredAt = Math.max(lastExpiredAt, this.#loading.since);
+    }
+    return { emittedUpTo: Math.floor(emittedUpTo), lastExpiredAt: Math.ceil(lastExpiredAt) };
   }
 
   /** Returns the number of unexpired values with a TTL in a bucket. */
@@ -143,18 +146,25 @@ export class ExpiryQueue {
 
   #untrack(bucket: BucketName, key: string, at: number): void {
     this.#expiryTimes.get(bucket)?.delete(key);
-    if (at < Infinity && at > (this.#lastExpired.get(bucket) ?? 0)) this.#lastExpired.set(bucket, at);
+    if (at === Infinity) return;
+    const lastExpiredAt = this.#lastExpired.get(bucket) ?? 0;
+    if (at > lastExpiredAt) this.#lastExpired.set(bucket, at);
   }
 
   #enqueue(bucket: BucketName, key: string, at: number): void {
     let times = this.#expiryTimes.get(bucket);
-    if (!times) this.#expiryTimes.set(bucket, (times = new ShardedMap<number>()));
+    if (!times) {
+      times = new ShardedMap<number>();
+      this.#expiryTimes.set(bucket, times);
+    }
     times.set(key, at);
     this.#queue.push({ bucket, key, at, order: this.#order++ });
   }
 
   #schedule(): void {
-    if (this.#queue.length > MAX_STALE_EXPIRIES && this.#queue.length > 2 * this.#size) this.#rebuildQueue();
+    const { length } = this.#queue;
+    const isMostlyStale = length > MAX_STALE_EXPIRIES && length > 2 * this.#size;
+    if (isMostlyStale) this.#rebuildQueue();
     this.#setTimer();
   }
 
@@ -186,7 +196,8 @@ export class ExpiryQueue {
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (!policy.canExpire || tombstones === 0) continue;
       for (const [writerId] of vector.clone().entries()) {
-        for (let next = 1; next > 0;) {
+        let next: number | undefined = 1;
+        while (next !== undefined) {
           await nextTurn();
           if (generation !== this.#generation || isClosed()) return;
           next = this.#loadSlice(view, { name, policy }, writerId, next);
@@ -196,29 +207,32 @@ export class ExpiryQueue {
     this.#loading = undefined;
   }
 
-  /** @returns the sequence number to resume from, or 0 if the scan is complete */
+  /** @returns the sequence number to resume from, or `undefined` if the scan is complete */
   #loadSlice(
     view: StoreView,
     { name: bucket, policy }: Pick<BucketState, 'name' | 'policy'>,
     writerId: WriterId,
     from: number,
-  ): number {
+  ): number | undefined {
     // A value that has expired since the start of the scan must still be reported.
     const since = this.#loading?.since ?? this.#now();
     let left = MAX_KEYS_PER_TURN;
     for (const entry of view.tombstones(bucket, writerId, from, Number.MAX_SAFE_INTEGER)) {
-      if (left-- === 0) return entry.seq;
-      if (!hasValue(entry) || policy.isReserved?.(entry.key) === true || isInternalRecordKey(entry.key)) {
-        continue;
-      }
+      if (left === 0) return entry.seq;
+      left--;
+      if (!hasValue(entry)) continue;
+      if (policy.isReserved?.(entry.key)) continue;
+      if (isInternalRecordKey(entry.key)) continue;
       const cell = view.get(bucket, entry.key);
       const at = findKeyExpiry(cell);
       this.onLoad?.(bucket, entry.key, cell, since);
-      if (this.#expiryTimes.get(bucket)?.get(entry.key) === at) continue;
-      if (this.#loading?.reported.has(`${bucket} ${entry.key}`) === true) continue;
+      const isTracked = this.#expiryTimes.get(bucket)?.get(entry.key) === at;
+      if (isTracked) continue;
+      const wasReported = this.#loading?.reported.has(`${bucket} ${entry.key}`);
+      if (wasReported) continue;
       this.track(bucket, entry.key, at, since);
     }
-    return 0;
+    return undefined;
   }
 
   #setTimer(): void {
@@ -226,10 +240,8 @@ export class ExpiryQueue {
     if (next >= this.#timerAt) return;
     clearTimeout(this.#timer);
     this.#timerAt = next;
-    this.#timer = setTimeout(
-      () => this.#expireDueKeys(),
-      Math.min(MAX_TIMER_MS, Math.max(0, next - this.#now())),
-    );
+    const remainingMs = Math.max(0, next - this.#now());
+    this.#timer = setTimeout(() => this.#expireDueKeys(), Math.min(remainingMs, MAX_TIMER_MS));
     this.#timer.unref();
   }
 
@@ -334,7 +346,10 @@ export class TtlTracker implements EngineListener {
 
   onChanges(list: ChangeList): void {
     if (!this.#engine.bucket(list.bucket).policy.canExpire) return;
-    if (list instanceof FrameUpdate) return this.#expiries.updateFrame(list);
+    if (list instanceof FrameUpdate) {
+      this.#expiries.updateFrame(list);
+      return;
+    }
     for (const { bucket, entry, before, cell } of list.changes) {
       this.#expiries.update(bucket, entry.key, cell);
       if (cell.length > 1 || before.length > 1) {
@@ -357,7 +372,8 @@ export class TtlTracker implements EngineListener {
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {
-    if (after !== undefined) return;
+    const isWiped = after === undefined;
+    if (!isWiped) return;
     this.#expiries.forget(bucket);
     this.#windows.forget(bucket);
   }
@@ -373,7 +389,8 @@ export class TtlTracker implements EngineListener {
    */
   #emitExpiry(bucket: BucketName, key: string, expiresAt: number): void {
     const { view, error } = this.#engine.state;
-    const cell = error ? [] : withoutShadowed(view.get(bucket, key));
+    if (error) return;
+    const cell = withoutShadowed(view.get(bucket, key));
     const entry = cell.at(-1);
     if (!entry || cell.every(isLive)) return;
     if (cell.length > 1) this.#trackWindows(bucket, key, cell, expiresAt);

@@ -24,7 +24,7 @@ import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './parse-items.js';
-import { findMemberError, sendStep, type StepService, withoutConnection } from './send-step.js';
+import { findMemberRoleError, sendStep, type StepService, withoutConnection } from './send-step.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
@@ -38,24 +38,28 @@ export function commitTransaction(
   items: readonly ParsedItem[],
   options: Options,
 ): Promise<ReplyOf<'txn'>> {
-  const plan = buildPlan(caller, items, options);
-  const bytes = [...plan.checks, ...plan.ops].reduce(
-    (sum, item) => sum + ('version' in item ? item.key.length : estimateOpSize(item)),
-    0,
-  );
+  let plan = buildPlan(caller, items, options);
+  let bytes = 0;
+  for (const { key } of plan.checks) bytes += key.length;
+  for (const op of plan.ops) bytes += estimateOpSize(op);
   return caller.trackWrite(bytes, async () => {
     const deadline = performance.now() + (options.timeoutMs ?? MAX_PREPARE_PAUSE_MS);
-    for (let attempt = plan; ; attempt = buildPlan(caller, items, options)) {
+    for (;;) {
       const run = new CoordinatorRun(caller, options);
       try {
-        const value = toResult(await run.start(attempt), items, options);
-        return plan.repliesEarly ? { value } : { value, ...(await run.extendSession(value.ok)) };
+        const outcome = await run.start(plan);
+        const value = toResult(outcome, items, options);
+        if (plan.repliesEarly) return { value };
+        const sessionField = await run.extendSession(value.ok);
+        return { value, ...sessionField };
       } catch (thrown) {
         // A backup must only delay a commit. The refused attempt has written nothing.
         const isDelayed = run.wasPaused && toRumeurError(thrown).retryable;
         if (!isDelayed || performance.now() >= deadline) throw thrown;
       }
       await sleep(PAUSED_RETRY_MS);
+      // Every attempt needs a new id.
+      plan = buildPlan(caller, items, options);
     }
   });
 }
@@ -67,11 +71,13 @@ function buildPlan(
 ): TransactionPlan {
   const { engine } = caller.services;
   const now = Math.floor(engine.now());
-  const stored = resolveBuckets(caller, new Set(items.map(({ bucket }) => bucket ?? getBucket(options))));
+  const defaultBucket = getBucket(options);
+  const names = new Set(items.map(({ bucket }) => bucket ?? defaultBucket));
+  const stored = resolveBuckets(caller, names);
   const checks: InBucket<VersionCheck>[] = [];
   const ops: InBucket<TransactionOp>[] = [];
   for (const item of items) {
-    const bucket = stored.get(item.bucket ?? getBucket(options)) as BucketName;
+    const bucket = stored.get(item.bucket ?? defaultBucket) as BucketName;
     if ('version' in item) {
       checks.push({ ...item, bucket });
     } else {
@@ -109,7 +115,8 @@ function resolveBuckets(
   const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
   for (const from of buckets) {
     for (const to of buckets) {
-      const error = from !== to && findMemberError(engine.placement, from, to);
+      if (from === to) continue;
+      const error = findMemberRoleError(engine.placement, from, to);
       if (error) throw error;
     }
   }
@@ -122,14 +129,14 @@ function toResult(
   options: Options,
 ): TransactionResult {
   if ('rows' in outcome) {
-    return {
-      ok: true,
-      results: outcome.rows.map(({ sum, ...row }) => (sum === undefined ? row : { ...row, value: sum })),
-    };
+    const results = outcome.rows.map(({ sum, ...row }) => (sum === undefined ? row : { ...row, value: sum }));
+    return { ok: true, results };
   }
   const indexes = new Set(outcome.failed);
-  const failed = items.filter((item) => 'version' in item).filter((_, i) => indexes.has(i));
-  return { ok: false, failed: failed.map(({ bucket = getBucket(options), key }) => ({ bucket, key })) };
+  const checks = items.filter((item) => 'version' in item);
+  const failedChecks = checks.filter((_, i) => indexes.has(i));
+  const failed = failedChecks.map(({ bucket, key }) => ({ bucket: bucket ?? getBucket(options), key }));
+  return { ok: false, failed };
 }
 
 /** Sends the steps of one transaction, and collects their session tokens. */
@@ -149,9 +156,11 @@ class CoordinatorRun {
 
   start(plan: TransactionPlan): Promise<TransactionOutcome> {
     return new Promise((resolve, reject) => {
-      this.#drive(plan, (outcome) =>
-        outcome instanceof RumeurError ? reject(outcome) : resolve(outcome),
-      ).catch(reject);
+      const reply = (outcome: TransactionOutcome | RumeurError): void => {
+        if (outcome instanceof RumeurError) reject(outcome);
+        else resolve(outcome);
+      };
+      this.#drive(plan, reply).catch(reject);
     });
   }
 
@@ -161,14 +170,18 @@ class CoordinatorRun {
   ): Promise<void> {
     const { faultInjector, pendingFinishes } = this.#caller.services;
     const machine = coordinate(plan);
-    for (let next = machine.next(); !next.done;) {
+    let next = machine.next();
+    while (!next.done) {
       const { steps, outcome } = next.value;
       if (steps.some(({ command }) => command.do === 'finish' && command.commit)) {
         faultInjector?.afterDecision?.();
       }
       const replies = Promise.all(steps.map((step) => this.#send(step)));
-      if (outcome && plan.repliesEarly && steps.length > 0) pendingFinishes.add(replies);
-      if (outcome) reply(outcome);
+      if (outcome) {
+        // The peer must not close while it still applies a transaction that it has acknowledged.
+        if (plan.repliesEarly && steps.length > 0) pendingFinishes.add(replies);
+        reply(outcome);
+      }
       next = machine.next(await replies);
     }
   }
@@ -178,10 +191,10 @@ class CoordinatorRun {
     const { session, timeoutMs } = this.#options;
     // A short timeout must not leave keys locked until recovery, so it applies only to the first round.
     const isFirstRound = command.do === 'commit' || command.do === 'prepare';
-    const sent = await sendStep(this.#caller, step, {
-      ...(session !== undefined && command.do !== 'forget' && { session }),
-      ...(timeoutMs !== undefined && isFirstRound && { timeoutMs }),
-    });
+    const stepOptions: { session?: string; timeoutMs?: number } = {};
+    if (timeoutMs !== undefined && isFirstRound) stepOptions.timeoutMs = timeoutMs;
+    if (session !== undefined && command.do !== 'forget') stepOptions.session = session;
+    const sent = await sendStep(this.#caller, step, stepOptions);
     if (sent.session !== undefined) this.#tokens.push(sent.session);
     if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);
     if (sent.reply !== 'deleted' && 'isPaused' in sent.reply) this.wasPaused = true;

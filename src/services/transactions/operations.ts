@@ -10,7 +10,10 @@ import type * as Drivers from './drivers.js';
 
 let drivers: typeof Drivers | undefined;
 
-const loadDrivers = async (): Promise<typeof Drivers> => (drivers = await import('./drivers.js'));
+async function loadDrivers(): Promise<typeof Drivers> {
+  drivers = await import('./drivers.js');
+  return drivers;
+}
 
 export const TRANSACTION_OPERATIONS: readonly Operation[] = [
   defineOperation({
@@ -37,10 +40,11 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
     policies: ['leader'],
     http: { method: 'POST', path: '/txn' },
     uses: ['consensus', 'engine', 'faultInjector', 'kv', 'pendingFinishes', 'placement', 'sessions'],
-    handler: (caller, [items], options) =>
+    handler: (caller, [items], options) => {
       // Later calls start synchronously, so that a caller's next write cannot overtake its transaction.
-      drivers?.commitTransaction(caller, items, options) ??
-      loadDrivers().then(({ commitTransaction }) => commitTransaction(caller, items, options)),
+      if (drivers) return drivers.commitTransaction(caller, items, options);
+      return loadDrivers().then(({ commitTransaction }) => commitTransaction(caller, items, options));
+    },
   }),
 ];
 

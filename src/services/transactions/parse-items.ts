@@ -48,21 +48,22 @@ export const ITEMS: Argument<ParsedItem[]> = {
     { key: 'bob', incr: 50 },
   ],
   schema: () => {
-    const fields = Object.entries(FIELDS).map(
-      ([name, { schema, description }]) => [name, schema().optional().describe(description)] as const,
-    );
-    const item = { key: KEY.schema(), value: VALUE.schema().optional(), ...Object.fromEntries(fields) };
+    const item: Record<string, z.ZodType> = { key: KEY.schema(), value: VALUE.schema().optional() };
+    for (const [name, { schema, description }] of Object.entries(FIELDS)) {
+      item[name] = schema().optional().describe(description);
+    }
     return z.array(z.strictObject(item)).max(MAX_LIST);
   },
   httpBody: 'changes',
-  parse: (given, context, options) =>
-    parseList(given, 'checks and writes').map((item, index) =>
+  parse: (input, context, options) =>
+    parseList(input, 'checks and writes').map((item, index) =>
       checkItem('item', index, () => parseItem(item, context, options)),
     ),
 };
 
-function parseItem(given: unknown, context: ParseContext, options: RawOption): ParsedItem {
-  const { key, ...fields } = (typeof given === 'object' ? (given ?? {}) : {}) as Record<string, unknown>;
+function parseItem(input: unknown, context: ParseContext, options: RawOption): ParsedItem {
+  const item = typeof input === 'object' && input !== null ? input : {};
+  const { key, ...fields } = item as Record<string, unknown>;
   const names = Object.keys(fields).filter((name) => fields[name] !== undefined);
   const kind = names.find((name) => Object.hasOwn(KINDS, name));
   if (kind === undefined || fields['deleted'] === false) {
@@ -72,7 +73,8 @@ function parseItem(given: unknown, context: ParseContext, options: RawOption): P
     );
   }
   for (const name of names) {
-    if (name !== kind && !KINDS[kind]?.includes(name)) {
+    const isAllowed = name === kind || KINDS[kind]?.includes(name);
+    if (!isAllowed) {
       throw invalidArgument(`the field ${quote(name)} is not valid together with "${kind}"`);
     }
     if (name !== 'value') checkOption(FIELDS, name, fields[name]);
@@ -86,10 +88,8 @@ function parseItem(given: unknown, context: ParseContext, options: RawOption): P
   }
   if (version !== undefined) return { bucket, key: KEY.parse(key, context, options), version };
   if (kind === 'deleted') return { bucket, key: KEY.parse(key, context, options), value: null };
-  return {
-    bucket,
-    key: NEW_KEY.parse(key, context, options),
-    ...(incr === undefined ? { value: VALUE.parse(fields['value'], context, options) } : { increment: incr }),
-    ...parseWriteOptions({ ttlMs, expiresAt, tags }),
-  };
+  const newKey = NEW_KEY.parse(key, context, options);
+  const change =
+    incr === undefined ? { value: VALUE.parse(fields['value'], context, options) } : { increment: incr };
+  return { bucket, key: newKey, ...change, ...parseWriteOptions({ ttlMs, expiresAt, tags }) };
 }

@@ -32,7 +32,8 @@ export const RELAYED_STEP = definePeerOperation({
   uses: ['consensus', 'engine', 'sessions'],
   handler: async (caller, [command], { bucket }) => {
     // These steps reveal no data, and affect only a transaction whose random id the sender knows.
-    if ((command.do !== 'resolve' && command.do !== 'inquire') || !isStoredName(bucket)) {
+    const isRecoveryStep = command.do === 'resolve' || command.do === 'inquire';
+    if (!isRecoveryStep || !isStoredName(bucket)) {
       throw new RumeurError('FORBIDDEN', 'a peer relays only the steps of recovery');
     }
     return { value: await relay(caller, { bucket, command }) };
@@ -42,12 +43,16 @@ export const RELAYED_STEP = definePeerOperation({
 async function relay(caller: Caller<StepService>, step: TransactionStep): Promise<StepReply> {
   const { callerId = '' } = caller.auth;
   const callers = getOrCreate(RELAYING, caller.services, (): string[] => []);
-  if (callers.filter((id) => id === callerId).length >= MAX_RELAYED_STEPS) {
+  const relayedSteps = callers.filter((id) => id === callerId).length;
+  if (relayedSteps >= MAX_RELAYED_STEPS) {
     throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
   }
   callers.push(callerId);
   const { reply } = await sendStep(caller, step, {});
-  setTimeout(() => callers.splice(callers.indexOf(callerId), 1), COOLDOWN_MS).unref();
+  const freeSlot = (): void => {
+    callers.splice(callers.indexOf(callerId), 1);
+  };
+  setTimeout(freeSlot, COOLDOWN_MS).unref();
   if (reply instanceof RumeurError) throw reply;
   return reply;
 }

@@ -77,7 +77,8 @@ async function sendSeal(
   if (!(reply instanceof RumeurError)) return reply.decisions ?? [];
   // If all holders were evicted, the decisions are lost already.
   const isLost = engine.placement.listCopies(bucket).every(({ state }) => state === 'joining');
-  return isLost && reply.code === 'BUCKET_UNAVAILABLE' ? [] : reply;
+  if (isLost && reply.code === 'BUCKET_UNAVAILABLE') return [];
+  return reply;
 }
 
 const createUnappliedError = (bucket: BucketName): RumeurError =>

@@ -37,11 +37,11 @@ export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'
 export async function sendStep(
   caller: Caller<StepService>,
   { bucket, command }: TransactionStep,
-  given: Options,
+  stepOptions: Options,
 ): Promise<SentStep> {
   const { engine, sessions } = caller.services;
   const args = [command];
-  const options = { ...given, bucket };
+  const options = { ...stepOptions, bucket };
   const call: RoutedCall<Reply<CommandResult>> = {
     isWrite: command.do === 'commit' || command.do === 'prepare' || command.do === 'decide',
     timeoutMs: options.timeoutMs,
@@ -68,15 +68,17 @@ export async function sendStep(
  * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, that member could keep
  * the keys of `to` locked, or decide which of its writes apply.
  */
-export function findMemberError(
+export function findMemberRoleError(
   placement: PlacementView,
   from: BucketName,
   to: BucketName,
 ): RumeurError | undefined {
-  const holders = [...placement.listAssigned(from), ...placement.listCopies(from).map(({ peer }) => peer)];
-  if (holders.every((peer) => placement.mayPeerHold(peer, to) || !placement.mayPeerHold(peer, from))) {
-    return undefined;
-  }
+  const announcers = placement.listCopies(from).map(({ peer }) => peer);
+  const holders = [...placement.listAssigned(from), ...announcers];
+  const mayHoldOnlyFrom = holders.some(
+    (peer) => !placement.mayPeerHold(peer, to) && placement.mayPeerHold(peer, from),
+  );
+  if (!mayHoldOnlyFrom) return undefined;
   return new RumeurError(
     'FORBIDDEN',
     `a transaction cannot span '${toUserName(from)}' and '${toUserName(to)}', because a peer with the role "member" may hold only the first`,

@@ -15,13 +15,14 @@ export const STEP_ARGUMENT = defineArgument({
 export const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
 /** Submits a step to the leader of a bucket that this peer serves. */
-export const proposeStep = async (
+export async function proposeStep(
   { services }: Caller<'consensus'>,
   [command]: readonly unknown[],
   { bucket, timeoutMs }: Options,
-): Promise<Reply<CommandResult>> => ({
-  value: await services.consensus.bucket(bucket).propose(command as LeaderCommand, timeoutMs),
-});
+): Promise<Reply<CommandResult>> {
+  const group = services.consensus.bucket(bucket);
+  return { value: await group.propose(command as LeaderCommand, timeoutMs) };
+}
 
 /** Runs a step for a peer that does not serve the bucket. */
 export const TRANSACTION_STEP = definePeerOperation({

@@ -35,8 +35,11 @@ export class TransactionRecovery {
     this.#running.add(name);
     try {
       const machine = recover(pending);
-      for (let next = machine.next(); !next.done;) {
-        next = machine.next(await Promise.all(next.value.steps.map((step) => this.#send(pending, step))));
+      let next = machine.next();
+      while (!next.done) {
+        const { steps } = next.value;
+        const replies = await Promise.all(steps.map((step) => this.#send(pending, step)));
+        next = machine.next(replies);
       }
     } finally {
       this.#running.delete(name);
@@ -49,10 +52,10 @@ export class TransactionRecovery {
     return reply;
   }
 
-  async #route(step: TransactionStep, own: string): Promise<StepReply> {
+  async #route(step: TransactionStep, ownBucket: string): Promise<StepReply> {
     const { placement, inspector } = this.#caller.services.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
-    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== own) {
+    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== ownBucket) {
       return sendThroughAdmin(this.#caller, step);
     }
     const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });

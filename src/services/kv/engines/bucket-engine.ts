@@ -80,10 +80,8 @@ export function requireFeature(
   const suitable = engine
     .buckets()
     .filter(({ policy }) => policy.features.has(feature) && !policy.usesConsensus);
-  const names =
-    suitable.length === 0
-      ? 'the config has none'
-      : [...new Set(suitable.map(({ name }) => toUserName(name)))].join(', ');
+  const userNames = new Set(suitable.map((candidate) => toUserName(candidate.name)));
+  const names = userNames.size === 0 ? 'the config has none' : [...userNames].join(', ');
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',
     `the bucket '${toUserName(name)}' has the policy "${bucket.policy.name}", which does not support this request`,

@@ -33,6 +33,7 @@ export class ConsensusEngine implements BucketEngine {
 
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
     if (ops.some((op) => 'context' in op)) {
+      // A leader bucket has no siblings, so this throws.
       requireFeature(
         this.#engine,
         this.#bucket.name,
@@ -63,7 +64,8 @@ export class ConsensusEngine implements BucketEngine {
 
   #commit(ops: readonly LeaderOp[], options?: CommitOptions): Promise<OpResultRow[]> {
     const command: LeaderCommand = { do: 'write', ops, leaderOnlyAck: options?.acks === 1 };
-    return this.#latency.track(this.#bucket.propose(command, options?.timeoutMs)).then(getRows);
+    const proposal = this.#bucket.propose(command, options?.timeoutMs);
+    return this.#latency.track(proposal).then(getRows);
   }
 }
 

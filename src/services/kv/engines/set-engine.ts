@@ -35,9 +35,11 @@ export class SetEngine implements BucketEngine {
   /** Also waits for the key order, because every read of a set is a range read. */
   whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
     const { reads } = this.#dependencies;
-    return this.#afterDeletes(() =>
-      this.#gossip.whenReadable(() => reads.whenOrdered(this.#bucket.name)?.then(read) ?? read()),
-    );
+    const readWhenOrdered = (): MaybePromise<T> => {
+      const ordered = reads.whenOrdered(this.#bucket.name);
+      return ordered ? ordered.then(read) : read();
+    };
+    return this.#afterDeletes(() => this.#gossip.whenReadable(readWhenOrdered));
   }
 
   write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
@@ -49,14 +51,18 @@ export class SetEngine implements BucketEngine {
     { key: setKey, members, areIn }: SetMembersOp,
     idempotencyKey?: string,
   ): Promise<number> {
+    // The configured limit applies only to additions, so that a longer element can still be removed.
+    const limits = areIn ? this.#dependencies.limits : undefined;
     const ops = members.map((member) => {
       const key = memberKey(setKey, member);
-      checkKeyPart(key, 'the key together with the member', areIn ? this.#dependencies.limits : undefined);
+      checkKeyPart(key, 'the key together with the member', limits);
       return { key, value: areIn ? PRESENT : null };
     });
-    const results = await this.#afterDeletes(() =>
-      ops.length === 0 ? [] : this.#commit(withIdempotencyKey(ops, idempotencyKey)),
-    );
+    const results = await this.#afterDeletes(() => {
+      if (ops.length === 0) return [];
+      return this.#commit(withIdempotencyKey(ops, idempotencyKey));
+    });
+    // An addition counts if the element was absent, and a removal if it was present.
     return results.filter(({ found }) => found !== areIn).length;
   }
 
@@ -66,7 +72,9 @@ export class SetEngine implements BucketEngine {
 
   async #runDelete(ops: readonly WriteOp[]): Promise<WriteResult[]> {
     let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => (end = resolve));
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
     const deleted = this.#afterDeletes(() => this.#deleteSets(ops));
     this.#lastDelete = ended;
     try {
@@ -84,13 +92,17 @@ export class SetEngine implements BucketEngine {
     await reads.whenOrdered(this.#bucket.name);
     const results: WriteResult[] = [];
     for (const { key } of ops) {
-      const remove = (members: readonly string[]): Promise<readonly OpResult[]> =>
-        this.#commit(members.map((member) => ({ key: memberKey(key, member), value: null })));
-      results.push(await deleteSet((range) => reads.reader.members(this.#bucket, key, range), remove));
+      const remove = (members: readonly string[]): Promise<readonly OpResult[]> => {
+        const tombstones = members.map((member) => ({ key: memberKey(key, member), value: null }));
+        return this.#commit(tombstones);
+      };
+      const readPage = (range: MemberRange): Page<string> => reads.reader.members(this.#bucket, key, range);
+      results.push(await deleteSet(readPage, remove));
     }
     // Wait for the disk even if nothing was deleted. The set may be empty only because of earlier removals
     // that have not been flushed yet. A write with no ops resolves once they have been flushed.
-    if (results.at(-1)?.found !== true) await engine.write(this.#bucket.name, [], () => undefined);
+    const endsWithWrite = results.at(-1)?.found;
+    if (!endsWithWrite) await engine.write(this.#bucket.name, [], () => undefined);
     return results;
   }
 
@@ -122,18 +134,21 @@ export async function deleteSet(
   let after: string | undefined;
   do {
     const limit = MEMBERS_PER_COMMIT - batch.length;
-    const page = readMembers(after === undefined ? { limit } : { limit, after });
+    const range = after === undefined ? { limit } : { limit, after };
+    const page = readMembers(range);
     batch.push(...page.rows);
-    ({ after } = page);
+    after = page.after;
     if (batch.length < MEMBERS_PER_COMMIT && after !== undefined) {
       await nextTurn();
       continue;
     }
     if (batch.length === 0) break;
-    const results = await writeInParts(batch, remove).catch((thrown: unknown) =>
-      Promise.reject(toPartialDeleteError(thrown, removed)),
-    );
-    last = findLastWrite(results) ?? last;
+    try {
+      const results = await writeInParts(batch, remove);
+      last = findLastWrite(results) ?? last;
+    } catch (thrown) {
+      throw toPartialDeleteError(thrown, removed);
+    }
     removed += batch.length;
     batch = [];
   } while (after !== undefined);
@@ -149,14 +164,20 @@ function toPartialDeleteError(thrown: unknown, removed: number): RumeurError {
   const error = toRumeurError(thrown);
   if (removed === 0) return error;
   const message = `${error.message}; ${removed} members of the set were already removed`;
-  const hint = `${error.hint === undefined ? '' : `${error.hint}; `}delete the set again to remove the rest`;
+  const advice = 'delete the set again to remove the rest';
+  const hint = error.hint === undefined ? advice : `${error.hint}; ${advice}`;
   return new RumeurError(error.code, message, { hint, cause: error });
+}
+
+function isUnconditionalDelete(op: WriteOp): boolean {
+  if (!('value' in op) || op.value !== null) return false;
+  return op.context === undefined && op.ifVersion === undefined;
 }
 
 /** @throws `UNSUPPORTED_BY_POLICY` for any op except an unconditional delete without an idempotency key */
 function checkDeletes(bucket: string, ops: readonly WriteOp[]): void {
   for (const op of ops) {
-    if (!('value' in op) || op.value !== null || op.context !== undefined || op.ifVersion !== undefined) {
+    if (!isUnconditionalDelete(op)) {
       const message = `the bucket '${bucket}' has the policy "set": its keys hold members, not values`;
       throw new RumeurError('UNSUPPORTED_BY_POLICY', message, { hint: 'use sadd and srem' });
     }

@@ -100,9 +100,12 @@ export class SiblingLimiter {
     const release = (): void => reserved.forEach((id) => this.#count(id, -1));
     try {
       for (const op of ops) {
-        if (!bucket.policy.keepsSiblings || !('value' in op) || !op.context) continue;
+        if (!bucket.policy.keepsSiblings) break;
+        if (!('value' in op) || !op.context) continue;
         const id = `${bucket.name}/${op.key}`;
-        this.#check(this.#readCell(bucket, op.key), op.key, op.context, this.#inFlight.get(id) ?? 0);
+        const cell = this.#readCell(bucket, op.key);
+        const inFlight = this.#inFlight.get(id) ?? 0;
+        this.#check(cell, op.key, op.context, inFlight);
         this.#count(id, 1);
         reserved.push(id);
       }

@@ -29,7 +29,8 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
   const firstRenewalTimes = new QuickLRU<string, number>({ maxSize: MIN_REMEMBERED_VERSIONS });
   return (bucket, cell, covered = bucket.vector) => {
     const entry = cell[0];
-    if (!bucket.policy.hasAmendments || !entry?.meta?.renewsBatch) return;
+    if (!bucket.policy.hasAmendments) return;
+    if (!entry?.meta?.renewsBatch) return;
     const version = getVersion(entry);
     if (covered.covers(version)) return;
     const source = engine.inspector.findPeerWith(bucket, VersionVector.fromDots([version]));
@@ -41,6 +42,7 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
     }
     const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
+    // A batch that can no longer arrive must not block reads forever.
     if (source !== undefined || isRecent || hasArrivedSince) throw createPartialBatchError(bucket, source);
   };
 }
@@ -48,7 +50,8 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
 /** Returns an error if a repair has removed values, and the batches that deleted them have not arrived. */
 export function findRepairError(engine: Engine, bucket: BucketState): RumeurError | undefined {
   // A leader bucket has its own rule, "gap-free reads".
-  if (!bucket.mayHavePurged || bucket.policy.usesConsensus || !isBehindOwnWatermark(bucket)) return undefined;
+  if (bucket.policy.usesConsensus) return undefined;
+  if (!bucket.mayHavePurged || !isBehindOwnWatermark(bucket)) return undefined;
   const source = engine.inspector.findPeerWith(bucket, bucket.gcWatermark.minus(bucket.vector));
   return source === undefined ? undefined : createPartialBatchError(bucket, source);
 }

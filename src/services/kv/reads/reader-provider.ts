@@ -27,7 +27,8 @@ export class ReadContext {
 
   get reader(): Reader {
     const { state } = this.#engine;
-    return state === this.#state && this.#reader ? this.#reader : this.#open(state);
+    if (this.#reader && state === this.#state) return this.#reader;
+    return this.#open(state);
   }
 
   /** Must be called after each commit. */
@@ -40,11 +41,13 @@ export class ReadContext {
    * `undefined` if there is nothing to wait for. If the store closes, the build stops and the read fails.
    */
   whenOrdered(bucket: BucketName): Promise<void> | undefined {
-    if (!this.#builds.has(bucket) && !this.#runBuildStep(bucket)) {
-      const build = runCooperatively(this.#build(bucket)).finally(() => this.#builds.delete(bucket));
-      this.#builds.set(bucket, build);
-    }
-    return this.#builds.get(bucket);
+    const running = this.#builds.get(bucket);
+    if (running) return running;
+    const hasEnded = this.#runBuildStep(bucket);
+    if (hasEnded) return undefined;
+    const build = runCooperatively(this.#build(bucket)).finally(() => this.#builds.delete(bucket));
+    this.#builds.set(bucket, build);
+    return build;
   }
 
   *#build(bucket: BucketName): Generator<undefined, void> {
@@ -54,16 +57,24 @@ export class ReadContext {
   /** Returns whether the build has ended. Looks up the view each time, because the store may be reopened. */
   #runBuildStep(bucket: BucketName): boolean {
     const { view, error } = this.#engine.state;
-    return error !== undefined || view.buildOrder?.(bucket) !== false;
+    if (error || !view.buildOrder) return true;
+    return view.buildOrder(bucket);
   }
 
   #open(state: ReadableState): Reader {
     this.#state = state;
+    const findReadError = (bucket?: BucketName): RumeurError | undefined => {
+      const { error } = state;
+      if (error) return error;
+      return bucket === undefined ? undefined : findCopyError(this.#engine, bucket);
+    };
+    const findIncompleteError = (): RumeurError | undefined =>
+      state.isComplete ? undefined : createRecoveringError();
     this.#reader = new Reader(
       state.view,
       this.#now,
-      (bucket) => state.error ?? (bucket && findCopyError(this.#engine, bucket)),
-      () => (state.isComplete ? undefined : createRecoveringError()),
+      findReadError,
+      findIncompleteError,
       createRenewalCheck(this.#engine),
     );
     this.#onOpen();

@@ -17,7 +17,7 @@ import {
   addMetadata,
   formatWriteId,
   measureOversizedValue,
-  measureTags,
+  measureRow,
   readVisibleValue,
   toRow,
   type VisibleValue,
@@ -33,6 +33,9 @@ import type { RenewalCheck } from './partial-batches.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;
+
+/** By this clock, no value has expired. */
+const BEFORE_ALL_EXPIRIES: ReadClock = () => -Infinity;
 
 type FindError = (bucket?: BucketName) => RumeurError | undefined;
 
@@ -56,7 +59,7 @@ export class Reader {
   /**
    * @param now returns the time in milliseconds since 1970
    * @param findReadError returns an error once the view, or the given bucket in it, must no longer be read
-   * @param findIncompleteError returns an error while recovery may still restore missing keys
+   * @param findIncompleteError returns an error while recovery may still find missing keys
    * @param checkRenewal is called for each key of a read of several keys
    */
   constructor(
@@ -78,17 +81,20 @@ export class Reader {
    * @throws while the store is recovering, or if `bucket` is given and cannot be read
    */
   completeView(bucket?: BucketName): StoreView {
-    return this.#checkComplete().#getView(bucket);
+    this.#checkComplete();
+    return this.#getView(bucket);
   }
 
   /** Returns the current writes of a store key. */
   cell({ name, policy }: BucketState, key: string): Cell {
-    return policy.isReserved?.(key) === true ? [] : this.#getView(name).get(name, key);
+    if (policy.isReserved?.(key)) return [];
+    return this.#getView(name).get(name, key);
   }
 
   /** Returns the records stored for an idempotency key. */
   readRecords({ name }: BucketState, idempotencyKey: string): Entry[] {
-    return [...this.#getView(name).cells(name, { prefix: toRecordId(idempotencyKey) })].flat();
+    const cells = this.#getView(name).cells(name, { prefix: toRecordId(idempotencyKey) });
+    return [...cells].flat();
   }
 
   read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
@@ -99,8 +105,9 @@ export class Reader {
   /** @throws `BATCH_TOO_LARGE` as soon as the values exceed `MAX_PAGE_BYTES` */
   async readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
     let size = 0;
-    const count = (text: string | undefined): string | undefined => {
-      if ((size += Buffer.byteLength(text ?? '')) <= MAX_PAGE_BYTES) return text;
+    const addToSize = (text = ''): void => {
+      size += Buffer.byteLength(text);
+      if (size <= MAX_PAGE_BYTES) return;
       throw new RumeurError('BATCH_TOO_LARGE', `the values exceed ${MAX_PAGE_BYTES} bytes in total`, {
         hint: 'read fewer keys at once',
       });
@@ -108,7 +115,9 @@ export class Reader {
     const readValue = (key: string): string | undefined => {
       const cell = this.cell(bucket, key);
       this.#checkRenewal(bucket, cell);
-      return count(this.#readVisible(bucket, key, cell)?.value);
+      const value = this.#readVisible(bucket, key, cell)?.value;
+      addToSize(value);
+      return value;
     };
     if (!bucket.policy.storesMembers) return keys.map(readValue);
     function* readSets(sets: SetReader): SlicedRead<(string | undefined)[]> {
@@ -119,11 +128,14 @@ export class Reader {
           sizeAtPause = size;
           yield;
         }
-        values.push(count((yield* sets.entry(bucket, key))?.value));
+        const row = yield* sets.entry(bucket, key);
+        addToSize(row?.value);
+        values.push(row?.value);
       }
       return values;
     }
-    return this.#checkComplete().#slicedReads.run(this.#readAtomically(bucket, readSets));
+    this.#checkComplete();
+    return this.#runSetRead(bucket, readSets);
   }
 
   /** Returns a value with its version and timestamp. */
@@ -134,9 +146,12 @@ export class Reader {
   }
 
   #readSet(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
-    return this.#checkComplete().#slicedReads.run(
-      this.#readAtomically(bucket, (sets) => sets.entry(bucket, key)),
-    );
+    this.#checkComplete();
+    return this.#runSetRead(bucket, (sets) => sets.entry(bucket, key));
+  }
+
+  #runSetRead<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): MaybePromise<T> {
+    return this.#slicedReads.run(this.#readAtomically(bucket, read));
   }
 
   /**
@@ -145,9 +160,13 @@ export class Reader {
    */
   *#readAtomically<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
     let frozen: SnapshotView | undefined = undefined;
-    const work = read(new SetReader(({ name }, range) => (frozen ?? this.#getView(name)).cells(name, range)));
+    const sets = new SetReader(({ name }, range) => {
+      const view = frozen ?? this.#getView(name);
+      return view.cells(name, range);
+    });
+    const work = read(sets);
     const first = work.next();
-    if (first.done === true) return first.value;
+    if (first.done) return first.value;
     frozen = new SnapshotView(() => this.#getView(bucket.name));
     this.#frozen.set(frozen, bucket.name);
     try {
@@ -171,21 +190,21 @@ export class Reader {
     const { policy } = bucket;
     const visible = readVisibleValue(policy, cell, this.#now);
     // During recovery, throw instead of reporting that the key is missing. A client that sees a missing key
-    // might write a default value, and so overwrite the value that recovery is about to restore.
+    // might write a default value, and so overwrite the value that recovery is about to find.
     if (!visible || policy.aggregate) this.#checkComplete();
     return visible;
   }
 
   /** @throws while the store is recovering */
-  #checkComplete(): this {
+  #checkComplete(): void {
     const error = this.#findIncompleteError();
     if (error) throw error;
-    return this;
   }
 
   /** Returns the concurrent values of a key. The bucket must have the policy `siblings`. */
   siblings(bucket: BucketState, key: string): Siblings {
-    const cell = this.#checkComplete().cell(bucket, key);
+    this.#checkComplete();
+    const cell = this.cell(bucket, key);
     const current = withoutRestoredCopies(cell.filter(({ value }) => value !== null));
     const values = current.map((entry) => ({ value: entry.value as string, ...formatWriteId(entry) }));
     return { values, context: encodeReadContext(bucket, cell) };
@@ -193,17 +212,20 @@ export class Reader {
 
   /** Returns one page of a set's members. The bucket must have the policy `set` or `leader`. */
   members(bucket: BucketState, key: string, range: MemberRange): Page<string> {
-    if (bucket.policy.storesMembers) return this.#checkComplete().#sets.members(bucket, key, range);
+    if (bucket.policy.storesMembers) {
+      this.#checkComplete();
+      return this.#sets.members(bucket, key, range);
+    }
     const { after, limit } = range;
     const page = new PageBuilder<string>(limit, Infinity);
     // In a leader bucket, a set is stored as an ordinary array. A client may have written that array
     // directly, so sort it and remove duplicates.
-    for (const member of new Set(
-      parseSetMembers(key, this.#readVisible(bucket, key)?.value).sort(compareUtf8),
-    )) {
-      if ((after === undefined || compareUtf8(member, after) > 0) && !page.add(member, member, 0)) {
-        return page.partialPage;
-      }
+    const stored = this.#readVisible(bucket, key);
+    const sorted = parseSetMembers(key, stored?.value).sort(compareUtf8);
+    for (const element of new Set(sorted)) {
+      if (after !== undefined && compareUtf8(element, after) <= 0) continue;
+      const hasRoom = page.add(element, element, 0);
+      if (!hasRoom) return page.partialPage;
     }
     return page.lastPage;
   }
@@ -216,11 +238,12 @@ export class Reader {
   scan(bucket: BucketState, range: ScanRange): MaybePromise<Page<Row>> {
     this.#checkComplete();
     const { firstKey, storesMembers } = bucket.policy;
-    if ((range.from ?? '') < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
-    if (!storesMembers || range.conflicts === true) return this.#scanValues(bucket, range);
-    return range.keysOnly === true
-      ? this.#sets.keys(bucket, range)
-      : this.#slicedReads.run(this.#readAtomically(bucket, (sets) => sets.entries(bucket, range)));
+    const { from = '' } = range;
+    // The keys below `firstKey` are reserved.
+    if (from < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
+    if (!storesMembers || range.conflicts) return this.#scanValues(bucket, range);
+    if (range.keysOnly) return this.#sets.keys(bucket, range);
+    return this.#runSetRead(bucket, (sets) => sets.entries(bucket, range));
   }
 
   #scanValues(bucket: BucketState, range: ScanRange): Page<Row> {
@@ -229,9 +252,7 @@ export class Reader {
       const key = getCellKey(cell);
       const row = this.#buildRow(bucket.policy, cell, range);
       if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
-      const hasRoom = row
-        ? page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value) + measureTags(row))
-        : page.skip(key);
+      const hasRoom = row ? page.add(row, key, measureRow(row)) : page.skip(key);
       if (!hasRoom) return page.partialPage;
     }
     return page.lastPage;
@@ -239,7 +260,7 @@ export class Reader {
 
   #cells({ name, conflicts }: BucketState, range: ScanRange): Iterable<Cell> {
     const view = this.#getView(name);
-    if (range.conflicts !== true) return view.cells(name, excludeIdempotencyRecords(range));
+    if (!range.conflicts) return view.cells(name, excludeIdempotencyRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
   }
 
@@ -249,24 +270,28 @@ export class Reader {
    */
   #buildRow(policy: Policy, cell: Cell, range: ScanRange): Row | undefined {
     const { keysOnly = false, withExpired = false, maxValueBytes } = range;
-    if (keysOnly && withExpired && cell[0] && isRelease(cell[0])) return toRow(cell[0].key, '', cell[0]);
-    if (keysOnly || maxValueBytes !== undefined) {
-      const metadata = readVisibleMetadata(
-        policy,
-        cell,
-        keysOnly && withExpired ? () => -Infinity : this.#now,
-      );
-      if (!metadata || keysOnly) return metadata && toVisibleRow(getCellKey(cell), metadata);
-      const omittedBytes = measureOversizedValue(policy, metadata.entry, maxValueBytes);
-      if (omittedBytes !== undefined) {
-        return addMetadata(
-          { ...toVisibleRow(getCellKey(cell), metadata), omitted: omittedBytes },
-          metadata.entry,
-        );
+    if (keysOnly) return this.#buildKeyRow(policy, cell, withExpired);
+    const key = getCellKey(cell);
+    if (maxValueBytes !== undefined) {
+      const metadata = readVisibleMetadata(policy, cell, this.#now);
+      if (!metadata) return undefined;
+      const omitted = measureOversizedValue(policy, metadata.entry, maxValueBytes);
+      if (omitted !== undefined) {
+        const row = { ...toVisibleRow(key, metadata), omitted };
+        return addMetadata(row, metadata.entry);
       }
     }
     const visible = readVisibleValue(policy, cell, this.#now);
-    return visible && addMetadata(toVisibleRow(getCellKey(cell), visible), visible.entry);
+    return visible && addMetadata(toVisibleRow(key, visible), visible.entry);
+  }
+
+  #buildKeyRow(policy: Policy, cell: Cell, withExpired: boolean): Row | undefined {
+    const first = cell[0] as Entry;
+    // A bulk delete must also find a released ephemeral value, which its owner could otherwise write again.
+    if (withExpired && isRelease(first)) return toRow(first.key, '', first);
+    const clock = withExpired ? BEFORE_ALL_EXPIRIES : this.#now;
+    const metadata = readVisibleMetadata(policy, cell, clock);
+    return metadata && toVisibleRow(first.key, metadata);
   }
 
   /**
@@ -284,8 +309,10 @@ export class Reader {
  * Encodes the causal context of a key's entries. Returns `undefined` if the key has no entries or the policy
  * keeps no siblings.
  */
-export const encodeReadContext = ({ policy }: BucketState, cell: Cell): string | undefined =>
-  policy.keepsSiblings && cell.length > 0 ? contextToText(buildReadContext(cell)) : undefined;
+export function encodeReadContext({ policy }: BucketState, cell: Cell): string | undefined {
+  if (!policy.keepsSiblings || cell.length === 0) return undefined;
+  return contextToText(buildReadContext(cell));
+}
 
 /** The same as `readVisibleValue`, without the value. */
 function readVisibleMetadata(policy: Policy, cell: Cell, now: ReadClock): VisibleValue | undefined {
@@ -300,7 +327,7 @@ function toVisibleRow(key: string, { value, entry, siblings, expiresAt }: Visibl
   if (siblings === 1 && expiresAt === Infinity) return row;
   return {
     ...row,
-    ...(siblings > 1 ? { siblings } : {}),
-    ...(expiresAt < EPHEMERAL_EXPIRY ? { expiresAt } : {}),
+    ...(siblings > 1 && { siblings }),
+    ...(expiresAt < EPHEMERAL_EXPIRY && { expiresAt }),
   };
 }

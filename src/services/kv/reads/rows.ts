@@ -81,6 +81,9 @@ export function addMetadata<T extends object>(row: T, { meta }: Entry): T & Pick
 /** Estimates the size of a row's tags. Used to enforce the byte limit on one page of scan results. */
 export const measureTags = ({ tags }: Pick<Row, 'tags'>): number => tags?.join().length ?? 0;
 
+export const measureRow = (row: Row): number =>
+  Buffer.byteLength(row.key) + Buffer.byteLength(row.value) + measureTags(row);
+
 /** The version and timestamp of a write as text. */
 export const formatWriteId = (
   entry: Pick<Entry, 'writerId' | 'seq' | 'stamp'>,

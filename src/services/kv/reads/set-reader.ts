@@ -1,4 +1,3 @@
-import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
@@ -6,7 +5,7 @@ import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
-import { toRow } from './rows.js';
+import { measureRow, toRow } from './rows.js';
 import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MaybePromise } from '../../../contract/maybe-promise.js';
@@ -46,9 +45,11 @@ export class SetReader {
   /** Yields the stored entries of each member of a set, including removed members. */
   *memberCells(bucket: BucketState, key: string, after?: string): Generator<FoundMember> {
     if (key.includes(NUL)) return;
-    const range = { prefix: key + NUL, ...(after === undefined ? {} : { after: memberKey(key, after) }) };
+    const prefix = key + NUL;
+    const range = after === undefined ? { prefix } : { prefix, after: memberKey(key, after) };
     for (const cell of this.#cells(bucket, range)) {
-      yield { member: splitMemberKey(getCellKey(cell)).member, cell };
+      const { member } = splitMemberKey(getCellKey(cell));
+      yield { member, cell };
     }
   }
 
@@ -68,17 +69,20 @@ export class SetReader {
    */
   keys(bucket: BucketState, requested: ScanRange): Page<Row> {
     const page = new PageBuilder<Row>(requested.limit, requested.maxBytes ?? Infinity);
-    if (requested.prefix?.includes(NUL) === true) return page.lastPage;
-    for (let range = skipPastSet(requested, requested.after); ;) {
+    if (requested.prefix?.includes(NUL)) return page.lastPage;
+    let range = skipPastSet(requested, requested.after);
+    for (;;) {
       let first: Entry | undefined;
       for (const cell of this.#cells(bucket, range)) {
         first = cell.find(isLive);
         if (first) break;
-        if (!page.skip(getCellKey(cell))) return page.partialPage;
+        const maySkip = page.skip(getCellKey(cell));
+        if (!maySkip) return page.partialPage;
       }
       if (!first) return page.lastPage;
       const { key } = splitMemberKey(first.key);
-      if (!page.add(toRow(key, '', first), key, key.length)) return page.partialPage;
+      const hasRoom = page.add(toRow(key, '', first), key, key.length);
+      if (!hasRoom) return page.partialPage;
       range = skipPastSet(requested, key);
     }
   }
@@ -90,9 +94,9 @@ export class SetReader {
     const budget = new TurnBudget();
     for (const { key } of rows) {
       const row = yield* this.#read(bucket, new SetRow(key, range.maxValueBytes), budget);
-      if (row && !page.add(row, key, Buffer.byteLength(key) + Buffer.byteLength(row.value))) {
-        return page.partialPage;
-      }
+      if (!row) continue;
+      const hasRoom = page.add(row, key, measureRow(row));
+      if (!hasRoom) return page.partialPage;
     }
     return after === undefined ? page.lastPage : { ...page.lastPage, after };
   }
@@ -162,8 +166,11 @@ class TurnBudget {
  * members of that set. If `after` is the store key of one set member, the range starts after that member.
  */
 function skipPastSet(range: IndexRange, after: string | undefined): IndexRange {
-  if (after === undefined || after.includes(NUL)) return after === undefined ? range : { ...range, after };
-  return { ...range, after: after + (range.reverse === true ? NUL : PAST_MEMBERS) };
+  if (after === undefined) return range;
+  const isInsideSet = after.includes(NUL);
+  if (isInsideSet) return { ...range, after };
+  const suffix = range.reverse ? NUL : PAST_MEMBERS;
+  return { ...range, after: after + suffix };
 }
 
 /** Builds the row of a set. Its value is the array of the members in byte order. */
@@ -172,6 +179,7 @@ class SetRow {
   readonly #members: string[] = [];
   readonly #maxBytes: number;
   #greatest: Entry | undefined;
+  /** The opening bracket, and each element with the comma or bracket that follows it. */
   #bytes = 1;
 
   constructor(key: string, maxBytes = Infinity) {
@@ -197,10 +205,11 @@ class SetRow {
 
   /** `undefined` for an empty set. */
   get row(): Row | undefined {
+    if (!this.#greatest) return undefined;
     if (this.isOmitted) {
-      return this.#greatest && { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
+      return { ...toRow(this.key, '', this.#greatest), omitted: this.#bytes };
     }
-    return this.#greatest && toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
+    return toRow(this.key, `[${this.#members.join(',')}]`, this.#greatest);
   }
 }
 
@@ -223,7 +232,7 @@ export class SlicedReadRunner {
    */
   run<T>(work: Generator<undefined, T, undefined>): MaybePromise<T> {
     const first = work.next();
-    if (first.done === true) return first.value;
+    if (first.done) return first.value;
     if (this.#running < MAX_SLICED_READS) return this.#resume(work);
     // Runs the `finally` blocks of the generator.
     work.return(undefined as T);
@@ -240,7 +249,7 @@ export class SlicedReadRunner {
       for (;;) {
         await nextTurn();
         const step = work.next();
-        if (step.done === true) return step.value;
+        if (step.done) return step.value;
       }
     } finally {
       this.#running--;

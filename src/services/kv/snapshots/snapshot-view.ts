@@ -10,6 +10,7 @@ import { SortedKeys } from '../../../replica/state/sorted-keys.js';
 
 /** The size limit for the saved entries of changed keys, in MiB. */
 const MAX_SNAPSHOT_MIB = 64;
+const MAX_SNAPSHOT_BYTES = MAX_SNAPSHOT_MIB * 2 ** 20;
 /** Estimated bytes of an entry, apart from its key and value. */
 const ENTRY_BYTES = 256;
 
@@ -33,14 +34,20 @@ export class SnapshotView implements StoreView {
   }
 
   get #isFull(): boolean {
-    return this.#bytes > MAX_SNAPSHOT_MIB * 2 ** 20;
+    return this.#bytes > MAX_SNAPSHOT_BYTES;
   }
 
   /** Must be called after each commit, while the replaced values can still be read. */
   recordChange({ bucket, entry, before }: CellUpdate): void {
-    if (this.#isFull) return this.#saved.clear();
+    if (this.#isFull) {
+      this.#saved.clear();
+      return;
+    }
     let saved = this.#saved.get(bucket);
-    if (!saved) this.#saved.set(bucket, (saved = { cells: new Map(), order: new SortedKeys() }));
+    if (!saved) {
+      saved = { cells: new Map(), order: new SortedKeys() };
+      this.#saved.set(bucket, saved);
+    }
     if (saved.cells.has(entry.key)) return;
     const key = copyString(entry.key);
     const cell = before.map(({ writerId, seq, stamp, value, context, meta }) =>
@@ -48,7 +55,8 @@ export class SnapshotView implements StoreView {
     );
     saved.cells.set(key, cell);
     saved.order.add(key);
-    this.#bytes += cell.reduce((sum, { value }) => sum + (value?.length ?? 0), ENTRY_BYTES + key.length);
+    this.#bytes += ENTRY_BYTES + key.length;
+    for (const { value } of cell) this.#bytes += value?.length ?? 0;
   }
 
   forget(bucket: BucketName): void {
@@ -67,26 +75,34 @@ export class SnapshotView implements StoreView {
   }
 
   get(bucket: BucketName, key: string): Cell {
-    return this.#getSaved(bucket)?.cells.get(key) ?? this.#getLiveView().get(bucket, key);
+    const original = this.#getSaved(bucket)?.cells.get(key);
+    return original ?? this.#getLiveView().get(bucket, key);
   }
 
   *cells(bucket: BucketName, range: IndexRange): Iterable<Cell> {
     const saved = this.#getSaved(bucket);
-    const rest = [...(saved?.order.within(range) ?? [])].reverse();
-    const sign = range.reverse === true ? -1 : 1;
-    const next = (): readonly Cell[] => {
-      const cell = saved?.cells.get(rest.pop() ?? '') ?? [];
-      return cell.length === 0 ? [] : [cell];
+    const savedKeys = saved ? [...saved.order.within(range)] : [];
+    let next = 0;
+    const isSavedKeyBefore = (key: string): boolean => {
+      if (next === savedKeys.length) return false;
+      const order = compareUtf8(savedKeys[next] as string, key);
+      return range.reverse ? order > 0 : order < 0;
+    };
+    const takeSaved = (): readonly Cell[] => {
+      const original = saved?.cells.get(savedKeys[next] as string);
+      next++;
+      // A key that was created after the snapshot has no original entries.
+      return original?.length ? [original] : [];
     };
     for (const cell of this.#getLiveView().cells(bucket, range)) {
       const key = getCellKey(cell);
       // First yield the saved keys that sort before `key`. They are missing from the live store because they
       // were deleted after the snapshot and their tombstones were garbage-collected.
-      while (rest.length > 0 && sign * compareUtf8(rest.at(-1) as string, key) < 0) yield* next();
-      if (rest.at(-1) === key) yield* next();
+      while (isSavedKeyBefore(key)) yield* takeSaved();
+      if (savedKeys[next] === key) yield* takeSaved();
       else yield cell;
     }
-    while (rest.length > 0) yield* next();
+    while (next < savedKeys.length) yield* takeSaved();
   }
 
   /**

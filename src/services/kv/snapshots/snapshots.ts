@@ -1,7 +1,8 @@
-import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
+import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { ReadClock } from '../../../model/ttl.js';
+import type { VersionVector } from '../../../model/vector/version-vector.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
@@ -62,9 +63,10 @@ export class Snapshots {
         hint: 'take a new snapshot',
       });
     };
-    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, isScan = false) => {
+    const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, kind?: 'scan') => {
       const bucket = getBucket(name);
-      const building = (isScan || bucket.policy.storesMembers) && this.#source.whenOrdered(bucket.name);
+      const needsKeyOrder = kind === 'scan' || bucket.policy.storesMembers;
+      const building = needsKeyOrder ? this.#source.whenOrdered(bucket.name) : undefined;
       if (!building) return read(bucket);
       const result = building.then(() => read(getBucket(name)));
       delayedReads = Promise.allSettled([delayedReads, result]);
@@ -72,18 +74,13 @@ export class Snapshots {
     };
     const view = new SnapshotView(() => this.#source.view());
     const at = this.#source.now();
-    const vectors = new Map(
-      [...readErrors.keys()].map((name) => [name, this.#source.bucket(name).vector.clone()]),
-    );
+    const frozenClock = Object.assign(() => at, { liveHosts: new Set(this.#source.now.liveHosts) });
+    const vectors = new Map<string, VersionVector>();
+    for (const name of readErrors.keys()) vectors.set(name, this.#source.bucket(name).vector.clone());
     const checkRenewal: RenewalCheck = (bucket, cell) =>
       this.#source.checkRenewal(bucket, cell, vectors.get(bucket.name));
-    const reader = new Reader(
-      view,
-      Object.assign(() => at, { liveHosts: new Set(this.#source.now.liveHosts) }),
-      (bucket) => bucket && readErrors.get(bucket),
-      undefined,
-      checkRenewal,
-    );
+    const findReadError = (bucket?: BucketName): RumeurError | undefined => bucket && readErrors.get(bucket);
+    const reader = new Reader(view, frozenClock, findReadError, undefined, checkRenewal);
     // All reads of a snapshot must agree, so a read of one key needs the check too.
     const runForKey = <T>(name: string, key: string, read: (bucket: BucketState) => MaybePromise<T>) =>
       run(name, (bucket) => {
@@ -101,9 +98,12 @@ export class Snapshots {
           ),
         entry: (name, key) => runForKey(name, key, (bucket) => reader.entry(bucket, key)),
         members: (name, key, range) => run(name, (bucket) => reader.members(bucket, key, range)),
-        scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), true),
+        scan: (name, range) => run(name, (bucket) => reader.scan(bucket, range), 'scan'),
       },
-      end: () => void andThen(delayedReads, () => this.#open.delete(view)),
+      end: () => {
+        if (delayedReads) void delayedReads.then(() => this.#open.delete(view));
+        else this.#open.delete(view);
+      },
     };
   }
 

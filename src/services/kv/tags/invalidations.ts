@@ -4,7 +4,7 @@ import type { BucketName } from '../../../model/base/ids.js';
 import { findLargest, type TableRegistry } from '../../../model/base/table-size-metrics.js';
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
-import { createStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
+import { createStamp, maxStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
 import type { ChangeList, CellUpdate, LogEvent } from '../../../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
@@ -90,6 +90,11 @@ interface IndexSlot {
   readonly createdAt: number;
 }
 
+function needsRebuild(slot: IndexSlot, view: StoreView, now: number): boolean {
+  if (slot.view !== view) return true;
+  return slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS;
+}
+
 /**
  * Invalidates values by tag, prefix or pattern. It deletes the matching values on this peer, and stores a
  * rule in the bucket. For one minute, every holder with that rule deletes the older matching writes that it
@@ -142,7 +147,8 @@ export class Invalidations {
    * @throws RumeurError `RATE_LIMITED`, synchronously
    */
   addRule(caller: string, bucket: BucketName, filter: InvalidateFilter): Promise<unknown> {
-    const rule = this.#rules.add(hashText(caller), bucket, filter, createStamp(this.readClock()));
+    const before = createStamp(this.readClock());
+    const rule = this.#rules.add(hashText(caller), bucket, filter, before);
     return this.#store.write(bucket, [toRuleOp(rule)]);
   }
 
@@ -163,7 +169,9 @@ export class Invalidations {
 
   /** Returns the time of a new rule, in whole milliseconds. No later local write has an earlier timestamp. */
   readClock(): number {
-    return Math.min(Math.floor(this.#store.now()), stampMillis(this.#store.engine.peekStamp()));
+    const wallMs = Math.floor(this.#store.now());
+    const nextWriteMs = stampMillis(this.#store.engine.peekStamp());
+    return Math.min(wallMs, nextWriteMs);
   }
 
   /**
@@ -173,9 +181,11 @@ export class Invalidations {
    */
   mayBeInvalidatedSince(bucket: BucketName, key: string, tags: readonly string[], time: number): boolean {
     this.#loadRules();
-    const hasObserved = time >= (this.#observedSince.get(bucket) ?? Infinity);
+    const observedSince = this.#observedSince.get(bucket);
+    const hasObserved = observedSince !== undefined && time >= observedSince;
     // A rule may have expired before this peer started, or before it got its copy.
     if (!hasObserved && this.readClock() - time >= RULE_LIFETIME_MS) return true;
+    // A rule applies only to earlier timestamps, and one from the same millisecond must count.
     return this.#rules.mayHaveApplied(bucket, key, tags, createStamp(time - 1));
   }
 
@@ -194,14 +204,15 @@ export class Invalidations {
   adoptRule(bucket: BucketName, entry: Entry): void {
     const rule = parseRule(bucket, entry);
     if (!rule) return;
-    if (this.#rules.adopt(rule)) this.#applyLater(rule);
+    const isIndexed = this.#rules.adopt(rule);
+    if (isIndexed) this.#applyLater(rule);
     else this.#addOverflow(rule);
   }
 
   #addOverflow({ bucket, before }: InvalidationRule): void {
     const earlier = this.#findOverflow(bucket);
     this.#overflows.set(bucket, {
-      before: earlier && earlier.before > before ? earlier.before : before,
+      before: earlier ? maxStamp(earlier.before, before) : before,
       expiresAt: performance.now() + RULE_LIFETIME_MS,
       isPending: true,
     });
@@ -238,7 +249,8 @@ export class Invalidations {
 
   #schedule(bucket: BucketName): void {
     if (this.#scheduled.has(bucket) || this.#store.engine.closedError) return;
-    if (this.#rules.getPending(bucket).size === 0 && !this.#findOverflow(bucket)?.isPending) return;
+    const hasWork = this.#rules.getPending(bucket).size > 0 || this.#findOverflow(bucket)?.isPending;
+    if (!hasWork) return;
     this.#scheduled.add(bucket);
     setTimeout(() => void this.#applyPending(bucket), APPLY_DELAY_MS).unref();
   }
@@ -300,18 +312,19 @@ export class Invalidations {
   ): Promise<number> {
     const isOlder = (entry: Entry): boolean => before === undefined || getVersion(entry).stamp < before;
     const { tag } = filter;
-    // In a leader bucket, make the delete conditional on the key still having the tag. Another write to the
-    // key may reach the leader before this delete.
-    const toOp = (entry: Entry): WriteOp =>
-      hasLeader
-        ? { key: entry.key, value: null, ...(tag !== undefined && { ifTag: tag }) }
-        : { key: entry.key, invalidates: getVersionToInvalidate(entry) };
+    const toOp = (entry: Entry): WriteOp => {
+      const { key } = entry;
+      if (!hasLeader) return { key, invalidates: getVersionToInvalidate(entry) };
+      if (tag === undefined) return { key, value: null };
+      // Another write may reach the leader first, so the delete requires that the key still has the tag.
+      return { key, value: null, ifTag: tag };
+    };
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter)) {
       await this.#waitForPendingWrites();
       const ops = this.#select(bucket, keys, filter).filter(isOlder).map(toOp);
-      const results =
-        ops.length === 0 ? [] : await writeInParts(ops, (part) => this.#store.write(bucket, part));
+      if (ops.length === 0) continue;
+      const results = await writeInParts(ops, (part) => this.#store.write(bucket, part));
       count += results.filter(({ found, version }) => found && version !== undefined).length;
     }
     return count;
@@ -321,9 +334,9 @@ export class Invalidations {
   async count(bucket: BucketName, filter: InvalidateFilter): Promise<number> {
     let count = 0;
     for await (const keys of this.#findCandidates(bucket, filter)) {
-      count += this.#select(bucket, keys, filter).filter(
-        (entry) => hasValue(entry) && getExpiry(entry) > this.#store.now(),
-      ).length;
+      for (const entry of this.#select(bucket, keys, filter)) {
+        if (hasValue(entry) && getExpiry(entry) > this.#store.now()) count++;
+      }
     }
     return count;
   }
@@ -335,10 +348,14 @@ export class Invalidations {
   #select(bucket: BucketName, keys: readonly string[], filter: InvalidateFilter): Entry[] {
     const view = this.#store.view(bucket);
     const selects = buildSelector(filter);
-    return keys.flatMap((key) => {
+    const selected: Entry[] = [];
+    for (const key of keys) {
       const cell = view.get(bucket, key);
-      return cell[0] && isDeletable(cell[0]) && selects(key, getTags(cell)) ? [cell[0]] : [];
-    });
+      const [current] = cell;
+      if (!current || !isDeletable(current)) continue;
+      if (selects(key, getTags(cell))) selected.push(current);
+    }
+    return selected;
   }
 
   /**
@@ -346,7 +363,11 @@ export class Invalidations {
    * is ordered after those writes. This guarantee lasts until the caller next yields to the event loop.
    */
   async #waitForPendingWrites(): Promise<void> {
-    for (let handled = this.#store.whenApplied(); handled; handled = this.#store.whenApplied()) await handled;
+    for (;;) {
+      const applied = this.#store.whenApplied();
+      if (!applied) return;
+      await applied;
+    }
   }
 
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
@@ -364,12 +385,14 @@ export class Invalidations {
       keysOnly: true,
       withExpired: true,
     };
-    for (let after: string | undefined, more = true; more; more = after !== undefined) {
-      const page = await this.#store.scan(bucket, after === undefined ? range : { ...range, after });
+    let after: string | undefined;
+    do {
+      const rest = after === undefined ? range : { ...range, after };
+      const page = await this.#store.scan(bucket, rest);
       yield page.rows.map(({ key }) => key);
-      ({ after } = page);
+      after = page.after;
       await nextTurn();
-    }
+    } while (after !== undefined);
   }
 
   /**
@@ -381,9 +404,10 @@ export class Invalidations {
     const view = this.#store.view(bucket);
     const now = performance.now();
     let slot = this.#indexes.get(bucket);
-    if (slot?.view !== view || (slot.index.hasOverflowed && now - slot.createdAt > REINDEX_AFTER_MS)) {
+    if (!slot || needsRebuild(slot, view, now)) {
       const index = new TagIndex();
-      slot = { index, view, createdAt: now, loaded: index.load(() => this.#store.view(bucket), bucket) };
+      const loaded = index.load(() => this.#store.view(bucket), bucket);
+      slot = { index, view, createdAt: now, loaded };
       this.#indexes.set(bucket, slot);
     }
     try {
@@ -410,19 +434,24 @@ export class Invalidations {
 
   recordChanges(list: ChangeList): void {
     this.#loadRules();
-    if (this.#indexes.has(list.bucket) || (list.from && this.#mayHaveRules(list.bucket))) {
+    const mayMatchRule = list.from && this.#mayHaveRules(list.bucket);
+    if (mayMatchRule || this.#indexes.has(list.bucket)) {
       for (const change of list.changes) this.recordChange(change);
     }
   }
 
-  recordChange({ bucket, entry: { key }, before, cell, from }: CellUpdate): void {
+  recordChange({ bucket, entry, before, cell, from }: CellUpdate): void {
+    const { key } = entry;
     this.#indexes.get(bucket)?.index.update(key, before, cell);
+    // Rules apply only to the writes that arrive from other peers.
+    if (!from || !this.#mayHaveRules(bucket)) return;
     const [current] = cell;
-    if (!from || !current || !isDeletable(current) || !this.#mayHaveRules(bucket)) return;
+    if (!current || !isDeletable(current)) return;
     const version = getVersionToInvalidate(current);
     const overflow = this.#findOverflow(bucket);
     if (overflow && version.stamp < overflow.before) this.#applyOverflowLater(bucket);
     const rule = this.#rules.find(bucket, key, getTags(cell), version.stamp);
-    if (rule) this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => this.#applyLater(rule));
+    if (!rule) return;
+    this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => this.#applyLater(rule));
   }
 }

@@ -3,7 +3,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import type { BucketName } from '../../../model/base/ids.js';
-import { createStamp, type Stamp } from '../../../model/timestamp.js';
+import { createStamp, maxStamp, type Stamp } from '../../../model/timestamp.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import { PrefixIndex } from '../../../model/base/prefix-index.js';
 import { type InvalidateFilter, createMatcher, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
@@ -40,10 +40,13 @@ export type Selector = (key: string, tags: readonly string[]) => boolean;
 
 export function buildSelector({ tag, prefix = '', pattern = '*', from = '', to }: RuleFilter): Selector {
   const matches = createMatcher(pattern);
-  const isInRange = (key: string): boolean =>
-    compareUtf8(key, from) >= 0 && (to === undefined || compareUtf8(key, to) < 0);
-  return (key, tags) =>
-    key.startsWith(prefix) && isInRange(key) && matches(key) && (tag === undefined || tags.includes(tag));
+  return (key, tags) => {
+    if (!key.startsWith(prefix)) return false;
+    if (compareUtf8(key, from) < 0) return false;
+    if (to !== undefined && compareUtf8(key, to) >= 0) return false;
+    if (!matches(key)) return false;
+    return tag === undefined || tags.includes(tag);
+  };
 }
 
 export interface InvalidationRule {
@@ -60,7 +63,8 @@ export const toRuleId = (caller: string, bucket: BucketName, filter: RuleFilter)
   JSON.stringify([caller, bucket, filter.tag, filter.prefix, filter.pattern, filter.from, filter.to]);
 
 function measureRule(id: string, filter: RuleFilter): number {
-  return (RULE_OVERHEAD_BYTES + id.length) * (needsMatching(filter) ? MATCHING_FACTOR : 1);
+  const bytes = RULE_OVERHEAD_BYTES + id.length;
+  return needsMatching(filter) ? bytes * MATCHING_FACTOR : bytes;
 }
 
 interface Rule extends InvalidationRule {
@@ -103,7 +107,8 @@ export class InvalidationRules {
 
   /** A random id that changes whenever a rule arrives, or the rules of a bucket are forgotten. */
   get revision(): string {
-    return (this.#revision ??= nanoid());
+    this.#revision ??= nanoid();
+    return this.#revision;
   }
 
   get isEmpty(): boolean {
@@ -156,8 +161,8 @@ export class InvalidationRules {
    * @throws RumeurError `RATE_LIMITED`
    */
   reserve(caller: string, bucket: BucketName, filter: RuleFilter): void {
-    const same = this.#rules.get(toRuleId(caller, bucket, filter));
-    const wasPending = same !== undefined && this.getPending(bucket).has(same);
+    const existing = this.#rules.get(toRuleId(caller, bucket, filter));
+    const wasPending = existing !== undefined && this.getPending(bucket).has(existing);
     const rule = this.add(caller, bucket, filter, createStamp(0));
     if (wasPending) this.getPending(bucket).add(rule);
   }
@@ -183,8 +188,8 @@ export class InvalidationRules {
     this.#revision = undefined;
     const id = toRuleId(caller, bucket, filter);
     const bytes = measureRule(id, filter);
-    const same = this.#rules.get(id);
-    if (same) this.#remove(same);
+    const existing = this.#rules.get(id);
+    if (existing) this.#remove(existing);
     const tables = getOrCreate(this.#tables, bucket, () => ({
       byTag: new PrefixIndex<Rule>(),
       byKey: new PrefixIndex<Rule>(),
@@ -195,11 +200,11 @@ export class InvalidationRules {
       bucket,
       filter,
       bytes,
-      account: same?.account ?? account,
+      account: existing?.account ?? account,
       table: filter.tag === undefined ? tables.byKey : tables.byTag,
       prefix: filter.tag ?? getCommonPrefix(filter),
       selects: buildSelector(filter),
-      before: same && same.before > before ? same.before : before,
+      before: existing ? maxStamp(existing.before, before) : before,
       expiresAt: this.#clock() + RULE_LIFETIME_MS,
     };
     this.#rules.set(id, rule);
@@ -223,7 +228,9 @@ export class InvalidationRules {
     const tables = this.#tables.get(bucket);
     if (!tables) return undefined;
     this.#dropExpired();
-    for (const candidates of [tables.byKey.match(key), ...tags.map((tag) => tables.byTag.match(tag))]) {
+    const byKey = tables.byKey.match(key);
+    const byTags = tags.map((tag) => tables.byTag.match(tag));
+    for (const candidates of [byKey, ...byTags]) {
       for (const rule of candidates) {
         if (stamp < rule.before && rule.selects(key, tags)) return rule;
       }
@@ -246,8 +253,10 @@ export class InvalidationRules {
   /** Removes the rules of a bucket. */
   forget(bucket: BucketName): void {
     this.#revision = undefined;
-    for (const table of Object.values(this.#tables.get(bucket) ?? {})) {
-      for (const rule of table.all()) this.#remove(rule);
+    const tables = this.#tables.get(bucket);
+    if (tables) {
+      for (const rule of tables.byTag.all()) this.#remove(rule);
+      for (const rule of tables.byKey.all()) this.#remove(rule);
     }
     this.#tables.delete(bucket);
     this.#pending.delete(bucket);
@@ -278,7 +287,10 @@ export class InvalidationRules {
 function needsMatching({ tag, prefix, pattern, from, to }: RuleFilter): boolean {
   if (from !== undefined || to !== undefined) return true;
   const conditions = [tag, prefix, pattern].filter((condition) => condition !== undefined);
-  return conditions.length > 1 || (pattern?.slice(0, -1).includes('*') ?? false);
+  if (conditions.length > 1) return true;
+  if (pattern === undefined) return false;
+  // A pattern whose only star comes last is a prefix.
+  return pattern.slice(0, -1).includes('*');
 }
 
 const createRuleLimitError = (): RumeurError =>

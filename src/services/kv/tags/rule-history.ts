@@ -39,9 +39,9 @@ export class RuleHistory {
   }
 
   add(rule: PastRule): void {
-    const same = this.#rules.get(rule.id);
-    if (same && same.before >= rule.before) return;
-    if (same) this.#remove(same);
+    const existing = this.#rules.get(rule.id);
+    if (existing && existing.before >= rule.before) return;
+    if (existing) this.#remove(existing);
     const history = this.#getHistory(rule.bucket);
     if (rule.before > history.latest) history.latest = rule.before;
     history.rules.add(rule);
@@ -64,7 +64,9 @@ export class RuleHistory {
 
   /** Removes all traces of a dropped copy. */
   forget(bucket: BucketName): void {
-    for (const rule of this.#buckets.get(bucket)?.rules ?? []) this.#remove(rule);
+    const history = this.#buckets.get(bucket);
+    if (!history) return;
+    for (const rule of history.rules) this.#remove(rule);
     this.#buckets.delete(bucket);
   }
 

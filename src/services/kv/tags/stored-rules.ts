@@ -42,6 +42,6 @@ export function parseRule(bucket: BucketName, entry: Entry): InvalidationRule | 
   const invalidatedAt = getExpiry(entry) - RULE_LIFETIME_MS;
   if (invalidatedAt < 0 || invalidatedAt === Infinity) return undefined;
   // A peer that has the entry writes above its timestamp, so the rule never applies to those writes.
-  const before = createStamp(Math.min(invalidatedAt, stampMillis(entry.stamp)));
-  return { ...stored, bucket, before };
+  const beforeMs = Math.min(invalidatedAt, stampMillis(entry.stamp));
+  return { ...stored, bucket, before: createStamp(beforeMs) };
 }

@@ -3,6 +3,7 @@ import { withoutShadowed } from '../../../model/renewals-and-invalidations.js';
 import { copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
+import type { IndexRange } from '../../../model/key-range.js';
 import { processHeap } from '../../../runtime/js-heap.js';
 import type { StoreView } from '../../../replica/state/store-interface.js';
 
@@ -14,7 +15,10 @@ const PAIR_OVERHEAD_BYTES = 200;
 /** The limit for the index of one bucket: a sixteenth of the heap. */
 export const MAX_TAG_INDEX_BYTES = Math.floor(processHeap.maxBytes / 16);
 
-export const getTags = (cell: Cell): readonly string[] => withoutShadowed(cell)[0]?.meta?.tags ?? [];
+export function getTags(cell: Cell): readonly string[] {
+  const current = withoutShadowed(cell)[0];
+  return current?.meta?.tags ?? [];
+}
 
 /**
  * Maps the tags of one bucket to the keys that have them.
@@ -41,18 +45,25 @@ export class TagIndex {
    * @throws if the store cannot be read
    */
   async load(view: () => StoreView, bucket: BucketName): Promise<void> {
-    for (let after: string | undefined, more = true; more && !this.hasOverflowed;) {
-      more = false;
-      let left = KEYS_PER_TURN;
-      for (const cell of view().cells(bucket, after === undefined ? {} : { after })) {
-        after = getCellKey(cell);
-        this.update(after, [], cell);
-        if (--left > 0) continue;
-        more = true;
-        break;
-      }
+    let range: IndexRange = {};
+    while (!this.hasOverflowed) {
+      const after = this.#loadBatch(view().cells(bucket, range));
       await nextTurn();
+      if (after === undefined) return;
+      range = { after };
     }
+  }
+
+  /** Returns the key to resume after, or `undefined` if no cells remain. */
+  #loadBatch(cells: Iterable<Cell>): string | undefined {
+    let count = 0;
+    for (const cell of cells) {
+      const key = getCellKey(cell);
+      this.update(key, [], cell);
+      count++;
+      if (count === KEYS_PER_TURN) return key;
+    }
+    return undefined;
   }
 
   update(key: string, before: Cell, after: Cell): void {
@@ -66,7 +77,9 @@ export class TagIndex {
 
   /** Returns the keys that have the tag, or `undefined` if the index has overflowed. */
   findKeys(tag: string): string[] | undefined {
-    return this.#keysByTag && [...(this.#keysByTag.get(tag) ?? [])];
+    if (!this.#keysByTag) return undefined;
+    const keys = this.#keysByTag.get(tag) ?? [];
+    return [...keys];
   }
 
   #add(tag: string, key: string): void {
@@ -83,7 +96,8 @@ export class TagIndex {
 
   #remove(tag: string, key: string): void {
     const keys = this.#keysByTag?.get(tag);
-    if (!keys?.delete(key)) return;
+    if (!keys?.has(key)) return;
+    keys.delete(key);
     if (keys.size === 0) this.#keysByTag?.delete(tag);
     this.bytes -= measurePair(tag, key);
   }

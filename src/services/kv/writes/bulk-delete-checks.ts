@@ -33,7 +33,9 @@ function findProblem(selectors: Readonly<Record<string, string | undefined>>): s
   const empty = names.find((name) => selectors[name] === '');
   if (empty !== undefined) return `'${empty}' must not be empty`;
   // Reject a bare `*`, which a shell produces from "$PREFIX*" when PREFIX is unset.
-  return /^\*+$/.test(selectors['pattern'] ?? '') ? 'the pattern matches every key' : undefined;
+  const { pattern = '' } = selectors;
+  const hasOnlyStars = /^\*+$/.test(pattern);
+  return hasOnlyStars ? 'the pattern matches every key' : undefined;
 }
 
 /**
@@ -50,8 +52,12 @@ function parseInvalidateFilter(
   // incoming writes.
   if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
   if (pattern !== undefined) checkKeyPart(pattern, 'the pattern');
-  const filter = { ...(tag && { tag }), ...(prefix && { prefix }), ...(pattern && { pattern }) };
-  return Object.keys(filter).length === 0 ? { prefix: '' } : filter;
+  if (!tag && !prefix && !pattern) return { prefix: '' };
+  const filter: { tag?: string; prefix?: string; pattern?: string } = {};
+  if (tag) filter.tag = tag;
+  if (prefix) filter.prefix = prefix;
+  if (pattern) filter.pattern = pattern;
+  return filter;
 }
 
 /**

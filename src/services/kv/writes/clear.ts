@@ -44,13 +44,17 @@ export async function clearRange(
       withExpired: !dryRun,
     });
     const ops = page.rows.map(({ key }) => ({ key, value: null }));
-    if (dryRun) count += ops.length;
-    // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
-    // empty write waits until those deletes are flushed.
-    else count += (await writeInParts(ops, write)).filter(({ found }) => found).length;
-    ({ after } = page);
+    if (dryRun) {
+      count += ops.length;
+    } else {
+      // Write even if `ops` is empty. Earlier deletes may have removed the keys but may not be on disk yet. An
+      // empty write waits until those deletes are flushed.
+      const results = await writeInParts(ops, write);
+      count += results.filter(({ found }) => found).length;
+    }
+    after = page.after;
     await nextTurn();
-  } while (after !== undefined && signal?.aborted !== true);
+  } while (after !== undefined && !signal?.aborted);
   // Every holder applies the rule, so an aborted call must not add it.
   if (after === undefined) await addRule?.();
   return count;

@@ -56,7 +56,11 @@ export class LoadLeases {
     await this.#engine.whenApplied();
     // An earlier invalidation in the same millisecond would end the lease.
     const isInvalidated = this.#isInvalidatedSince(bucket, key, tags, this.#readClock());
-    const isClockFrozen = isInvalidated && !(await this.#waitForTick());
+    let isClockFrozen = false;
+    if (isInvalidated) {
+      const hasTicked = await this.#waitForTick();
+      isClockFrozen = !hasTicked;
+    }
     const stamp = stampToText(this.#engine.peekStamp());
     const forgotten = bucket.removals.forgotten.dots.count();
     const lease = `${this.#readClock()}.${stamp}.${forgotten}.${parseStoredName(bucket.name).id}`;
@@ -91,7 +95,8 @@ export class LoadLeases {
     if (!bucket.policy.hasAmendments) return ifAbsent;
     // With an unchanged revision, every known invalidation preceded the load.
     const isUnchanged = revision !== undefined && revision === this.#invalidations.readRevision();
-    if (!isUnchanged && this.#isInvalidatedSince(bucket, op.key, op.tags ?? [], Number(time))) {
+    const { key, tags = [] } = op;
+    if (!isUnchanged && this.#isInvalidatedSince(bucket, key, tags, Number(time))) {
       throw createLeaseError(op.key);
     }
     return { ...ifAbsent, load: { stamp, forgottenRemovals: Number(forgotten) } };
@@ -118,7 +123,9 @@ export class LoadLeases {
       ifVersion: null,
       expiresAt: this.#engine.now() - PLACEHOLDER_AGE_MS,
     };
-    const [running, ...runningTags] = this.#reads.reader.cell(bucket, key)[0]?.meta?.tags ?? [];
+    const [current] = this.#reads.reader.cell(bucket, key);
+    // The first tag of a placeholder is the lease of the running load.
+    const [running, ...runningTags] = current?.meta?.tags ?? [];
     const lease = PLACEHOLDER_TAG + nanoid();
     try {
       // Overlapping loads share a lease. Otherwise each would end the previous one, and none might be stored.

@@ -21,9 +21,11 @@ export async function writeInParts<Op, Result>(
   try {
     return await write(ops);
   } catch (error) {
-    if (ops.length < 2 || !SIZE_ERRORS.includes(toRumeurError(error).code)) throw error;
+    const isTooLarge = SIZE_ERRORS.includes(toRumeurError(error).code);
+    if (!isTooLarge || ops.length < 2) throw error;
     const half = Math.ceil(ops.length / 2);
     const first = await writeInParts(ops.slice(0, half), write);
-    return [...first, ...(await writeInParts(ops.slice(half), write))];
+    const second = await writeInParts(ops.slice(half), write);
+    return [...first, ...second];
   }
 }

@@ -26,7 +26,7 @@ export interface QuorumOutcome {
   /** The holders that have not confirmed the write. Empty if the quorum was reached. */
   readonly missing: readonly PeerRef[];
   /** Whether this peer has the role `member`, and so may not evict a missing peer. */
-  readonly isMember?: boolean;
+  readonly hasMemberRole?: boolean;
   /** Set if a quorum of zones was not reached: the zones that have confirmed, and those of all holders. */
   readonly zones?: { readonly confirmed: readonly string[]; readonly all: readonly string[] };
 }
@@ -88,16 +88,19 @@ export async function awaitBatchQuorum<W extends Versioned>(
   const policy = source.policy(bucket);
   // In a leader bucket, the leader's reply already satisfies `acks: 1` and `acks: 'majority'`, so no further
   // confirmation is needed.
-  if ((acks === 1 || acks === 'majority') && policy.usesConsensus) {
+  const isImpliedByLeader = acks === 1 || acks === 'majority';
+  if (policy.usesConsensus && isImpliedByLeader) {
     if (ops.length === 0) await source.readBarrier(bucket, []);
     return written;
   }
   const dots = written.flatMap(({ version }) => version ?? []);
   // Deleting a set writes one entry per set member, but the write result contains only the version of the
   // last entry. For a set, therefore, wait for all entries of the key.
-  const keys = ops.flatMap(({ key }, i) =>
-    policy.storesMembers || written[i]?.version === undefined ? key : [],
-  );
+  const keys: string[] = [];
+  for (const [i, { key }] of ops.entries()) {
+    const wroteNothing = written[i]?.version === undefined;
+    if (policy.storesMembers || wroteNothing) keys.push(key);
+  }
   const confirmation = await source
     .confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs)
     .catch((thrown: unknown) => {
@@ -109,32 +112,40 @@ export async function awaitBatchQuorum<W extends Versioned>(
       });
     });
   if (confirmation.isReached) return written.map((result) => ({ ...result, ackedBy: confirmation.holders }));
-  throw buildQuorumError(
-    confirmation,
-    timeoutMs,
-    written.find(({ version }) => version !== undefined),
-  );
+  const firstWrite = written.find(({ version }) => version !== undefined);
+  throw buildQuorumError(confirmation, timeoutMs, firstWrite);
+}
+
+const formatNames = (names: readonly string[]): string => names.join(', ') || 'none';
+
+function describeProgress({ holders, members, zones }: QuorumOutcome): string {
+  if (zones) {
+    const { confirmed, all } = zones;
+    return `${confirmed.length} of the bucket's ${all.length} zones have the write on disk: ${formatNames(confirmed)}`;
+  }
+  const names = holders.map(({ id, name }) => name ?? id);
+  return `${holders.length} of ${members} peers have the write on disk: ${formatNames(names)}`;
+}
+
+function describeMissingPeers({ missing, hasMemberRole }: QuorumOutcome): string {
+  if (missing.length === 0) return 'Run `rumeur <config> status` to list the peers';
+  const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
+  let advice = 'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
+  if (hasMemberRole) advice += ' at an admin peer, because a `member` cannot evict';
+  return `No confirmation from ${listed.join(', ')}. ${advice}`;
 }
 
 function buildQuorumError(
-  { holders, members, missing, zones, isMember }: QuorumOutcome,
+  outcome: QuorumOutcome,
   timeoutMs: number,
   first: Versioned | undefined,
 ): RumeurError {
-  const names = holders.map(({ id, name }) => name ?? id).join(', ');
-  const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
-  const advice =
-    listed.length === 0
-      ? 'Run `rumeur <config> status` to list the peers'
-      : `No confirmation from ${listed.join(', ')}. ` +
-        'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`' +
-        (isMember ? ' at an admin peer, because a `member` cannot evict' : '');
-  const progress = zones
-    ? `${zones.confirmed.length} of the bucket's ${zones.all.length} zones have the write on disk: ${zones.confirmed.join(', ') || 'none'}`
-    : `${holders.length} of ${members} peers have the write on disk: ${names || 'none'}`;
-  const zoneAdvice = zones && `The \`zone\` labels of the holders are: ${zones.all.join(', ') || 'none'}. `;
-  return new RumeurError('QUORUM_NOT_REACHED', `after ${timeoutMs} ms, only ${progress}`, {
-    hint: `the write is applied at this peer and keeps replicating: do not repeat it. ${zoneAdvice ?? ''}${advice}`,
+  const { holders, zones } = outcome;
+  const hints = ['the write is applied at this peer and keeps replicating: do not repeat it'];
+  if (zones) hints.push(`The \`zone\` labels of the holders are: ${formatNames(zones.all)}`);
+  hints.push(describeMissingPeers(outcome));
+  return new RumeurError('QUORUM_NOT_REACHED', `after ${timeoutMs} ms, only ${describeProgress(outcome)}`, {
+    hint: hints.join('. '),
     details: {
       ...(first && { version: first.version, timestamp: first.timestamp }),
       ackedBy: holders,
@@ -144,7 +155,7 @@ function buildQuorumError(
 }
 
 /** The scan of a set yields to the event loop after this many members. */
-const MAX_MEMBERS_PER_TURN = 1_000;
+const MAX_SET_MEMBERS_PER_TURN = 1_000;
 
 /**
  * Returns the writes that a quorum must have on disk: the new writes, and all existing entries of
@@ -183,9 +194,10 @@ async function collectSetDots(reader: Reader, bucket: BucketState, key: string):
         spans.set(writerId, [Math.min(low, seq), Math.max(high, seq)]);
       }
       after = member;
-      if (++count === MAX_MEMBERS_PER_TURN) break;
+      count++;
+      if (count === MAX_SET_MEMBERS_PER_TURN) break;
     }
-    if (count < MAX_MEMBERS_PER_TURN) return new VersionVector(spans).intersect(bucket.vector);
+    if (count < MAX_SET_MEMBERS_PER_TURN) return new VersionVector(spans).intersect(bucket.vector);
     await nextTurn();
   }
 }
