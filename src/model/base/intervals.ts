@@ -15,8 +15,8 @@ export const highest = (set: Intervals): number => set[set.length - 1] ?? 0;
 export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as number) : 0);
 
 export function equal(a: Intervals, b: Intervals): boolean {
-  if (a.length !== b.length) return false;
-  return a === b || a.every((bound, i) => bound === b[i]);
+  if (a === b) return true;
+  return a.length === b.length && a.every((bound, i) => bound === b[i]);
 }
 
 export function count(set: Intervals): number {

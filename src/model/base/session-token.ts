@@ -19,9 +19,6 @@ import { fnv1a } from './hashes.js';
 import type { WriterId } from './ids.js';
 import { type Intervals, isIntervals, NO_INTERVALS, subtract, union } from './intervals.js';
 
-/** The base of the numbers in a token. */
-const RADIX = 36;
-
 /** The token of a session that has seen nothing. */
 export const NEW_SESSION_TOKEN = 'new';
 /** The maximum length of a token in a cookie or an HTTP header, in ASCII characters. */
@@ -38,8 +35,6 @@ export const ALL_WRITERS = '_____' as WriterId;
 export const PRUNED_MARK = '~';
 /** A short id has 30 random bits. `ROW` and `listWitnesses` repeat this number. */
 const SHORT_ID_LENGTH = 5;
-/** Replaces witnesses that do not fit. It never answers, so the calls of the session fail by name. */
-const UNKNOWN_WITNESS = '-----';
 
 /** Some writes of one writer in one bucket. */
 export interface SessionRow {
@@ -95,12 +90,12 @@ export const toRowKey = ({ bucket, writerId }: SessionRow): string => `${bucket}
 /** Returns the 32-bit FNV-1a hash of a text, in base 36. */
 export function hashText(text: string): string {
   const unsignedHash = fnv1a(text) >>> 0;
-  return unsignedHash.toString(RADIX);
+  return unsignedHash.toString(36);
 }
 
 export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): string {
   let text = shards ? `!${bucket}~${shards}.${writerId}` : `!${bucket}.${writerId}`;
-  for (const bound of seqs) text += `.${bound.toString(RADIX)}`;
+  for (const bound of seqs) text += `.${bound.toString(36)}`;
   return text;
 }
 
@@ -113,9 +108,12 @@ export function formatSession({ cluster }: SessionHeader, rows: readonly Session
 
 /** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
+  const radix = 36;
+  // Replaces witnesses that do not fit. It never answers, so the calls of the session fail by name.
+  const unknownWitness = '-----';
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;
-  const id = parseInt(hashText(token), RADIX) + 1;
+  const id = parseInt(hashText(token), radix) + 1;
   const seqs = [id, id];
   // Shorten the rows of shards first, so that an unreachable writer delays only its own buckets.
   const withoutShards = rows.map((row) => {
@@ -123,14 +121,14 @@ export function formatWithin(header: SessionHeader, rows: readonly SessionRow[],
     // `name@id.shard` becomes `name@*`.
     return createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs);
   });
-  const mergedRows = addRows(NEW_SESSION, withoutShards).rows;
-  token = formatSession(header, [...mergedRows.values()]);
+  const mergedRows = [...addRows(NEW_SESSION, withoutShards).rows.values()];
+  token = formatSession(header, mergedRows);
   if (token.length <= MAX_TOKEN_LENGTH) return token;
   // Then replace the rows of all buckets by one.
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
   token = formatSession(header, [...rows.filter(isPruned), createCoarseRow(ALL_BUCKETS, writers, seqs)]);
   if (token.length <= MAX_TOKEN_LENGTH) return token;
-  return formatSession(header, [createCoarseRow(ALL_BUCKETS, [UNKNOWN_WITNESS], seqs)]);
+  return formatSession(header, [createCoarseRow(ALL_BUCKETS, [unknownWitness], seqs)]);
 }
 
 /** Returns the token of a whole session, by default for a cookie or a header. */
@@ -153,6 +151,7 @@ export function parseSession(token: unknown = NEW_SESSION_TOKEN): Session {
 }
 
 function parseText(token: string): Session | undefined {
+  const radix = 36;
   const end = token.lastIndexOf('!');
   const text = token.slice(0, end);
   const [header = '', ...texts] = text.split('!');
@@ -163,7 +162,7 @@ function parseText(token: string): Session | undefined {
   const rows = new Map<string, SessionRow>();
   for (const rowText of texts) {
     const [, bucket = '', shards, writerId, bounds = ''] = ROW.exec(rowText) ?? [];
-    const seqs = bounds.split('.').map((bound) => parseInt(bound, RADIX));
+    const seqs = bounds.split('.').map((bound) => parseInt(bound, radix));
     if (!writerId || !isIntervals(seqs)) return undefined;
     const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs };
     rows.set(toRowKey(row), row);

@@ -140,15 +140,22 @@ export class Consensus implements Component {
   #registerTables({ tables }: ReplicaCore): void {
     this.#hasTables = true;
     // The limits apply to each group, so the largest group is reported.
-    const register = (name: string, limit: number, readSize: (group: RaftGroup) => number): void => {
-      tables.register(name, limit, () => findLargest(this.groups.values(), readSize));
-    };
-    register('leader_requests', MAX_PENDING_REQUESTS, ({ queue }) => queue.usage.count);
-    register('leader_request_bytes', MAX_PENDING_BYTES, ({ queue }) => queue.usage.bytes);
-    register('leader_reads', MAX_PENDING_REQUESTS, ({ readBarrier }) => readBarrier.waitingCount);
-    register('locks', MAX_LOCKS, ({ lockCount }) => lockCount);
-    register('transactions', MAX_PENDING_TRANSACTIONS, ({ transactionUsage }) => transactionUsage.count);
-    register('transaction_bytes', MAX_PREPARED_BYTES, ({ transactionUsage }) => transactionUsage.bytes);
+    const largest = (readSize: (group: RaftGroup) => number): number =>
+      findLargest(this.groups.values(), readSize);
+    tables.register('leader_requests', MAX_PENDING_REQUESTS, () => largest(({ queue }) => queue.usage.count));
+    tables.register('leader_request_bytes', MAX_PENDING_BYTES, () =>
+      largest(({ queue }) => queue.usage.bytes),
+    );
+    tables.register('leader_reads', MAX_PENDING_REQUESTS, () =>
+      largest(({ readBarrier }) => readBarrier.waitingCount),
+    );
+    tables.register('locks', MAX_LOCKS, () => largest(({ lockCount }) => lockCount));
+    tables.register('transactions', MAX_PENDING_TRANSACTIONS, () =>
+      largest(({ transactionUsage }) => transactionUsage.count),
+    );
+    tables.register('transaction_bytes', MAX_PREPARED_BYTES, () =>
+      largest(({ transactionUsage }) => transactionUsage.bytes),
+    );
   }
 
   /** Returns the group of a bucket, and makes it advance at the end of this turn. */

@@ -93,17 +93,17 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   const items = [args[0]].flat();
   const usedShards = new Set(items.map((item) => findShard(getItemKey(item), shards)));
   return selected.filter((row) => {
-    // The row is coarse, or belongs to another definition of the bucket.
-    if (row.shards !== shards) return true;
-    const shard = Number(row.bucket.split('.')[1]);
-    return usedShards.has(shard);
+    // Such a row is coarse, or belongs to another definition of the bucket.
+    const hasOtherLayout = row.shards !== shards;
+    // The name of a shard ends with its number, after a dot.
+    return hasOtherLayout || usedShards.has(Number(row.bucket.split('.')[1]));
   });
 }
 
 /** An item is a key, a pair that starts with a key, or an object that has one. Anything else has the key `''`. */
 export function getItemKey(item: unknown): string {
   if (typeof item === 'string') return item;
-  const fields = Object(item) as Record<string, unknown>;
-  const { key = fields[0] } = fields;
+  // Index 0 is the key of a pair.
+  const { 0: pairKey, key = pairKey } = Object(item) as Record<string, unknown>;
   return typeof key === 'string' ? key : '';
 }
