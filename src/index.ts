@@ -89,4 +89,4 @@ export type { InviteResult, LastCopyWarning } from './contract/schemas/lock-and-
 export type { InviteOptions, JoinResult } from './contract/types/invitations.js';
 export type { NewToken, TokenInfo } from './contract/schemas/lock-and-admin-replies.js';
 export type { TokenOptions } from './contract/types/tokens.js';
-export type { MemoryState, MemoryStatus } from './model/heap-pressure-levels.js';
+export type { MemoryState, MemoryStatus } from './model/memory-state.js';

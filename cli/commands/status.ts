@@ -2,7 +2,7 @@ import { pc } from '../format/colors.js';
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
 import { formatLabels } from '../../src/model/placement/selectors.js';
 import type { BucketStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/heap-pressure-levels.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../src/model/memory-state.js';
 import { describeReplacedMember, isBackupOverdue } from '../../src/contract/types/health.js';
 import { type CommandModule, usageError } from '../command.js';
 import { formatDuration, formatKeyCount, formatSize } from '../format/units.js';

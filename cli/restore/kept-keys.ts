@@ -1,6 +1,6 @@
 import { findShard } from '../../src/model/base/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
-import { splitMemberKey } from '../../src/model/policies/set.js';
+import { splitSetMemberKey } from '../../src/model/policies/set.js';
 import { KeySorter } from './key-sorter.js';
 import type { RestorePlan } from './restore-plan.js';
 
@@ -46,7 +46,7 @@ export class KeptKeys {
     const shardCount = this.#shards.filter((shard) => shard.bucket === bucket).length;
     for (const { key } of records) {
       // All members of a set belong to the shard of the set's key.
-      const shardKey = policy.features.has('sets') ? splitMemberKey(key).key : key;
+      const shardKey = policy.features.has('sets') ? splitSetMemberKey(key).key : key;
       const index = firstIndex + findShard(shardKey, shardCount);
       this.#sorter.add(String.fromCharCode(index) + key);
     }

@@ -27,7 +27,7 @@ import { hasValue } from './ttl.js';
 export const EPHEMERAL_EXPIRY = 253_402_300_799_000;
 
 /** How long peers keep a release, and thus how long its owner can restore the value. */
-export const RESTORE_WINDOW_MS = 3_600_000;
+export const EPHEMERAL_RESTORE_WINDOW_MS = 3_600_000;
 
 /** Returns the owner of an ephemeral value. The checksum is tested first, because it needs no disk read. */
 export function getOwner(entry: Entry | undefined): Owner | undefined {
@@ -56,7 +56,7 @@ const FIRST_RESTORE_SEQ = 2 ** 52;
  * Returns the version by which a restore ranks. It is above the original write and its earlier restores.
  * @param now milliseconds since 1970
  */
-export const toRestoreVersion = ({ stamp, writerId }: Version, now: number): Version => ({
+export const toEphemeralRestoreVersion = ({ stamp, writerId }: Version, now: number): Version => ({
   stamp,
   writerId,
   seq: FIRST_RESTORE_SEQ + Math.floor(now),
@@ -73,7 +73,11 @@ export function lacksOriginal([current]: Cell, { stamp, writerId }: Version): bo
  * Returns the version for a restore of `cell`, or `undefined` if a user may have changed the key since.
  * @param mayBeCollected whether this peer may have collected a tombstone that deleted the value
  */
-export function rankRestore(cell: Cell, restore: Version, mayBeCollected: boolean): Version | undefined {
+export function rankEphemeralRestore(
+  cell: Cell,
+  restore: Version,
+  mayBeCollected: boolean,
+): Version | undefined {
   const [current] = cell;
   if (!current || lacksOriginal(cell, restore)) return mayBeCollected ? undefined : restore;
   const version = getVersion(current);
@@ -84,7 +88,7 @@ export function rankRestore(cell: Cell, restore: Version, mayBeCollected: boolea
   return { ...restore, seq: Math.max(restore.seq, version.seq + 1) };
 }
 
-export const createRestoreError = (key: string, reason: string): RumeurError =>
+export const createEphemeralRestoreError = (key: string, reason: string): RumeurError =>
   new RumeurError('PRECONDITION_FAILED', `cannot restore the ephemeral key '${key}': ${reason}`, {
     hint: 'if the key should exist, set it again',
     details: { key },

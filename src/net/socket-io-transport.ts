@@ -11,7 +11,7 @@ import type { LinkDirection, Transport, TransportEvents } from './transport.js';
 import { PEERS_PATH } from './url-paths.js';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
 import type { Duplex } from 'node:stream';
-import { findLargest } from '../model/base/table-size-metrics.js';
+import { findLargest } from '../model/base/table-registry.js';
 
 /** Assigns a path of an HTTP server to one transport at a time. */
 export interface LinkServer {

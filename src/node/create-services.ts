@@ -1,6 +1,6 @@
 import type { Config } from '../config/config.js';
 import { CONNECTORS_BUCKET } from '../model/base/ids.js';
-import type { TableRegistry } from '../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Engine } from '../runtime/replica-engine-interface.js';
@@ -17,7 +17,7 @@ import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import { EphemeralService } from '../services/ephemeral/ephemeral-service.js';
 import { TtlTracker } from '../services/kv/ttl-tracker.js';
 import { KvService } from '../services/kv/kv-service.js';
-import { ReadContext } from '../services/kv/reads/reader-provider.js';
+import { ReaderProvider } from '../services/kv/reads/reader-provider.js';
 import { type DecommissionStage, DecommissionState } from '../services/lifecycle/decommission-state.js';
 import { PlacementService } from '../services/placement/placement-service.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
@@ -59,7 +59,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { engine, config, wallClock, tables, security, getDispatcher } = environment;
   const ttl = new TtlTracker(engine);
   const ephemeral = new EphemeralService(engine, ttl, tables, config.gossip.evictAfterMs, wallClock);
-  const reads = new ReadContext(engine, ephemeral.clock, () => ttl.load());
+  const reads = new ReaderProvider(engine, ephemeral.clock, () => ttl.load());
   const latency = new LatencyTracker(wallClock);
   const consensus = new ConsensusService(engine, config);
   const placement = new PlacementService(engine, config);

@@ -37,7 +37,7 @@ import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
 import { getPolicy } from '../model/policies/registry.js';
 import type { Services } from '../services/services.js';
 import { LocalEngine } from '../runtime/local-engine.js';
-import { TableRegistry } from '../model/base/table-size-metrics.js';
+import { TableRegistry } from '../model/base/table-registry.js';
 import { createServices } from './create-services.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';

@@ -14,7 +14,7 @@ import { SocketAuthMiddleware } from '../server/socketio/auth-middleware.js';
 import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
 import { Tokens } from '../services/auth/tokens.js';
 import { Authenticator } from '../services/auth/authenticator.js';
-import type { TableRegistry } from '../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
 
 /** The components of a secure peer. A peer with security off never loads this module. */
 export interface SecurityModule {

@@ -7,7 +7,7 @@ import {
   TRUST_BUCKET,
 } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
-import { findLargest, TableRegistry } from '../model/base/table-size-metrics.js';
+import { findLargest, TableRegistry } from '../model/base/table-registry.js';
 import type { ConfigBucket } from '../model/placement/config-buckets.js';
 import { AddressBook } from '../protocol/address-book.js';
 import { MAX_WRITER_IDS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';

@@ -1,5 +1,5 @@
 import type { LinkId } from '../model/base/ids.js';
-import { findLargest, type TableRegistry } from '../model/base/table-size-metrics.js';
+import { findLargest, type TableRegistry } from '../model/base/table-registry.js';
 import type {
   LocalWrite,
   ReceivedMessage,

@@ -10,7 +10,7 @@ import type { ReplicaLoop } from './replica-loop.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import { VERSION } from '../model/base/package-version.js';
 import type { TrustStore } from '../model/security/trust-store.js';
-import type { MemoryStatus } from '../model/heap-pressure-levels.js';
+import type { MemoryStatus } from '../model/memory-state.js';
 
 /** One open handle to the store. */
 export interface StoreHandle {

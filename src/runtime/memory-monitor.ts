@@ -5,7 +5,7 @@ import {
   MEMORY_STATES,
   type MemoryState,
   type MemoryStatus,
-} from '../model/heap-pressure-levels.js';
+} from '../model/memory-state.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Store } from '../storage/store-types.js';
 import { type JsHeap, MIB } from './js-heap.js';

@@ -1,5 +1,5 @@
 import { RumeurError } from '../model/base/errors.js';
-import type { TableRegistry } from '../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
 import type {
   OpResult,
   ReplicaInput,

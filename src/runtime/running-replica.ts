@@ -12,7 +12,7 @@ import { type LoopOptions, ReplicaLoop } from './replica-loop.js';
 import { MemoryMonitor } from './memory-monitor.js';
 import { replaySalvage } from './replay-salvage.js';
 import type { SecureChannelProvider } from '../net/secure-channel-provider.js';
-import type { TableRegistry } from '../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
 import { MAX_BACKLOG_BYTES } from '../net/peer-link.js';
 
 type LoopHooks = Pick<

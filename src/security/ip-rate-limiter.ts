@@ -2,7 +2,7 @@ import ip from 'ipaddr.js';
 import QuickLRU from 'quick-lru';
 import { TokenBucket } from '../model/base/token-bucket.js';
 import type { Config } from '../config/config.js';
-import type { TableRegistry } from '../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../model/base/table-registry.js';
 
 /** A connection that would have to wait longer than this is closed instead. */
 const MAX_DELAY_MS = 2_000;

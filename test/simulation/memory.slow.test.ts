@@ -4,9 +4,9 @@ import { BUCKET, buildPeerUrl, World } from '../../simulator/world.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import type { BucketName } from '../../src/model/base/ids.js';
 import type { LeaderCommand } from '../../src/model/consensus/leader-command-types.js';
-import type { MemoryState } from '../../src/model/heap-pressure-levels.js';
+import type { MemoryState } from '../../src/model/memory-state.js';
 import type { LocalOp } from '../../src/model/write-op.js';
-import { memberKey, PRESENT } from '../../src/model/policies/set.js';
+import { toSetMemberKey, PRESENT } from '../../src/model/policies/set.js';
 import type { PolicyName } from '../../src/model/policies/policy.js';
 import { LeaderCluster } from './leader/cluster.js';
 
@@ -40,7 +40,7 @@ describe.each<[PolicyName, (key: string) => LocalOp]>([
   ['lww', (key) => ({ key, value: '1' })],
   ['siblings', (key) => ({ key, value: '1' })],
   ['counter', (key) => ({ key, increment: 1 })],
-  ['set', (key) => ({ key: memberKey('set', key), value: PRESENT })],
+  ['set', (key) => ({ key: toSetMemberKey('set', key), value: PRESENT })],
 ])('a %s bucket', (policy, put) => {
   test.each<[MemoryState, string, string]>([
     ['warning', 'ok', 'ok'],

@@ -3,7 +3,7 @@ import { getVersion } from '../../src/model/renewals-and-invalidations.js';
 import type { BucketName } from '../../src/model/base/ids.js';
 import type { LocalOp, WriteContext } from '../../src/model/write-op.js';
 import { buildReadContext } from '../../src/model/policies/client-causal-context.js';
-import { memberKey } from '../../src/model/policies/set.js';
+import { toSetMemberKey } from '../../src/model/policies/set.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import type { SimPeerOptions } from '../../simulator/sim-peer-options.js';
 import { buildPeerUrl, type World } from '../../simulator/world.js';
@@ -97,9 +97,9 @@ export class PlanExecutor {
         return op;
       }
       case 'sadd':
-        return { key: memberKey(key, action.member), value: 'true' };
+        return { key: toSetMemberKey(key, action.member), value: 'true' };
       case 'srem':
-        return { key: memberKey(key, action.member), value: null };
+        return { key: toSetMemberKey(key, action.member), value: null };
       case 'resolve': {
         const context = this.#contexts.get(buildSlotKey(name, action));
         return context && { key, value: action.n === null ? null : buildValue(action.n), context };

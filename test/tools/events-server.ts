@@ -8,7 +8,7 @@ import {
 } from '../../src/server/socketio/attach.js';
 import { Dispatcher } from '../../src/services/dispatcher.js';
 import { FakeService } from './fake-service.js';
-import { TableRegistry } from '../../src/model/base/table-size-metrics.js';
+import { TableRegistry } from '../../src/model/base/table-registry.js';
 
 export interface EventsFixture {
   readonly url: string;

@@ -7,7 +7,7 @@
 import * as z from 'zod';
 import { COPY_STATES } from '../../model/placement/copy-state.js';
 import { isId, type WriterId } from '../../model/base/ids.js';
-import { MEMORY_STATES } from '../../model/heap-pressure-levels.js';
+import { MEMORY_STATES } from '../../model/memory-state.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
 import { MAX_LISTED_PEERS } from '../limits.js';

@@ -1,6 +1,6 @@
 /* The results of `status`, `getPeers`, `buckets`, `checkSync` and `verify`. Times are ms since 1970. */
 import * as z from 'zod';
-import { MEMORY_STATES, type MemoryStatus } from '../../model/heap-pressure-levels.js';
+import { MEMORY_STATES, type MemoryStatus } from '../../model/memory-state.js';
 import { LINK_FAILURE_CAUSES } from '../../model/links/link-failure.js';
 import { namedBucketWarning, placementSummary } from './buckets.js';
 import { connectorStatus } from './connectors.js';

@@ -9,7 +9,12 @@ import type { Cell } from '../cell.js';
 import { isSameDot } from '../vector/dot.js';
 import { compareEntries, compareWrites, type Entry } from '../entry.js';
 import { buildMeta, type EntryMeta, type Owner } from '../entry-metadata.js';
-import { createRestoreError, EPHEMERAL_EXPIRY, isDeletable, rankRestore } from '../ephemeral-keys.js';
+import {
+  createEphemeralRestoreError,
+  EPHEMERAL_EXPIRY,
+  isDeletable,
+  rankEphemeralRestore,
+} from '../ephemeral-keys.js';
 import { hasValue } from '../ttl.js';
 import type { InvalidateOp, PutOp, TouchOp } from '../write-op.js';
 import {
@@ -61,7 +66,7 @@ export const lww: Policy = {
     const isCheck = put.value === null && put.ifVersion === null;
     if (isCheck && !cell.some(isDeletable)) return undefined;
     const meta = put.restores
-      ? buildRestoreMeta(cell, put, put.restores, writer)
+      ? buildEphemeralRestoreMeta(cell, put, put.restores, writer)
       : buildValueMeta(put, put.owner);
     return meta ? { value: put.value, above, meta } : { value: put.value, above };
   },
@@ -79,11 +84,17 @@ function buildValueMeta({ expiresAt, tags }: ValueOptions, owner: Owner | undefi
   return { ...buildMeta(expiresAt ?? EPHEMERAL_EXPIRY, tags), owner };
 }
 
-function buildRestoreMeta(cell: Cell, put: PutOp, restores: Version, writer: WriterState): EntryMeta {
+function buildEphemeralRestoreMeta(
+  cell: Cell,
+  put: PutOp,
+  restores: Version,
+  writer: WriterState,
+): EntryMeta {
   const { lastWrite = restores } = put;
   const mayBeCollected = writer.vector.covers(lastWrite) || lastWrite.stamp <= writer.droppedUpTo;
-  const version = rankRestore(cell, restores, mayBeCollected);
-  if (!version) throw createRestoreError(put.key, 'it was replaced, deleted, or released over an hour ago');
+  const version = rankEphemeralRestore(cell, restores, mayBeCollected);
+  if (!version)
+    throw createEphemeralRestoreError(put.key, 'it was replaced, deleted, or released over an hour ago');
   return {
     ...buildValueMeta(put, put.owner),
     amends: toVersionRef(version),

@@ -19,8 +19,8 @@ export interface PolicyCapabilities {
   readonly features: ReadonlySet<PolicyFeature>;
   /** Whether a leader orders the writes. Timestamps are then log positions, not times. */
   readonly usesConsensus: boolean;
-  /** Whether each member of a set is stored under a key of its own. See `memberKey`. */
-  readonly storesMembers: boolean;
+  /** Whether each member of a set is stored under a key of its own. See `toSetMemberKey`. */
+  readonly storesSetMembers: boolean;
   /** Whether a read returns all concurrent values of a key. */
   readonly keepsSiblings: boolean;
   /**
@@ -48,7 +48,7 @@ export interface PolicyCapabilities {
 export const BASIC_CAPABILITIES: PolicyCapabilities = {
   features: new Set(),
   usesConsensus: false,
-  storesMembers: false,
+  storesSetMembers: false,
   keepsSiblings: false,
   hasBlindWrites: false,
   canExpire: false,

@@ -25,7 +25,7 @@ export const set: Policy = {
   ...BASIC_CAPABILITIES,
   name: 'set',
   features: new Set(['sets']),
-  storesMembers: true,
+  storesSetMembers: true,
   superseder: 'newer',
   hasTooManySiblings,
   admit: createAdmit(supersedesCausally),
@@ -50,7 +50,7 @@ export const set: Policy = {
  * Returns the store key of a member of the set `key`.
  * @throws RumeurError `KEY_INVALID` if `key` contains U+0000
  */
-export function memberKey(key: string, member: string): string {
+export function toSetMemberKey(key: string, member: string): string {
   if (!key.includes(SEPARATOR)) return key + SEPARATOR + member;
   throw new RumeurError('KEY_INVALID', 'the key of a set must not contain U+0000', {
     hint: 'remove that character from the key; members may contain it',
@@ -58,10 +58,10 @@ export function memberKey(key: string, member: string): string {
 }
 
 /**
- * The inverse of `memberKey`. If the separator is missing, the member is empty. Only a faulty peer writes
+ * The inverse of `toSetMemberKey`. If the separator is missing, the member is empty. Only a faulty peer writes
  * such keys.
  */
-export function splitMemberKey(text: string): { key: string; member: string } {
+export function splitSetMemberKey(text: string): { key: string; member: string } {
   const at = text.indexOf(SEPARATOR);
   return at < 0 ? { key: text, member: '' } : { key: text.slice(0, at), member: text.slice(at + 1) };
 }

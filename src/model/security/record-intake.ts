@@ -1,5 +1,5 @@
 /** Decides which records a peer accepts from a source that it does not trust fully. */
-import type { TrustState } from './membership-trust-state.js';
+import type { TrustState } from './trust-state.js';
 import type { TrustStatement } from './trust-statement-schemas.js';
 import { MAX_TRUST_RECORDS, TrustStore } from './trust-store.js';
 

@@ -1,6 +1,6 @@
 import { RumeurError } from '../base/errors.js';
 import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.js';
-import { type SignedRecord, TrustState } from './membership-trust-state.js';
+import { type SignedRecord, TrustState } from './trust-state.js';
 import { readRecord, type TrustStatement } from './trust-statement-schemas.js';
 
 /**

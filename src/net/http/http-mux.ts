@@ -13,7 +13,7 @@ import { lingerAfterResponse } from './lingering-close.js';
 import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
 import type { SecureChannelProvider } from '../secure-channel-provider.js';
 import type { ConnectionFilter } from './connection-filter.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 
 export interface HttpMuxOptions {
   /** Checks a request before any handler sees it. */

@@ -8,7 +8,7 @@ import { normalizeTarget } from './request-target.js';
 import { IdleConnections } from '../idle-connections.js';
 import { runInRequestOrder } from './pipelining.js';
 import type { ConnectionFilter } from './connection-filter.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 
 export interface StandaloneHttpServerOptions
   extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {

@@ -3,7 +3,7 @@ import { createInvalidError } from '../../backup/format/blocks.js';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { TrustState } from '../../model/security/membership-trust-state.js';
+import { TrustState } from '../../model/security/trust-state.js';
 import { failFastList, parseAs } from '../../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../../model/security/trust-store.js';
 import type { Keyring } from '../../security/keyring.js';

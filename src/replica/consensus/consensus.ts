@@ -10,7 +10,7 @@ import { BootstrapEcho } from './bootstrap-echo.js';
 import { RaftGroup } from './raft-group.js';
 import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
-import { findLargest } from '../../model/base/table-size-metrics.js';
+import { findLargest } from '../../model/base/table-registry.js';
 import {
   MAX_LOCKS,
   MAX_PENDING_REQUESTS,

@@ -4,7 +4,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { Quorum } from '../../model/quorum-type.js';
+import type { Quorum } from '../../model/quorum.js';
 import type { StoreBatch } from '../state/store-interface.js';
 import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
@@ -13,7 +13,7 @@ import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
-import type { MemoryState } from '../../model/heap-pressure-levels.js';
+import type { MemoryState } from '../../model/memory-state.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
 
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */

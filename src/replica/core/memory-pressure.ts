@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { Cell } from '../../model/cell.js';
-import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/heap-pressure-levels.js';
+import { MEMORY_EFFECTS, MEMORY_HINT, type MemoryState } from '../../model/memory-state.js';
 import { CATALOG_BUCKET, TRUST_BUCKET } from '../../model/base/ids.js';
 import type { BucketState } from './bucket-state.js';
 import { activeLinks, type ReplicaCore } from './replica-core.js';

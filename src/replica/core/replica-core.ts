@@ -1,6 +1,6 @@
 import { type BucketName, isId, type LinkId, type WriterId, type PeerId } from '../../model/base/ids.js';
 import type { Random } from '../../model/base/random.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import { type Link, type LocalIdentity, pickNewerLink, findNewestLink } from '../../protocol/link-state.js';
 import type { AddressBook } from '../../protocol/address-book.js';
 import type { Frame } from '../../protocol/frame/frame.js';
@@ -15,7 +15,7 @@ import type { StoreView } from '../state/store-interface.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { Labels } from '../../model/placement/selectors.js';
-import type { MemoryState } from '../../model/heap-pressure-levels.js';
+import type { MemoryState } from '../../model/memory-state.js';
 
 /** A partial view has at most `activeViewSize` times this many links. The spare slots are for joining peers. */
 export const MAX_LINKS_FACTOR = 1.5;

@@ -1,5 +1,5 @@
 import type { Entry } from '../../model/entry.js';
-import { isRelease, RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
+import { isRelease, EPHEMERAL_RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
 import { WRITERS_BUCKET } from '../../model/base/ids.js';
@@ -190,7 +190,7 @@ export class TombstoneCollector {
       const isLease = bucket.policy.usesConsensus && hasTtl && isPlaceholder(row);
       if (isLease && expiresAt + PLACEHOLDER_RETENTION_MS > horizon) continue;
       // A release proves to a returning owner that no user has deleted its key.
-      if (isRelease(row) && stampMillis(row.stamp) + RESTORE_WINDOW_MS > horizon) continue;
+      if (isRelease(row) && stampMillis(row.stamp) + EPHEMERAL_RESTORE_WINDOW_MS > horizon) continue;
       if (!this.#tryRemove(turn, bucket, row)) {
         progress.kept.add(row.writerId, row.seq, row.seq);
         continue;

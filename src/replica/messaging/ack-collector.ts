@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
-import { getZoneCount } from '../../model/quorum-type.js';
+import { getZoneCount } from '../../model/quorum.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';

@@ -8,7 +8,7 @@ import {
   toCatalogEntry,
 } from '../../model/placement/statements.js';
 import { CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
-import type { TrustState } from '../../model/security/membership-trust-state.js';
+import type { TrustState } from '../../model/security/trust-state.js';
 import { MAX_TRUST_RECORDS } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findClockError } from '../core/clock-offset.js';

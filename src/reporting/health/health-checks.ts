@@ -1,6 +1,6 @@
 import { describeReplacedMember, isBackupOverdue, toWriteError } from '../../contract/types/health.js';
 import type { ClusterStatus, ClusterPeer } from '../../contract/schemas/diagnostics.js';
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/heap-pressure-levels.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
 import { describeProgress } from '../describe-placement.js';
 import type { HealthState } from './health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../format.js';

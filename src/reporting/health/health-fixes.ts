@@ -1,4 +1,4 @@
-import { MEMORY_HINT } from '../../model/heap-pressure-levels.js';
+import { MEMORY_HINT } from '../../model/memory-state.js';
 import type { HealthCode } from './health-checks.js';
 
 /**

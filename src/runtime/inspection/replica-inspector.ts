@@ -10,9 +10,9 @@ import {
   TRUST_BUCKET,
   isSystemBucket,
 } from '../../model/base/ids.js';
-import type { TableUsage } from '../../model/base/table-size-metrics.js';
+import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
-import type { MemoryState } from '../../model/heap-pressure-levels.js';
+import type { MemoryState } from '../../model/memory-state.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';

@@ -34,7 +34,7 @@ import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
 import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.js';
 import { InflightBytesLimiter } from './inflight-bytes-limiter.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import cors from '@fastify/cors';
 import accepts from 'accepts';
 import type { HttpAuthPlugin } from './auth/auth-plugin.js';
@@ -237,7 +237,7 @@ function buildResponseContext(
   const hasKey = subject !== undefined && accessesKeys(operation);
   const bucket = hasKey ? services.placement.resolve(getBucket(options)) : undefined;
   const policy = bucket?.policy;
-  const combinesWrites = Boolean(policy?.storesMembers) || Boolean(policy?.aggregate);
+  const combinesWrites = Boolean(policy?.storesSetMembers) || Boolean(policy?.aggregate);
   const hasEtag = !combinesWrites;
   // The value follows the key.
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;

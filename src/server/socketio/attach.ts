@@ -13,7 +13,7 @@ import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
 import { Outboxes } from './outbox.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SocketAuthMiddleware } from './auth-middleware.js';
 import { waitAtMost } from '../../contract/abort.js';
 

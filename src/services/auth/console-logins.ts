@@ -3,7 +3,7 @@ import { computeDigest } from '../../model/security/key-fingerprint.js';
 import { CLIENTS_PATH } from '../../net/url-paths.js';
 import type { Principal } from './principal-store.js';
 import { createSecret } from './tokens.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-size-metrics.js';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 
 const LOGIN_MS = 12 * 3_600_000;
 /**

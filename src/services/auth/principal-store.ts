@@ -2,7 +2,7 @@ import QuickLRU from 'quick-lru';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
-import type { TokenStatement } from '../../model/security/membership-trust-state.js';
+import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
-import type { TokenStatement } from '../../model/security/membership-trust-state.js';
+import type { TokenStatement } from '../../model/security/trust-state.js';
 import type { Keyring } from '../../security/keyring.js';
 import { quote } from '../../contract/did-you-mean.js';
 import type { NewToken, TokenInfo } from '../../contract/schemas/lock-and-admin-replies.js';

@@ -1,7 +1,7 @@
 import type { OpenBackup } from '../../backup/format/read-backup.js';
 import type { Config } from '../../config/config.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';

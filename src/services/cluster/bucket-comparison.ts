@@ -1,5 +1,5 @@
 import { dotToText } from '../../model/vector/dot.js';
-import { splitMemberKey } from '../../model/policies/set.js';
+import { splitSetMemberKey } from '../../model/policies/set.js';
 import type { VerifyResult, EntryDifference, RepairReport } from '../../replica/core/repair-result.js';
 import type { BucketComparison, DifferentWrite, PeerInfo } from '../../contract/schemas/status.js';
 import type { PeerRef } from '../../contract/schemas/shared-reply-fields.js';
@@ -79,6 +79,6 @@ function toDifferentWrite(
   policy: Policy | undefined,
   { key, writerId, seq, kind }: EntryDifference,
 ): DifferentWrite {
-  const named = policy?.storesMembers ? splitMemberKey(key) : { key };
+  const named = policy?.storesSetMembers ? splitSetMemberKey(key) : { key };
   return { ...named, version: dotToText({ writerId, seq }), where: DIFFERENCE_LABELS[kind] };
 }

@@ -1,7 +1,7 @@
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Explanation } from '../../contract/types/explain-key-result.js';
 import type { WriterId } from '../../model/base/ids.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
@@ -9,7 +9,7 @@ import type { ChangeList, ChangeSource, Delivery } from '../../replica/core/inpu
 import type { EngineListener } from '../../runtime/replica-engine-interface.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
-import type { ReadContext } from '../kv/reads/reader-provider.js';
+import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { nameWrite } from '../status/display-names.js';
 import type { StatusDependencies, StatusService } from '../status/status-service.js';
 import { ClusterMonitor } from './cluster-monitor.js';
@@ -26,7 +26,7 @@ export interface DiagnosticsDependencies extends Pick<
   'engine' | 'config' | 'wallClock' | 'latency' | 'ephemeral'
 > {
   readonly kv: KvService;
-  readonly reads: ReadContext;
+  readonly reads: ReaderProvider;
   readonly status: StatusService;
   readonly tables: TableRegistry;
   /** Set only in a demo cluster. */

@@ -4,7 +4,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { EPHEMERAL_EXPIRY } from '../../model/ephemeral-keys.js';
 import { type ReadClock, getExpiry, filterVisible, hasValue } from '../../model/ttl.js';
-import { memberKey } from '../../model/policies/set.js';
+import { toSetMemberKey } from '../../model/policies/set.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { getHostPeer } from '../ephemeral/host-monitor.js';
@@ -46,7 +46,7 @@ export class Explainer {
 
   explain(bucket: BucketState, key: string, maxValueBytes?: number): Explanation {
     const about = { bucket: bucket.name, key, policy: bucket.policy.name };
-    if (bucket.policy.storesMembers) return { ...about, ...this.#explainSet(bucket, key) };
+    if (bucket.policy.storesSetMembers) return { ...about, ...this.#explainSet(bucket, key) };
     const cell = this.#reader.cell(bucket, key);
     const context = encodeReadContext(bucket, cell);
     return {
@@ -64,11 +64,11 @@ export class Explainer {
     const writes: CurrentWrite[] = [];
     const replaced: ReplacedWrite[] = [];
     let count = 0;
-    for (const { member, cell } of this.#reader.memberCells(bucket, key)) {
+    for (const { member, cell } of this.#reader.setMemberCells(bucket, key)) {
       count++;
       if (count > MAX_SET_MEMBERS) return { writes, replaced, more: true };
       writes.push(...this.#explainCurrent(bucket, cell).map((write) => ({ member, ...write })));
-      const entries = this.#provenance.listReplaced(bucket.name, memberKey(key, member));
+      const entries = this.#provenance.listReplaced(bucket.name, toSetMemberKey(key, member));
       replaced.push(
         ...entries.map((replacedEntry) => ({ member, ...this.#explainReplaced(bucket, replacedEntry) })),
       );

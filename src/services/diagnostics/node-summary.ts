@@ -2,7 +2,7 @@ import process from 'node:process';
 import type { BucketName } from '../../model/base/ids.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import { dotToText } from '../../model/vector/dot.js';
-import { splitMemberKey } from '../../model/policies/set.js';
+import { splitSetMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
 import type { TracedWrite } from '../../protocol/messages.js';
@@ -140,7 +140,7 @@ function findKey({ engine }: LocalState, { bucket, writerId, seq }: TracedWrite)
   const [entry] = view.dots(bucket, writerId, seq, seq, 'rising');
   if (!entry) return undefined;
   const state = engine.buckets().find(({ name }) => name === bucket);
-  return state?.policy.storesMembers ? splitMemberKey(entry.key).key : entry.key;
+  return state?.policy.storesSetMembers ? splitSetMemberKey(entry.key).key : entry.key;
 }
 
 /**

@@ -14,7 +14,7 @@ import { FrameEntry } from '../../protocol/frame/frame.js';
 import type { CellUpdate, ChangeSource } from '../../replica/core/inputs-and-effects.js';
 import { type FrameUpdate, isChange } from '../../replica/core/frame-update.js';
 import { FileRemovedError } from '../../storage/log/file-system.js';
-import { findLargest, type TableRegistry } from '../../model/base/table-size-metrics.js';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 
 /**
  * The minimum number of recent `Run` records that the log retains. The log retains up to twice this number.

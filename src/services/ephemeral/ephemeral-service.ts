@@ -3,12 +3,12 @@ import { copyString } from '../../model/base/bytes.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import { isExpiringChecksum } from '../../model/entry-checksum.js';
 import type { Owner } from '../../model/entry-metadata.js';
-import { getOwner, toRestoreVersion } from '../../model/ephemeral-keys.js';
+import { getOwner, toEphemeralRestoreVersion } from '../../model/ephemeral-keys.js';
 import { getVersion, type Version } from '../../model/renewals-and-invalidations.js';
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import { getExpiry, hasValue, type ReadClock, type WallClock } from '../../model/ttl.js';
@@ -175,7 +175,10 @@ export class EphemeralService implements EngineListener {
     this.#hosts.announce();
     try {
       if (!restores) return await write({ owner: owner.id });
-      return await write({ owner: owner.id, restores: toRestoreVersion(restores, this.#engine.now()) });
+      return await write({
+        owner: owner.id,
+        restores: toEphemeralRestoreVersion(restores, this.#engine.now()),
+      });
     } finally {
       owner.pending.delete(id);
     }
@@ -329,7 +332,7 @@ export class EphemeralService implements EngineListener {
     }
     // Another peer released the key after a long partition. Restore it, because its owner is still connected.
     const { bucket, key, version } = removed;
-    const restores = toRestoreVersion(version, this.#engine.now());
+    const restores = toEphemeralRestoreVersion(version, this.#engine.now());
     const op = { ...replaced.meta, key, value: replaced.value, restores };
     const written = this.#engine.write(bucket, [op], () => undefined);
     written.catch(() => {

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { flagOption, invalidArgument, textOption } from '../../contract/parameter-builders.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { createRestoreError } from '../../model/ephemeral-keys.js';
+import { createEphemeralRestoreError } from '../../model/ephemeral-keys.js';
 import { isDotText } from '../../model/vector/dot.js';
 import type { PutOp } from '../../model/write-op.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
@@ -68,7 +68,7 @@ function checkRestore(
   key: string,
   token: RestoreToken,
 ): void {
-  if (token.bucket !== bucket) throw createRestoreError(key, 'its bucket was deleted');
+  if (token.bucket !== bucket) throw createEphemeralRestoreError(key, 'its bucket was deleted');
   if (services.ephemeral.hasReceived(bucket, token.lastWrite)) return;
   // The first sync may show that the key was deleted.
   const { sync } = services.status.readiness();

@@ -18,7 +18,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import { findQuorumPeers, listZones } from '../../model/placement/quorum-peers.js';
 import type { SetMembersOp } from '../../model/consensus/leader-command-types.js';
 import type { Policy } from '../../model/policies/policy.js';
-import { getZoneCount, type Quorum } from '../../model/quorum-type.js';
+import { getZoneCount, type Quorum } from '../../model/quorum.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -31,7 +31,7 @@ import { type BucketEngine, type KvDependencies, requireFeature } from './engine
 import { ConsensusEngine } from './engines/consensus-engine.js';
 import { SetEngine } from './engines/set-engine.js';
 import { SiblingsEngine } from './engines/siblings-engine.js';
-import type { ReadContext } from './reads/reader-provider.js';
+import type { ReaderProvider } from './reads/reader-provider.js';
 import { formatWriteId, toWriteResults } from './reads/rows.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
@@ -42,7 +42,7 @@ import { createNotServingError } from '../../model/placement/not-serving-error.j
 import { retryWhileCatchingUp } from './retry-while-catching-up.js';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
 import { LoadLeases } from './writes/load-leases.js';
-import type { RuleFilter } from './tags/recent-invalidation-rules.js';
+import type { RuleFilter } from './tags/invalidation-rules.js';
 
 const USE_PLAIN_GET = 'or read this bucket with a plain get';
 
@@ -59,7 +59,7 @@ const USE_PLAIN_GET = 'or read this bucket with a plain get';
 export class KvService implements Reads, EngineListener {
   readonly leases: LoadLeases;
   readonly #engine: Engine;
-  readonly #reads: ReadContext;
+  readonly #reads: ReaderProvider;
   readonly #ephemeral: EphemeralService;
   readonly #consensus: ConsensusService;
   readonly #dependencies: KvDependencies;
@@ -153,7 +153,7 @@ export class KvService implements Reads, EngineListener {
 
   /** A set consists of several stored keys. */
   #readKey<T>(bucket: BucketState, read: () => MaybePromise<T>): MaybePromise<T> {
-    return bucket.policy.storesMembers ? this.#readWhole(bucket, read) : this.whenReadable(bucket, read);
+    return bucket.policy.storesSetMembers ? this.#readWhole(bucket, read) : this.whenReadable(bucket, read);
   }
 
   /** Runs a read of several keys once it cannot show part of a batch. @throws `CATCHING_UP` */
@@ -251,7 +251,7 @@ export class KvService implements Reads, EngineListener {
     members: readonly string[],
     idempotencyKey?: string,
   ): Promise<number> {
-    return this.#changeMembers(bucket, { key, members, areIn: true }, idempotencyKey);
+    return this.#changeSetMembers(bucket, { key, members, areIn: true }, idempotencyKey);
   }
 
   /** Removes members from a set in one commit, and returns how many of them were present. */
@@ -261,12 +261,12 @@ export class KvService implements Reads, EngineListener {
     members: readonly string[],
     idempotencyKey?: string,
   ): Promise<number> {
-    return this.#changeMembers(bucket, { key, members, areIn: false }, idempotencyKey);
+    return this.#changeSetMembers(bucket, { key, members, areIn: false }, idempotencyKey);
   }
 
-  #changeMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
+  #changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const bucket = requireFeature(this.#engine, name, 'sets', 'or set a value that is an array');
-    return this.#getBucketEngine(bucket).changeMembers(op, idempotencyKey);
+    return this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
   }
 
   /**
@@ -407,7 +407,7 @@ function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): 
   const { engine, latency, consensus } = dependencies;
   if (policy.usesConsensus) return new ConsensusEngine(consensus.bucket(name), engine, latency);
   const gossip = new GossipEngine(name, engine, latency);
-  if (policy.storesMembers) return new SetEngine(bucket, gossip, dependencies);
+  if (policy.storesSetMembers) return new SetEngine(bucket, gossip, dependencies);
   if (policy.keepsSiblings) return new SiblingsEngine(bucket, gossip, dependencies);
   return gossip;
 }

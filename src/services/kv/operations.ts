@@ -32,7 +32,7 @@ import { createLeaseError, type PutOp, type WriteOp } from '../../model/write-op
 import { countKeys } from '../placement/count-keys.js';
 import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';
-import { clearRange } from './writes/clear.js';
+import { clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, SINCE_OPTIONS } from '../watch/check-since.js';
 import type { SetResult } from '../../contract/types/options.js';
@@ -309,7 +309,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
         caller.services.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
-      const added = await caller.trackWrite(measureMembers(key, members), write);
+      const added = await caller.trackWrite(measureSetMembers(key, members), write);
       return { value: { added } };
     },
   }),
@@ -327,7 +327,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
         caller.services.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
-      const removed = await caller.trackWrite(measureMembers(key, members), write);
+      const removed = await caller.trackWrite(measureSetMembers(key, members), write);
       return { value: { removed } };
     },
   }),
@@ -552,5 +552,5 @@ async function writeAll<T extends Partial<SetResult>>(
   return { value: { count: ops.length, results: acked } };
 }
 
-const measureMembers = (key: string, members: readonly string[]): number =>
+const measureSetMembers = (key: string, members: readonly string[]): number =>
   members.reduce((total, member) => total + key.length + member.length, 0);

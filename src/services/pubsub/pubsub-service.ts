@@ -1,6 +1,6 @@
 import { createMatcher } from '../../contract/wildcard-pattern.js';
 import type { TopicMessage } from '../../contract/types/watch-and-topic-events.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';

@@ -2,7 +2,7 @@
 import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { splitMemberKey } from '../../model/policies/set.js';
+import { splitSetMemberKey } from '../../model/policies/set.js';
 import type { CallRouter } from '../define-operation.js';
 import { gather, pickShard, routeByKey } from '../placement/route-call.js';
 import {
@@ -49,7 +49,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
   const groups = new Map<BucketName, RestoreEntry[]>();
   const entries = operation.args[0]?.parse(args[0], caller, options) as RestoreEntry[];
   for (const entry of entries) {
-    const key = policy.features.has('sets') ? splitMemberKey(entry.key).key : entry.key;
+    const key = policy.features.has('sets') ? splitSetMemberKey(entry.key).key : entry.key;
     getOrCreate(groups, pickShard(stored, key), () => []).push(entry);
   }
   const calls = [...groups].map(([bucket, group]) => {

@@ -15,7 +15,7 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import type { KvService } from '../kv/kv-service.js';
-import { writeInParts } from '../kv/writes/split-batch.js';
+import { writeInParts } from '../kv/writes/write-in-parts.js';
 import {
   type RestoreCheck,
   type RestoreResult,

@@ -52,7 +52,7 @@ export function findDependencies(
   causes: Causes,
   readCell: (key: string) => Cell,
 ): VersionVector {
-  if (operation.resource === 'range' || bucket.policy.storesMembers) return causes.findAll(bucket);
+  if (operation.resource === 'range' || bucket.policy.storesSetMembers) return causes.findAll(bucket);
   const dots = new VersionVector();
   const items = (Array.isArray(subject) ? subject : [subject]) as (string | { readonly key: string })[];
   let hasAbsentKey = false;

@@ -7,7 +7,7 @@ import { getBucket, type Options } from '../../contract/shared-options.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Dot } from '../../model/vector/dot.js';
@@ -36,7 +36,7 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
-import type { ReadContext } from '../kv/reads/reader-provider.js';
+import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
 import { type CompletedCall, findDependencies, listWrittenDots, NO_CAUSES } from './call-dependencies.js';
 import { CoarseBarriers } from './coarse-barriers.js';
@@ -76,7 +76,7 @@ export interface SessionCaller {
 
 export interface SessionDependencies {
   readonly engine: Engine;
-  readonly reads: ReadContext;
+  readonly reads: ReaderProvider;
   readonly status: StatusService;
   readonly tables: TableRegistry;
   readonly clusterName: string;
@@ -93,7 +93,7 @@ export interface SessionDependencies {
  */
 export class SessionService implements EngineListener {
   readonly #engine: Engine;
-  readonly #reads: ReadContext;
+  readonly #reads: ReaderProvider;
   readonly #scope: TokenScope;
   readonly #barriers: CoarseBarriers;
   readonly #waiters: SessionWaiters;

@@ -1,7 +1,7 @@
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 
 /** How long a call waits for the writes of its session, in milliseconds. */

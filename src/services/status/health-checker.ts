@@ -1,4 +1,4 @@
-import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/heap-pressure-levels.js';
+import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
 import type { DnsStatus } from '../../contract/schemas/status.js';
 import type { Health } from '../../contract/types/health.js';
 import type { Engine } from '../../runtime/replica-engine-interface.js';

@@ -1,4 +1,4 @@
-import { memberKey } from '../../model/policies/set.js';
+import { toSetMemberKey } from '../../model/policies/set.js';
 import type { Removal } from '../../model/removal.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
 import { measureChange } from './row-change.js';
@@ -30,7 +30,8 @@ export interface BufferedChanges {
   readonly rows?: readonly RowChange[] | undefined;
 }
 
-const toStoreKey = (row: RowChange): string => (row.member ? memberKey(row.key, row.member.name) : row.key);
+const toStoreKey = (row: RowChange): string =>
+  row.member ? toSetMemberKey(row.key, row.member.name) : row.key;
 
 /** Buffers changes between the reads of a change feed. The owner must close it. */
 export class ChangeBuffer {

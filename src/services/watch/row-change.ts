@@ -5,7 +5,7 @@ import { EPHEMERAL_EXPIRY, getOwner } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import type { ReadClock } from '../../model/ttl.js';
-import { splitMemberKey } from '../../model/policies/set.js';
+import { splitSetMemberKey } from '../../model/policies/set.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { CellUpdate } from '../../replica/core/inputs-and-effects.js';
@@ -35,8 +35,8 @@ export function toRowChange(
 ): RowChange | undefined {
   if (isInternalRecordKey(entry.key)) return undefined;
   const bucket = toUserName(stored);
-  if (policy.storesMembers) {
-    const { key, member: setMember } = splitMemberKey(entry.key);
+  if (policy.storesSetMembers) {
+    const { key, member: setMember } = splitSetMemberKey(entry.key);
     if (!key.startsWith(prefix)) return undefined;
     return {
       bucket,

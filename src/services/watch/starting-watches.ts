@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import { ChangeBuffer, type StartWatch } from './change-buffer.js';
 
 const MAX_STARTING_WATCHES = 8_192;

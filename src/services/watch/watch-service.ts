@@ -1,7 +1,7 @@
 import { streamChanges, type FeedSource } from './stream-changes.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
 import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
-import type { ReadContext } from '../kv/reads/reader-provider.js';
+import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { StartWatch } from './change-buffer.js';
@@ -44,7 +44,7 @@ const DELETES_PER_CURSOR = MAX_REMOVALS / 5;
  */
 export class WatchService implements EngineListener {
   readonly #engine: Engine;
-  readonly #reads: ReadContext;
+  readonly #reads: ReaderProvider;
   readonly #ttl: TtlTracker;
   readonly #consensus: ConsensusService;
   readonly #watchers: Watchers;

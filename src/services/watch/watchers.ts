@@ -9,7 +9,7 @@ import { PrefixIndex } from '../../model/base/prefix-index.js';
 import { readVisibleValue } from '../kv/reads/rows.js';
 import { toRowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
-import type { TableRegistry } from '../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Policy } from '../../model/policies/policy.js';
 
 export interface Watcher {

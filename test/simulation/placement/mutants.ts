@@ -184,7 +184,7 @@ export const MUTANTS: readonly PlacementMutant[] = [
     /forgery|lost/,
     31,
     [
-      'model/security/membership-trust-state',
+      'model/security/trust-state',
       'return this.#admins.has(by) && this.#keeps(by, id);',
       'return this.#keeps(by, id);',
     ],

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
-import type { TableUsage } from '../../../model/base/table-size-metrics.js';
+import type { TableUsage } from '../../../model/base/table-registry.js';
 import type { Leadership } from '../../../model/consensus/leadership.js';
-import { MEMORY_STATES } from '../../../model/heap-pressure-levels.js';
+import { MEMORY_STATES } from '../../../model/memory-state.js';
 import type { Dispatcher, Services } from '../../../services/dispatcher.js';
 import { bucketWarning } from '../../../contract/schemas/buckets.js';
 import { type ConnectorStatus, connectorStatus } from '../../../contract/schemas/connectors.js';

@@ -3,7 +3,7 @@ import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { CommitOptions, IncrementResult } from '../../../contract/types/options.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import type { TableRegistry } from '../../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../../model/base/table-registry.js';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
 import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
@@ -14,7 +14,7 @@ import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import type { TtlTracker } from '../ttl-tracker.js';
-import type { ReadContext } from '../reads/reader-provider.js';
+import type { ReaderProvider } from '../reads/reader-provider.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 
 /**
@@ -33,7 +33,7 @@ export interface BucketEngine {
   /** Required for the feature `counters`. */
   increment?(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult>;
   /** Required for the feature `sets`. Returns the number of members that were added or removed. */
-  changeMembers?(op: SetMembersOp, idempotencyKey?: string): Promise<number>;
+  changeSetMembers?(op: SetMembersOp, idempotencyKey?: string): Promise<number>;
   /**
    * Runs a bulk delete. Calls `run`, which deletes the keys, once the data is up to date. Resolves when the
    * deletes are durable. Required if the policy has the `metadata` feature.
@@ -44,7 +44,7 @@ export interface BucketEngine {
 /** The dependencies of `KvService` and its bucket engines. */
 export interface KvDependencies {
   readonly engine: Engine;
-  readonly reads: ReadContext;
+  readonly reads: ReaderProvider;
   readonly ttl: TtlTracker;
   readonly ephemeral: EphemeralService;
   readonly latency: LatencyTracker;

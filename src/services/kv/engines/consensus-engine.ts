@@ -52,7 +52,7 @@ export class ConsensusEngine implements BucketEngine {
     return { value: sum, version, timestamp };
   }
 
-  async changeMembers(op: SetMembersOp, idempotencyKey?: string): Promise<number> {
+  async changeSetMembers(op: SetMembersOp, idempotencyKey?: string): Promise<number> {
     const [row] = await this.#commit(withIdempotencyKey([op], idempotencyKey));
     return row?.sum ?? 0;
   }

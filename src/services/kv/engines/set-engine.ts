@@ -3,7 +3,7 @@ import type { MaybePromise } from '../../../contract/maybe-promise.js';
 import type { WriteResult, MemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/key-value-validation.js';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
-import { memberKey, PRESENT } from '../../../model/policies/set.js';
+import { toSetMemberKey, PRESENT } from '../../../model/policies/set.js';
 import type { LocalOp, WriteOp } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
@@ -11,7 +11,7 @@ import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { formatWriteId } from '../reads/rows.js';
-import { writeInParts } from '../writes/split-batch.js';
+import { writeInParts } from '../writes/write-in-parts.js';
 
 /**
  * The engine of a gossip bucket that stores each member of a set under its own key.
@@ -47,14 +47,14 @@ export class SetEngine implements BucketEngine {
     return this.#runDelete(ops);
   }
 
-  async changeMembers(
+  async changeSetMembers(
     { key: setKey, members, areIn }: SetMembersOp,
     idempotencyKey?: string,
   ): Promise<number> {
     // The configured limit applies only to additions, so that a longer element can still be removed.
     const limits = areIn ? this.#dependencies.limits : undefined;
     const ops = members.map((member) => {
-      const key = memberKey(setKey, member);
+      const key = toSetMemberKey(setKey, member);
       checkKeyPart(key, 'the key together with the member', limits);
       return { key, value: areIn ? PRESENT : null };
     });
@@ -93,7 +93,7 @@ export class SetEngine implements BucketEngine {
     const results: WriteResult[] = [];
     for (const { key } of ops) {
       const remove = (members: readonly string[]): Promise<readonly OpResult[]> => {
-        const tombstones = members.map((member) => ({ key: memberKey(key, member), value: null }));
+        const tombstones = members.map((member) => ({ key: toSetMemberKey(key, member), value: null }));
         return this.#commit(tombstones);
       };
       const readPage = (range: MemberRange): Page<string> => reads.reader.members(this.#bucket, key, range);
@@ -116,7 +116,7 @@ export class SetEngine implements BucketEngine {
  * The maximum number of members removed per commit. A commit of this size blocks the event loop no longer
  * than a `setMany` call does.
  */
-const MEMBERS_PER_COMMIT = 1000;
+const SET_MEMBERS_PER_COMMIT = 1000;
 
 /**
  * Removes all locally known members of a set, in as few commits as possible.
@@ -133,12 +133,12 @@ export async function deleteSet(
   let removed = 0;
   let after: string | undefined;
   do {
-    const limit = MEMBERS_PER_COMMIT - batch.length;
+    const limit = SET_MEMBERS_PER_COMMIT - batch.length;
     const range = after === undefined ? { limit } : { limit, after };
     const page = readMembers(range);
     batch.push(...page.rows);
     after = page.after;
-    if (batch.length < MEMBERS_PER_COMMIT && after !== undefined) {
+    if (batch.length < SET_MEMBERS_PER_COMMIT && after !== undefined) {
       await nextTurn();
       continue;
     }

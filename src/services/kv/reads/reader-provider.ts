@@ -9,7 +9,7 @@ import { findCopyError } from './serving-copy.js';
 import { createRenewalCheck } from './partial-batches.js';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
-export class ReadContext {
+export class ReaderProvider {
   readonly #engine: Engine;
   readonly #now: ReadClock;
   readonly #onOpen: () => void;

@@ -98,7 +98,7 @@ export class Reader {
   }
 
   read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
-    if (bucket.policy.storesMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
+    if (bucket.policy.storesSetMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
     return this.#readVisible(bucket, key)?.value;
   }
 
@@ -119,7 +119,7 @@ export class Reader {
       addToSize(value);
       return value;
     };
-    if (!bucket.policy.storesMembers) return keys.map(readValue);
+    if (!bucket.policy.storesSetMembers) return keys.map(readValue);
     function* readSets(sets: SetReader): SlicedRead<(string | undefined)[]> {
       const values: (string | undefined)[] = [];
       let sizeAtPause = 0;
@@ -140,7 +140,7 @@ export class Reader {
 
   /** Returns a value with its version and timestamp. */
   entry(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
-    if (bucket.policy.storesMembers) return this.#readSet(bucket, key);
+    if (bucket.policy.storesSetMembers) return this.#readSet(bucket, key);
     const visible = this.#readVisible(bucket, key);
     return visible && addMetadata(toVisibleRow(key, visible), visible.entry);
   }
@@ -212,7 +212,7 @@ export class Reader {
 
   /** Returns one page of a set's members. The bucket must have the policy `set` or `leader`. */
   members(bucket: BucketState, key: string, range: MemberRange): Page<string> {
-    if (bucket.policy.storesMembers) {
+    if (bucket.policy.storesSetMembers) {
       this.#checkComplete();
       return this.#sets.members(bucket, key, range);
     }
@@ -231,17 +231,17 @@ export class Reader {
   }
 
   /** Returns the stored entries of each member of a set, including removed members. */
-  memberCells(bucket: BucketState, key: string, after?: string): Iterable<{ member: string; cell: Cell }> {
-    return this.#sets.memberCells(bucket, key, after);
+  setMemberCells(bucket: BucketState, key: string, after?: string): Iterable<{ member: string; cell: Cell }> {
+    return this.#sets.setMemberCells(bucket, key, after);
   }
 
   scan(bucket: BucketState, range: ScanRange): MaybePromise<Page<Row>> {
     this.#checkComplete();
-    const { firstKey, storesMembers } = bucket.policy;
+    const { firstKey, storesSetMembers } = bucket.policy;
     const { from = '' } = range;
     // The keys below `firstKey` are reserved.
     if (from < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
-    if (!storesMembers || range.conflicts) return this.#scanValues(bucket, range);
+    if (!storesSetMembers || range.conflicts) return this.#scanValues(bucket, range);
     if (range.keysOnly) return this.#sets.keys(bucket, range);
     return this.#runSetRead(bucket, (sets) => sets.entries(bucket, range));
   }

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
-import { memberKey, splitMemberKey } from '../../../model/policies/set.js';
+import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
@@ -26,7 +26,7 @@ const PAST_MEMBERS = '\u0001';
 /** Returns the stored entries of each key in a range, including tombstones. */
 type ReadCells = (bucket: BucketState, range: IndexRange) => Iterable<Cell>;
 
-interface FoundMember {
+interface FoundSetMember {
   readonly member: string;
   readonly cell: Cell;
 }
@@ -43,19 +43,19 @@ export class SetReader {
   }
 
   /** Yields the stored entries of each member of a set, including removed members. */
-  *memberCells(bucket: BucketState, key: string, after?: string): Generator<FoundMember> {
+  *setMemberCells(bucket: BucketState, key: string, after?: string): Generator<FoundSetMember> {
     if (key.includes(NUL)) return;
     const prefix = key + NUL;
-    const range = after === undefined ? { prefix } : { prefix, after: memberKey(key, after) };
+    const range = after === undefined ? { prefix } : { prefix, after: toSetMemberKey(key, after) };
     for (const cell of this.#cells(bucket, range)) {
-      const { member } = splitMemberKey(getCellKey(cell));
+      const { member } = splitSetMemberKey(getCellKey(cell));
       yield { member, cell };
     }
   }
 
   members(bucket: BucketState, key: string, { after, limit }: MemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
-    for (const { member, cell } of this.memberCells(bucket, key, after)) {
+    for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
       const hasRoom = cell.some(isLive) ? page.add(member, member, member.length) : page.skip(member);
       if (!hasRoom) return page.partialPage;
     }
@@ -80,7 +80,7 @@ export class SetReader {
         if (!maySkip) return page.partialPage;
       }
       if (!first) return page.lastPage;
-      const { key } = splitMemberKey(first.key);
+      const { key } = splitSetMemberKey(first.key);
       const hasRoom = page.add(toRow(key, '', first), key, key.length);
       if (!hasRoom) return page.partialPage;
       range = skipPastSet(requested, key);
@@ -132,7 +132,7 @@ export class SetReader {
     budget: TurnBudget,
   ): string | undefined {
     let last = after;
-    for (const { member, cell } of this.memberCells(bucket, set.key, after)) {
+    for (const { member, cell } of this.setMemberCells(bucket, set.key, after)) {
       if (budget.isSpent) return last;
       budget.spend();
       const entry = cell.findLast(isLive);

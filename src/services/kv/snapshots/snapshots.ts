@@ -9,7 +9,7 @@ import type { StoreView } from '../../../replica/state/store-interface.js';
 import { Reader } from '../reads/reader.js';
 import type { SnapshotHandle } from '../../../contract/types/rows.js';
 import { SnapshotView } from './snapshot-view.js';
-import type { TableRegistry } from '../../../model/base/table-size-metrics.js';
+import type { TableRegistry } from '../../../model/base/table-registry.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import type { RenewalCheck } from '../reads/partial-batches.js';
 
@@ -65,7 +65,7 @@ export class Snapshots {
     };
     const run = <T>(name: string, read: (bucket: BucketState) => MaybePromise<T>, kind?: 'scan') => {
       const bucket = getBucket(name);
-      const needsKeyOrder = kind === 'scan' || bucket.policy.storesMembers;
+      const needsKeyOrder = kind === 'scan' || bucket.policy.storesSetMembers;
       const building = needsKeyOrder ? this.#source.whenOrdered(bucket.name) : undefined;
       if (!building) return read(bucket);
       const result = building.then(() => read(getBucket(name)));

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { getVersionToInvalidate, isDeletable } from '../../../model/ephemeral-keys.js';
 import type { BucketName } from '../../../model/base/ids.js';
-import { findLargest, type TableRegistry } from '../../../model/base/table-size-metrics.js';
+import { findLargest, type TableRegistry } from '../../../model/base/table-registry.js';
 import type { Entry } from '../../../model/entry.js';
 import { type WallClock, getExpiry, hasValue } from '../../../model/ttl.js';
 import { createStamp, maxStamp, type Stamp, stampMillis } from '../../../model/timestamp.js';
@@ -10,7 +10,7 @@ import type { StoreView } from '../../../replica/state/store-interface.js';
 import { type InvalidateFilter, getCommonPrefix } from '../../../contract/wildcard-pattern.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { Reads, WriteResult } from '../../../contract/types/rows.js';
-import { writeInParts } from '../writes/split-batch.js';
+import { writeInParts } from '../writes/write-in-parts.js';
 import {
   buildSelector,
   type InvalidationRule,
@@ -19,7 +19,7 @@ import {
   MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
   type RuleFilter,
-} from './recent-invalidation-rules.js';
+} from './invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
 import { toUserName } from '../../../model/placement/stored-names.js';

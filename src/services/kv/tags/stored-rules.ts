@@ -6,7 +6,7 @@ import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js
 import { createStamp, stampMillis } from '../../../model/timestamp.js';
 import { getExpiry } from '../../../model/ttl.js';
 import type { PutOp } from '../../../model/write-op.js';
-import { type InvalidationRule, RULE_LIFETIME_MS, toRuleId } from './recent-invalidation-rules.js';
+import { type InvalidationRule, RULE_LIFETIME_MS, toRuleId } from './invalidation-rules.js';
 
 const text = z.string().max(MAX_KEY_BYTES);
 const storedFilter = z.object({

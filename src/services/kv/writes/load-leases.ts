@@ -14,7 +14,7 @@ import { stampFromText, stampToText } from '../../../model/timestamp.js';
 import { createLeaseError, type PutOp } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
-import type { ReadContext } from '../reads/reader-provider.js';
+import type { ReaderProvider } from '../reads/reader-provider.js';
 import type { Invalidations } from '../tags/invalidations.js';
 
 /**
@@ -31,10 +31,10 @@ type WriteOps = (ops: readonly PutOp[]) => Promise<WriteResult[]>;
 
 export class LoadLeases {
   readonly #engine: Engine;
-  readonly #reads: ReadContext;
+  readonly #reads: ReaderProvider;
   readonly #invalidations: Invalidations;
 
-  constructor(engine: Engine, reads: ReadContext, invalidations: Invalidations) {
+  constructor(engine: Engine, reads: ReaderProvider, invalidations: Invalidations) {
     this.#engine = engine;
     this.#reads = reads;
     this.#invalidations = invalidations;

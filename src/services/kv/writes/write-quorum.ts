@@ -1,5 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
-import type { Quorum } from '../../../model/quorum-type.js';
+import type { Quorum } from '../../../model/quorum.js';
 import type { CommitOptions, MutationResult } from '../../../contract/types/options.js';
 import type { PeerRef } from '../../../contract/schemas/shared-reply-fields.js';
 import type { PolicyCapabilities } from '../../../model/policies/policy.js';
@@ -99,7 +99,7 @@ export async function awaitBatchQuorum<W extends Versioned>(
   const keys: string[] = [];
   for (const [i, { key }] of ops.entries()) {
     const wroteNothing = written[i]?.version === undefined;
-    if (policy.storesMembers || wroteNothing) keys.push(key);
+    if (policy.storesSetMembers || wroteNothing) keys.push(key);
   }
   const confirmation = await source
     .confirm(bucket, { dots, keys, idempotencyKey }, acks, timeoutMs)
@@ -171,7 +171,7 @@ export async function collectDots(
   for (const dot of target.dots) add(dotFromText(dot));
   if (target.idempotencyKey !== undefined) reader.readRecords(bucket, target.idempotencyKey).forEach(add);
   for (const key of target.keys) {
-    if (bucket.policy.storesMembers) dots.merge(await collectSetDots(reader, bucket, key));
+    if (bucket.policy.storesSetMembers) dots.merge(await collectSetDots(reader, bucket, key));
     else reader.cell(bucket, key).forEach(add);
   }
   return dots;
@@ -188,7 +188,7 @@ async function collectSetDots(reader: Reader, bucket: BucketState, key: string):
   let after: string | undefined;
   for (;;) {
     let count = 0;
-    for (const { member, cell } of reader.memberCells(bucket, key, after)) {
+    for (const { member, cell } of reader.setMemberCells(bucket, key, after)) {
       for (const { writerId, seq } of cell) {
         const [low, high] = spans.get(writerId) ?? [seq, seq];
         spans.set(writerId, [Math.min(low, seq), Math.max(high, seq)]);

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../../simulator/sim-peer.js';
 import type { BucketName, PeerId } from '../../../../src/model/base/ids.js';
 import { toStoredName } from '../../../../src/model/placement/stored-names.js';
-import type { Quorum } from '../../../../src/model/quorum-type.js';
+import type { Quorum } from '../../../../src/model/quorum.js';
 import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
 import { findLink } from '../../../../src/replica/core/replica-core.js';
 import { selectRingNeighbours } from '../../../../src/replica/overlay/holder-links.js';

@@ -1,5 +1,5 @@
 import fc from '../../../tools/properties.js';
-import { memberKey } from '../../../../src/model/policies/set.js';
+import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
 import type { Policy, PolicyName } from '../../../../src/model/policies/policy.js';
 import { ModelCluster } from './world.js';
@@ -55,7 +55,7 @@ export const commands = (maxLength = 40): fc.Arbitrary<Command[]> =>
 
 export const buildKey = (policy: PolicyName, index: number): string => {
   const key = index === 0 ? 'k' : 'l';
-  return policy === 'set' ? memberKey(key, 'm') : key;
+  return policy === 'set' ? toSetMemberKey(key, 'm') : key;
 };
 
 /** Returns the amount by which a write changes a counter. */

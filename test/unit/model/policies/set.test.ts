@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../../tools/properties.js';
 import { hasLive } from '../../../../src/model/cell.js';
-import { memberKey, set, splitMemberKey } from '../../../../src/model/policies/set.js';
+import { toSetMemberKey, set, splitSetMemberKey } from '../../../../src/model/policies/set.js';
 import { type ModelReplica, ModelCluster } from './world.js';
 
-const KEY = memberKey('k', 'member');
+const KEY = toSetMemberKey('k', 'member');
 const ADD = { key: KEY, value: 'true' };
 const REMOVE = { key: KEY, value: null };
 const refused = (code: string): object => expect.objectContaining({ code });
@@ -44,10 +44,10 @@ describe('a set', () => {
     const key = fc.string({ unit: anyCharacter }).filter((text) => !text.includes('\u0000'));
     fc.assert(
       fc.property(key, fc.string({ unit: anyCharacter }), (k, member) => {
-        expect(splitMemberKey(memberKey(k, member))).toEqual({ key: k, member });
+        expect(splitSetMemberKey(toSetMemberKey(k, member))).toEqual({ key: k, member });
       }),
     );
-    expect(() => memberKey('a\u0000b', 'c')).toThrow(refused('KEY_INVALID'));
-    expect(splitMemberKey('alone')).toEqual({ key: 'alone', member: '' });
+    expect(() => toSetMemberKey('a\u0000b', 'c')).toThrow(refused('KEY_INVALID'));
+    expect(splitSetMemberKey('alone')).toEqual({ key: 'alone', member: '' });
   });
 });

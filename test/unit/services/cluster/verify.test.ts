@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { PeerId, BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
-import { memberKey } from '../../../../src/model/policies/set.js';
+import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import {
   type VerifyResult,
   createRepairStats,
@@ -64,7 +64,7 @@ describe('toBucketComparison', () => {
     const { examples: named } = buildComparison('done', buildReport({ differences: 4, examples }));
     expect(named.map(({ where }) => where)).toEqual(['only-here', 'replaced-there', 'only-there', 'content']);
     expect(named[0]).toEqual({ key: 'k', version: `${WRITER_ID}.1`, where: 'only-here' });
-    const member = { writerId: WRITER_ID, seq: 1, key: memberKey('k', 'm'), kind: 'missing' } as const;
+    const member = { writerId: WRITER_ID, seq: 1, key: toSetMemberKey('k', 'm'), kind: 'missing' } as const;
     const ofSet = buildComparison('done', buildReport({ differences: 1, examples: [member] }), 'set');
     expect(ofSet.examples).toEqual([
       { key: 'k', member: 'm', version: `${WRITER_ID}.1`, where: 'only-there' },

@@ -1,7 +1,7 @@
 /** The limits on ephemeral keys and their hosts. They are too large to reach through sockets. */
 import { expect, test } from '@jest/globals';
 import { DEFAULT_BUCKET as bucket, type WriterId } from '../../../../src/model/base/ids.js';
-import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
+import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { EPHEMERAL_EXPIRY } from '../../../../src/model/ephemeral-keys.js';
 import { createStamp } from '../../../../src/model/timestamp.js';

@@ -4,7 +4,7 @@ import {
   MAX_RULE_BYTES,
   MAX_RULE_HISTORY_BYTES,
   RULE_LIFETIME_MS,
-} from '../../../../src/services/kv/tags/recent-invalidation-rules.js';
+} from '../../../../src/services/kv/tags/invalidation-rules.js';
 import { TagIndex } from '../../../../src/services/kv/tags/tag-index.js';
 import { type BucketName, DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';

@@ -8,7 +8,7 @@ import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { memberKey } from '../../../../src/model/policies/set.js';
+import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { openBucket } from '../../../../src/replica/core/bucket-state.js';
@@ -148,12 +148,12 @@ describe('a scan over many deleted keys', () => {
 describe('a set with many removed members', () => {
   const deletedCount = 3 * MAX_CELLS_PER_TURN;
   const content: Content = [
-    [memberKey('k', 'a'), 'true'],
-    ...tombstones(buildKeys(deletedCount, (i) => memberKey('k', `m${digits(i)}`))),
-    [memberKey('k', 'z'), 'true'],
-    ...tombstones(buildKeys(deletedCount, (i) => memberKey('l', digits(i)))),
-    [memberKey('l', 'z'), 'true'],
-    [memberKey('m', 'x'), 'true'],
+    [toSetMemberKey('k', 'a'), 'true'],
+    ...tombstones(buildKeys(deletedCount, (i) => toSetMemberKey('k', `m${digits(i)}`))),
+    [toSetMemberKey('k', 'z'), 'true'],
+    ...tombstones(buildKeys(deletedCount, (i) => toSetMemberKey('l', digits(i)))),
+    [toSetMemberKey('l', 'z'), 'true'],
+    [toSetMemberKey('m', 'x'), 'true'],
   ];
 
   test('returns its members in several pages', async () => {
@@ -191,7 +191,7 @@ describe('a set with many removed members', () => {
   });
 
   test('a scan of many small sets also takes several turns', async () => {
-    const many = buildKeys(3 * MAX_CELLS_PER_TURN, (i) => memberKey(digits(i), 'x'));
+    const many = buildKeys(3 * MAX_CELLS_PER_TURN, (i) => toSetMemberKey(digits(i), 'x'));
     const {
       reader,
       bucket,

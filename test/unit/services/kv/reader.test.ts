@@ -4,7 +4,7 @@ import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import type { Cell } from '../../../../src/model/cell.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { memberKey } from '../../../../src/model/policies/set.js';
+import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
@@ -60,7 +60,7 @@ describe('size limits', () => {
   test('a set too large for one value is read in pages', async () => {
     const member = 'm'.repeat(1000);
     const cells = Array.from({ length: 9000 }, (_, i): Cell => [
-      write(memberKey('k', String(i).padStart(4, '0') + member), 'true'),
+      write(toSetMemberKey('k', String(i).padStart(4, '0') + member), 'true'),
     ]);
     const { reader, bucket } = open('set', cells);
     const tooLarge = expect.objectContaining({ code: 'VALUE_TOO_LARGE' });

@@ -4,7 +4,7 @@ import { sessionFromCookie } from '../../../../src/client/sessions/session-cooki
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
 import { formatSession, parseSession } from '../../../../src/model/base/session-token.js';
-import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
+import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { findOperation } from '../../../../src/services/dispatcher.js';
 import {

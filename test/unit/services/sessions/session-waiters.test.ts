@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { RumeurError } from '../../../../src/model/base/errors.js';
-import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
+import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 import {
   MAX_SESSION_WAIT_MS,
   MAX_SESSION_WAITS,

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { findWriteError } from '../../../../src/runtime/inspection/write-health.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 import type { Leadership } from '../../../../src/model/consensus/leadership.js';
-import type { MemoryState } from '../../../../src/model/heap-pressure-levels.js';
+import type { MemoryState } from '../../../../src/model/memory-state.js';
 import type { ReplicaCore } from '../../../../src/replica/core/replica-core.js';
 
 const healthy: Leadership = {

@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { BucketName } from '../../../../src/model/base/ids.js';
 import { Watchers } from '../../../../src/services/watch/watchers.js';
-import { TableRegistry } from '../../../../src/model/base/table-size-metrics.js';
+import { TableRegistry } from '../../../../src/model/base/table-registry.js';
 
 const bucket = 'default' as BucketName;
 

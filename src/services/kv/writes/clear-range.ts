@@ -4,7 +4,7 @@ import type { AbortOption, BulkDeleteOptions } from '../../../contract/types/opt
 import { checkSelectors } from './bulk-delete-checks.js';
 import type { WriteOp } from '../../../model/write-op.js';
 import type { WriteResult } from '../../../contract/types/rows.js';
-import { writeInParts } from './split-batch.js';
+import { writeInParts } from './write-in-parts.js';
 import type { KvService } from '../kv-service.js';
 
 /** The maximum number of keys deleted in one commit. */
