@@ -376,7 +376,7 @@ function toResult(key: string, by: HandshakeResult['by'], theirs: PeerProfile): 
 }
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
-  [...trustStore.state.members].filter(([toSetMemberKey]) => toSetMemberKey !== key).map(([, name]) => name);
+  [...trustStore.state.members].filter(([memberKey]) => memberKey !== key).map(([, name]) => name);
 
 function* receive<T>(shape: z.ZodType<T>): HandshakeSteps<T> {
   const line = yield undefined;

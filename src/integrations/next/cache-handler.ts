@@ -14,7 +14,7 @@ import {
 } from './cache-store.js';
 import { createStore, isBuilding } from './create-store.js';
 
-interface ReaderProvider {
+interface ReadContext {
   readonly kind: string;
   readonly tags?: readonly string[];
   /** The tags of the route that reads the data. `revalidatePath` revalidates them. */
@@ -27,7 +27,7 @@ interface WriteContext extends Pick<NextCacheEntry, 'cacheControl'> {
 
 /** The interface of the Next.js setting `cacheHandler`. */
 export interface NextCacheHandler {
-  get(key: string, context: ReaderProvider): Promise<NextCacheEntry | null>;
+  get(key: string, context: ReadContext): Promise<NextCacheEntry | null>;
   set(key: string, value: NextCacheEntry['value'], context: WriteContext): Promise<void>;
   revalidateTag(tags: string | readonly string[], durations?: TagDurations): Promise<void>;
   resetRequestCache(): void;
@@ -79,7 +79,7 @@ export function createCacheHandler(
       return build;
     }
 
-    async get(key: string, context: ReaderProvider): Promise<NextCacheEntry | null> {
+    async get(key: string, context: ReadContext): Promise<NextCacheEntry | null> {
       const output = this.#findBuild(context.kind);
       return output ? readPage(store, output, key, context) : readData(store, key, context);
     }
@@ -114,7 +114,7 @@ export function createCacheHandler(
 async function readData(
   store: EntryStore,
   key: string,
-  context: ReaderProvider,
+  context: ReadContext,
 ): Promise<NextCacheEntry | null> {
   const { tags = [], softTags = [] } = context;
   const hit = await store.read(key, [...tags, ...softTags]);
@@ -127,7 +127,7 @@ async function readPage(
   store: EntryStore,
   build: BuildOutput,
   key: string,
-  context: ReaderProvider,
+  context: ReadContext,
 ): Promise<NextCacheEntry | null> {
   const pageKey = build.id + key;
   const hit = await store.read(pageKey, [toStoredPageTag(pageKey)]);

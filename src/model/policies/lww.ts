@@ -93,8 +93,9 @@ function buildEphemeralRestoreMeta(
   const { lastWrite = restores } = put;
   const mayBeCollected = writer.vector.covers(lastWrite) || lastWrite.stamp <= writer.droppedUpTo;
   const version = rankEphemeralRestore(cell, restores, mayBeCollected);
-  if (!version)
+  if (!version) {
     throw createEphemeralRestoreError(put.key, 'it was replaced, deleted, or released over an hour ago');
+  }
   return {
     ...buildValueMeta(put, put.owner),
     amends: toVersionRef(version),
