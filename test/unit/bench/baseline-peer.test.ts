@@ -30,7 +30,8 @@ describe('BaselinePeer', () => {
     await eventually('the last key has arrived', () => peers.every((peer) => peer.keys() === 21));
     // Count distinct events. A watcher may fire twice for one write: once for the broadcast, and once for the
     // initial sync.
-    expect(new Set(events).size).toBe(63);
+    const keyCount = 21;
+    expect(new Set(events).size).toBe(peers.length * keyCount);
   });
 
   test('pulls all data on connect and on reconnect', async () => {

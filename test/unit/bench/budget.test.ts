@@ -9,8 +9,16 @@ const buildRow = (better: ResultRow['better'], ...ratios: [number, number, numbe
   const [min, median, max] = ratios;
   const summary = { min, median, max };
   return {
-    ...{ scenario: 's', figure: 'f', variant: 'fsync', against: 'plain', label: 'sets', better, rounds: 3 },
-    ...{ ours: summary, theirs: summary, ratio: summary },
+    scenario: 's',
+    figure: 'f',
+    variant: 'fsync',
+    against: 'plain',
+    label: 'sets',
+    better,
+    rounds: 3,
+    ours: summary,
+    theirs: summary,
+    ratio: summary,
   };
 };
 
@@ -28,7 +36,8 @@ test('reports a regression when even the best round is over 20% worse than the b
 test('reports the rows that were not measured or have no budget as skipped', () => {
   const [missing, unrecorded, ...rest] = BUDGET_ROWS.map(({ label }) => label);
   const rows = [unrecorded ?? '', ...rest].map((label) => ({ ...buildRow('more', 1, 1, 1), label }));
-  expect(listUnchecked(rows, Object.fromEntries(rest.map((label) => [label, 1])))).toEqual([
+  const budget = Object.fromEntries(rest.map((label) => [label, 1]));
+  expect(listUnchecked(rows, budget)).toEqual([
     `skipped: ${missing}: not measured`,
     `skipped: ${unrecorded}: no budget yet; record one with --keep`,
   ]);
@@ -36,6 +45,8 @@ test('reports the rows that were not measured or have no budget as skipped', () 
 
 test('the budget has every ratio to the plain peer, and no entry without a row', () => {
   const budget = JSON.parse(readFileSync(join(ROOT, 'bench/budget.json'), 'utf8')) as Record<string, number>;
-  expect(Object.keys(budget)).toEqual(expect.arrayContaining(ROWS.map(({ label }) => label)));
-  expect(BUDGET_ROWS.map(({ label }) => label)).toEqual(expect.arrayContaining(Object.keys(budget)));
+  const plainLabels = ROWS.map(({ label }) => label);
+  expect(Object.keys(budget)).toEqual(expect.arrayContaining(plainLabels));
+  const allLabels = BUDGET_ROWS.map(({ label }) => label);
+  expect(allLabels).toEqual(expect.arrayContaining(Object.keys(budget)));
 });

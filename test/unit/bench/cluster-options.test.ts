@@ -18,6 +18,7 @@ describe('the options of `npm run torture -- mesh`', () => {
   test('produce an estimate of how long the run will take', () => {
     expect(getMessage('--help')).toContain('about 8 minutes');
     const options = parseOptions(['--peers', '4', '--phases', 'calm', '--calm', '40']);
-    expect('text' in options ? 0 : estimateMinutes(options)).toBe(2);
+    if ('text' in options) throw new Error(options.text);
+    expect(estimateMinutes(options)).toBe(2);
   });
 });

@@ -57,9 +57,10 @@ describe('the tables of `npm run bench -- gossip`', () => {
     const [table] = buildExperiments(false);
     const row = table?.rows[0];
     if (!table || !row) throw new Error('there is no table');
-    const figures = Object.entries(table.strategies).map(
-      ([name, strategy]) => [name, [row.run({ seed: 1, strategy, progress: () => undefined })]] as const,
-    );
+    const figures = Object.entries(table.strategies).map(([name, strategy]) => {
+      const measured = row.run({ seed: 1, strategy, progress: () => undefined });
+      return [name, [measured]] as const;
+    });
     const outcome = { label: row.label, goal: row.goal, figures: Object.fromEntries(figures) };
     expect(text).toContain(formatMarkdownTable(table, [outcome]).trimEnd());
   });

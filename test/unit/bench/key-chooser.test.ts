@@ -8,10 +8,15 @@ test('zipfian ranks follow the distribution with the constant 0.99', () => {
   // Evenly spaced inputs give the distribution of the generator without sampling noise.
   const nextRank = createZipfian(count, () => draw++ / draws);
   const ranks = Array.from({ length: draws }, nextRank);
-  const weighBelow = (end: number): number =>
-    Array.from({ length: end }, (_, rank) => (rank + 1) ** -0.99).reduce((sum, weight) => sum + weight);
-  const errorBelow = (end: number): number =>
-    Math.abs(ranks.filter((rank) => rank < end).length / draws - weighBelow(end) / weighBelow(count));
+  const weighBelow = (end: number): number => {
+    const weights = Array.from({ length: end }, (_, rank) => (rank + 1) ** -0.99);
+    return weights.reduce((sum, weight) => sum + weight);
+  };
+  const errorBelow = (end: number): number => {
+    const observedShare = ranks.filter((rank) => rank < end).length / draws;
+    const expectedShare = weighBelow(end) / weighBelow(count);
+    return Math.abs(observedShare - expectedShare);
+  };
   // The first two ranks are exact, and the others are approximated.
   expect(Math.max(...[1, 2].map(errorBelow))).toBeLessThan(0.001);
   expect(Math.max(...[10, 100, 500].map(errorBelow))).toBeLessThan(0.02);
@@ -21,5 +26,6 @@ test('zipfian ranks follow the distribution with the constant 0.99', () => {
 
 test.each([1, 100, 1024])('scattering %i positions visits each key once', (count) => {
   const positions = Array.from({ length: count }, (_, i) => i);
-  expect(positions.map((position) => scatter(position, count)).sort((a, b) => a - b)).toEqual(positions);
+  const visited = positions.map((position) => scatter(position, count));
+  expect(visited.sort((a, b) => a - b)).toEqual(positions);
 });

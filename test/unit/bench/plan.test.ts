@@ -32,14 +32,11 @@ test('--only runs a scenario even if it is an extra or has nothing to compare', 
 });
 
 test('each round starts with the next system', () => {
-  expect([0, 1, 2, 3].map((round) => rotate(['a', 'b', 'c'], round).join(''))).toEqual([
-    'abc',
-    'bca',
-    'cab',
-    'abc',
-  ]);
+  const orders = [0, 1, 2, 3].map((round) => rotate(['a', 'b', 'c'], round).join(''));
+  expect(orders).toEqual(['abc', 'bca', 'cab', 'abc']);
 });
 
 test('row labels are unique, because the budget uses them as keys', () => {
-  expect(new Set(ALL_ROWS.map(({ label }) => label)).size).toBe(ALL_ROWS.length);
+  const labels = ALL_ROWS.map(({ label }) => label);
+  expect(new Set(labels).size).toBe(ALL_ROWS.length);
 });

@@ -53,7 +53,8 @@ describe('the benchmark report', () => {
     ['sets/s at 10,000,000 keys, to those at 100,000', '0.700', 'at least 0.6', 'met'],
     ['leader writes/s, 16 clients, to etcd', '', 'at least 1', 'not measured'],
   ])('judges the target for %s by the median ratio', (label, ...cells) => {
-    expect(findRow(formatTargetTable(results), label)?.slice(1)).toEqual(cells);
+    const row = findRow(formatTargetTable(results), label);
+    expect(row?.slice(1)).toEqual(cells);
   });
 
   test('names the scenarios that other programs disturbed', () => {
@@ -78,7 +79,8 @@ describe('the benchmark report', () => {
 
   test('draws bars in proportion to the medians', () => {
     const bars = [100, 25].map((median) => ({ name: 'a', median, min: median, max: median }));
-    const widths = formatBarChart('chart', [{ title: 'panel', bars }]).matchAll(/width="(\d+)" height="15"/g);
+    const chart = formatBarChart('chart', [{ title: 'panel', bars }]);
+    const widths = chart.matchAll(/width="(\d+)" height="15"/g);
     expect(Array.from(widths, ([, width]) => Number(width))).toEqual([220, 55]);
   });
 

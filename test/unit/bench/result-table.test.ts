@@ -34,19 +34,11 @@ describe('the benchmark result table', () => {
 
   test('aligns the columns', () => {
     const row = evaluate(spec, [{ fsync: { replicated: 44_800 }, plain: { replicated: 39_300 } }]);
-    const lines = formatResultTable(row ? [row] : [])
-      .trimEnd()
-      .split('\n');
+    const rows = row ? [row] : [];
+    const lines = formatResultTable(rows).trimEnd().split('\n');
     expect(lines).toHaveLength(3);
     expect(new Set(lines.map((line) => line.length)).size).toBe(1);
-    expect(lines[2]?.split('|').map((cell) => cell.trim())).toEqual([
-      '',
-      'sets/s',
-      '44.8k',
-      '39.3k',
-      '1.14',
-      'more',
-      '',
-    ]);
+    const cells = lines[2]?.split('|').map((cell) => cell.trim());
+    expect(cells).toEqual(['', 'sets/s', '44.8k', '39.3k', '1.14', 'more', '']);
   });
 });

@@ -28,9 +28,9 @@ describe('npm run bench', () => {
     // Skip the memory metrics. With so few keys they are mostly noise, and can even be negative.
     for (const { scenario, figure, ours, theirs } of rows) {
       if (figure === 'memory' || figure === 'anonymous') continue;
-      const both = `${scenario} ${figure}: ${ours.median} and ${theirs.median}`;
+      const measurement = `${scenario} ${figure}: ${ours.median} and ${theirs.median}`;
       const isMeasured = ours.median > 0 && theirs.median > 0;
-      expect({ both, isMeasured }).toEqual({ both, isMeasured: true });
+      expect({ measurement, isMeasured }).toEqual({ measurement, isMeasured: true });
     }
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
@@ -38,7 +38,9 @@ describe('npm run bench', () => {
   test('compares a secure cluster with one that has security off', async () => {
     const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
     const { stdout } = await run(process.execPath, [...BENCH, 'security', ...sizes, '--data', folder]);
-    expect(stdout.match(/^\|[^|]+(\| [\d.]+k? +){3}\|/gm)).toHaveLength(10);
+    // A label, followed by three cells with numbers such as 1.5 or 12k.
+    const resultRow = /^\|[^|]+(\| [\d.]+k? +){3}\|/gm;
+    expect(stdout.match(resultRow)).toHaveLength(10);
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
 

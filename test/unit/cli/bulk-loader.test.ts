@@ -28,8 +28,10 @@ class FakeWriter extends ImportWriter {
   }
 
   override async write(entries: readonly ImportRecord[]): Promise<void> {
-    this.maxInFlight = Math.max(this.maxInFlight, ++this.inFlight);
-    const failure = this.next.shift() ?? entries.map(({ key }) => this.refused.get(key)).find((code) => code);
+    this.inFlight++;
+    this.maxInFlight = Math.max(this.maxInFlight, this.inFlight);
+    const refusal = entries.map(({ key }) => this.refused.get(key)).find((code) => code !== undefined);
+    const failure = this.next.shift() ?? refusal;
     if (failure === undefined) {
       this.batches.push(entries.length);
       for (const { key, value } of entries) this.data.set(key, value);
@@ -66,7 +68,8 @@ describe('BulkLoader', () => {
   test('sends smaller batches for large values', async () => {
     const writer = new FakeWriter();
     const { loader, finish } = createLoader(writer);
-    for (let i = 0; i < 10; i++) await loader.add([entry(i, `k${i}`, `"${'x'.repeat(100_000)}"`)]);
+    const largeValue = JSON.stringify('x'.repeat(100_000));
+    for (let i = 0; i < 10; i++) await loader.add([entry(i, `k${i}`, largeValue)]);
     await finish();
     expect(writer.batches).toEqual([2, 2, 2, 2, 2]);
   });
@@ -101,11 +104,11 @@ describe('BulkLoader', () => {
     const writer = new FakeWriter();
     writer.next.push(undefined, 'READ_ONLY');
     const { loader, finish } = createLoader(writer);
-    const all = async (): Promise<void> => {
+    const loadAll = async (): Promise<void> => {
       for (let i = 0; i < 100_000; i++) await loader.add([entry(i)]);
       await finish();
     };
-    await expect(all()).rejects.toMatchObject({ code: 'READ_ONLY' });
+    await expect(loadAll()).rejects.toMatchObject({ code: 'READ_ONLY' });
     expect(loader.written).toBeGreaterThanOrEqual(1000);
     expect(writer.batches.length).toBeLessThan(10);
   });
@@ -153,7 +156,7 @@ test.each([
 ] as const)(
   'after %s, an import retries: %s, and a restore retries: %s',
   async (code, byImport, byRestore) => {
-    async function isRetried(comparesWithStore: boolean): Promise<boolean> {
+    async function isRetried({ comparesWithStore }: { comparesWithStore: boolean }): Promise<boolean> {
       const writer = new FakeWriter();
       writer.next.push(code);
       const pipeline = new CallPipeline({ maxCalls: 4, retryTimeoutMs: 5000, comparesWithStore });
@@ -162,7 +165,7 @@ test.each([
       await finish().catch(() => undefined);
       return loader.written === 1;
     }
-    expect(await isRetried(false)).toBe(byImport);
-    expect(await isRetried(true)).toBe(byRestore);
+    expect(await isRetried({ comparesWithStore: false })).toBe(byImport);
+    expect(await isRetried({ comparesWithStore: true })).toBe(byRestore);
   },
 );

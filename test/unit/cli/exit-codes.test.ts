@@ -4,9 +4,8 @@ import { ERROR_CODES, RumeurError } from '../../../src/model/base/errors.js';
 import { formatError, formatName } from '../../../cli/output.js';
 
 test('maps every error code to an exit code', () => {
-  const byExit = Object.fromEntries(
-    [0, 1, 2, 3, 4, 5].map((exit) => [exit, ERROR_CODES.filter((code) => getExitCode(code) === exit)]),
-  );
+  const listErrorCodes = (exit: number) => ERROR_CODES.filter((code) => getExitCode(code) === exit);
+  const byExit = Object.fromEntries([0, 1, 2, 3, 4, 5].map((exit) => [exit, listErrorCodes(exit)]));
   expect(byExit).toEqual({
     0: [],
     1: ['NOT_FOUND'],
@@ -38,9 +37,8 @@ test('formats the message, code and hint on the first line of an error', () => {
     'rumeur: taken (IN_USE); stop it',
   );
   expect(formatError(new RumeurError('INTERNAL', 'odd'))).toBe('rumeur: odd (INTERNAL)');
-  expect(
-    formatError(new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' })),
-  ).toBe('rumeur: c.json: 2 problems (CONFIG_INVALID); see\n  a\n  b');
+  const multiLine = new RumeurError('CONFIG_INVALID', 'c.json: 2 problems\n  a\n  b', { hint: 'see' });
+  expect(formatError(multiLine)).toBe('rumeur: c.json: 2 problems (CONFIG_INVALID); see\n  a\n  b');
 });
 
 test('escapes control characters in an error from a peer', () => {

@@ -27,7 +27,7 @@ const getPort = ({ url }: TestPeer): number => Number(new URL(url).port);
 const run = (urls: string, ...words: string[]): Promise<CliResult> =>
   cli(['--url', urls, ...credentials, ...words]);
 
-function type(urls: string, ...words: string[]): Terminal {
+function startInTerminal(urls: string, ...words: string[]): Terminal {
   const terminal = new Terminal([NODE, CLI, '--url', urls, ...credentials, ...words], cluster.folder);
   cleanups.push(() => terminal.kill());
   return terminal;
@@ -73,7 +73,8 @@ test('a command skips dead and frozen endpoints without waiting for their timeou
   const frozen = await startProxy(two);
   frozen.hold('both');
   const more = ['--url', three.url, '--timeout', '3600000'];
-  expect(await run(`${DEAD}, ${frozen.port}`, ...more, 'set', 'city', 'Lyon')).toMatchObject({
+  const written = await run(`${DEAD}, ${frozen.port}`, ...more, 'set', 'city', 'Lyon');
+  expect(written).toMatchObject({
     stdout: 'OK\n',
   });
   const env = { RUMEUR_URL: `${DEAD},${three.url}` };
@@ -87,9 +88,9 @@ test('a command reports the failure of each endpoint, and a refusal decides the 
       /all 2 endpoints failed: .*:1: connection refused; .*:2: connection refused/,
     ),
   });
-  expect(
-    await run(`${DEAD},${one.url}`, '--fingerprint', `cluster.${'A'.repeat(43)}`, 'whoami'),
-  ).toMatchObject({
+  const wrongFingerprint = `cluster.${'A'.repeat(43)}`;
+  const refusal = await run(`${DEAD},${one.url}`, '--fingerprint', wrongFingerprint, 'whoami');
+  expect(refusal).toMatchObject({
     code: 4,
     stderr: expect.stringMatching(/did not prove that it is a member/),
   });
@@ -117,7 +118,8 @@ test.each([
       return (http.address() as AddressInfo).port;
     }),
   );
-  expect((await cli(['--url', ports.join(), '--timeout', '2500', ...words])).code).toBe(3);
+  const result = await cli(['--url', ports.join(), '--timeout', '2500', ...words]);
+  expect(result.code).toBe(3);
   expect(receivers.size).toBe(1);
 });
 
@@ -126,7 +128,7 @@ test('lock renews at another endpoint after its connection is lost', async () =>
   const urls = proxies.map(({ port }) => port).join();
   proxies[1].partition();
   // The job runs for longer than the TTL, so the lock must be renewed.
-  const command = type(
+  const command = startInTerminal(
     urls,
     'lock',
     'job',
@@ -152,8 +154,8 @@ test('watch and subscribe move on from a frozen peer and from a killed peer', as
   // Each endpoint becomes reachable only when it is needed, so the order of the moves is certain.
   for (const proxy of [toThree, toOne]) proxy.partition();
   const urls = [toTwo, toThree, toOne].map(({ port }) => port).join();
-  const watch = type(urls, 'watch', 'w');
-  const subscribe = type(urls, 'subscribe', 'news');
+  const watch = startInTerminal(urls, 'watch', 'w');
+  const subscribe = startInTerminal(urls, 'subscribe', 'news');
   const waitUntilAt = async ({ port }: Proxy): Promise<void> => {
     for (const command of [watch, subscribe]) await command.waitForOutput(` at https://127.0.0.1:${port}`);
   };

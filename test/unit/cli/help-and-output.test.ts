@@ -44,7 +44,8 @@ describe('help', () => {
     const sections = stripVTControlCharacters(await buildHelp(undefined)).split('\n\n');
     for (const [group, heading] of Object.entries(COMMAND_GROUPS)) {
       const section = sections.find((text) => text.startsWith(`${heading}:\n`)) ?? '';
-      const names = listCommands().flatMap(([name, entry]) => (entry.group === group ? name : []));
+      const commands = listCommands().filter(([, entry]) => entry.group === group);
+      const names = commands.map(([name]) => name);
       expect(names).not.toEqual([]);
       expect(findCommandNames(section)).toEqual(names);
     }
@@ -63,8 +64,10 @@ describe('help', () => {
 });
 
 describe('command arguments', () => {
-  const parse = async (name: keyof typeof COMMANDS, ...rest: string[]) =>
-    parseCommand(name, (await COMMANDS[name].load()).command, rest);
+  const parse = async (name: keyof typeof COMMANDS, ...rest: string[]) => {
+    const { command } = await COMMANDS[name].load();
+    return parseCommand(name, command, rest);
+  };
 
   test.each(['-5', '-1.5', '-1e3', '-', ''])('the set command accepts the value %j', async (value) => {
     expect((await parse('set', 'k', value)).args).toEqual(['k', value]);
@@ -117,7 +120,8 @@ describe('command arguments', () => {
   });
 
   test('parses the global options', async () => {
-    expect((await parse('get', 'k', '--timeout', '50', '--json', '--bucket', 'b')).globals).toEqual({
+    const parsed = await parse('get', 'k', '--timeout', '50', '--json', '--bucket', 'b');
+    expect(parsed.globals).toEqual({
       json: true,
       bucket: 'b',
       timeoutMs: 50,
@@ -132,7 +136,7 @@ describe('command arguments', () => {
 });
 
 describe('watch output', () => {
-  const several = {
+  const withSiblings = {
     id: 'w',
     bucket: 'b',
     key: 'k',
@@ -141,7 +145,7 @@ describe('watch output', () => {
     version: 'o.1',
     timestamp: '00',
   };
-  const member = {
+  const setChange = {
     id: 'w',
     bucket: 'b',
     key: 'k',
@@ -163,18 +167,18 @@ describe('watch output', () => {
   test('formats a change as one line', () => {
     expect(formatChange(change)).toBe('set a"b 1.10');
     expect(formatChange(deleted)).toBe('delete a"b');
-    expect(formatChange(several)).toBe('set k 1 (+2)');
-    expect(formatChange(member)).toBe('add k "a\\nb"');
-    expect(formatChange({ ...member, member: 'm', added: false })).toBe('remove k m');
+    expect(formatChange(withSiblings)).toBe('set k 1 (+2)');
+    expect(formatChange(setChange)).toBe('add k "a\\nb"');
+    expect(formatChange({ ...setChange, member: 'm', added: false })).toBe('remove k m');
   });
 
   test('formats a change as JSON without losing digits', () => {
     expect(formatChangeJson(change)).toBe(
       '{"bucket":"default","key":"a\\"b","value":1.10,"version":"o.1","timestamp":"00"}',
     );
-    const about = { bucket: 'b', key: 'k', version: 'o.1', timestamp: '00' };
-    expect(JSON.parse(formatChangeJson(several))).toEqual({ ...about, value: 1, siblings: 3 });
-    expect(JSON.parse(formatChangeJson(member))).toEqual({ ...about, member: 'a\nb', added: true });
+    const metadata = { bucket: 'b', key: 'k', version: 'o.1', timestamp: '00' };
+    expect(JSON.parse(formatChangeJson(withSiblings))).toEqual({ ...metadata, value: 1, siblings: 3 });
+    expect(JSON.parse(formatChangeJson(setChange))).toEqual({ ...metadata, member: 'a\nb', added: true });
     expect(JSON.parse(formatChangeJson(deleted))).toEqual({
       bucket: 'default',
       key: 'a"b',
@@ -328,8 +332,8 @@ describe('explain output', () => {
   test('formats an explanation as JSON without losing digits', () => {
     const json = formatExplanationJson(explained);
     expect(json).toContain('"value":1.10,');
-    const { writes, ...about } = explained;
-    expect(JSON.parse(json)).toEqual({ ...about, writes: [{ ...writes[0], value: 1.1 }] });
+    const { writes, ...metadata } = explained;
+    expect(JSON.parse(json)).toEqual({ ...metadata, writes: [{ ...writes[0], value: 1.1 }] });
   });
 });
 

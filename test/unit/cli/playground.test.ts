@@ -14,7 +14,8 @@ test.each([6, 7, 8, 9, 10, 11, 12])(
     for (let peer = 1; peer <= count; peer++) {
       const own = pairs.filter((pair) => pair.includes(`peer${peer}`));
       expect([3, 4]).toContain(own.length);
-      expect(own.flat()).toContain(`peer${(peer % count) + 1}`);
+      const nextInRing = `peer${(peer % count) + 1}`;
+      expect(own.flat()).toContain(nextInRing);
     }
   },
 );

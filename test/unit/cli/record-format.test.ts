@@ -84,7 +84,8 @@ describe('parseObject', () => {
 
   test('reports each invalid member separately', () => {
     const parsed = parseObject('{"a":1,"":2,"a":3,"c":{"d":1,"d":2},"e":5}', LIMITS);
-    expect(parsed.map((one) => (isInvalidRecord(one) ? one.problem : one.key))).toEqual([
+    const outcomes = parsed.map((record) => (isInvalidRecord(record) ? record.problem : record.key));
+    expect(outcomes).toEqual([
       'a',
       expect.stringContaining('must not be empty'),
       'the key "a" occurs twice',

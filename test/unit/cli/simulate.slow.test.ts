@@ -23,7 +23,8 @@ describe('simulated topology', () => {
     expect(getDegree({ peers: '51' })).toBe('mesh');
     expect(getDegree({ peers: '52' })).toBe(5);
     expect(getDegree({ peers: '51', degree: '7' })).toBe(7);
-    expect(formatReport(simulate({ peers: '8', writes: '2', degree: '3' }))).toMatch(
+    const result = simulate({ peers: '8', writes: '2', degree: '3' });
+    expect(formatReport(result)).toMatch(
       /^8 peers in a random graph of 12 links, 3 per peer on average, 2 writes;/,
     );
   });
@@ -65,19 +66,25 @@ test("all simulated peers share one copy of a member's announced vectors", () =>
   world.run(12_000);
   const [first, ...others] = world.peers.slice(1);
   const subject = world.peers[0]?.replica.core.self.peer;
-  const getMemberRecord = (peer = first) =>
-    [...(peer?.replica.members.all() ?? [])].find((r) => r.peer === subject);
-  expect(getMemberRecord()?.vectors[0]?.[1].count()).toBe(1);
-  for (const other of others) expect(getMemberRecord(other)?.vectors).toBe(getMemberRecord()?.vectors);
+  const getAnnouncedVectors = (peer: typeof first) => {
+    const records = [...(peer?.replica.members.all() ?? [])];
+    return records.find((record) => record.peer === subject)?.vectors;
+  };
+  const shared = getAnnouncedVectors(first);
+  const [, vector] = shared?.[0] ?? [];
+  expect(vector?.count()).toBe(1);
+  for (const peer of others) expect(getAnnouncedVectors(peer)).toBe(shared);
 });
 
 describe('progress', () => {
   test('increases throughout the run and reports each stage', () => {
     const seen: ExperimentProgress[] = [];
-    runExperiment(parseExperimentOptions({ peers: '4', writes: '4', crash: '25' }), (now) => seen.push(now));
+    const options = parseExperimentOptions({ peers: '4', writes: '4', crash: '25' });
+    runExperiment(options, (now) => seen.push(now));
     const shares = seen.map(({ share }) => share);
     expect(shares).toEqual([...shares].sort((a, b) => a - b));
-    expect([...new Set(seen.map(({ stage }) => stage))]).toEqual(['forming', 'writing', 'settling']);
+    const stages = new Set(seen.map(({ stage }) => stage));
+    expect([...stages]).toEqual(['forming', 'writing', 'settling']);
     expect(Math.max(...shares)).toBeLessThanOrEqual(1);
     expect(new Set(shares).size).toBeGreaterThan(100);
   });

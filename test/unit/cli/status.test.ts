@@ -90,7 +90,8 @@ describe('status summary line', () => {
       'in sync, 1 of 2 other peers connected; the target is 6 to 8 links (gossip.activeViewSize)',
     ],
   ] as const)('when %s', (_, change, line) => {
-    expect(render(change as Partial<Status>).split('\n')[2]).toBe(line);
+    const summaryLine = render(change as Partial<Status>).split('\n')[2];
+    expect(summaryLine).toBe(line);
   });
 });
 

@@ -23,21 +23,21 @@ beforeEach(async () => {
 
 afterEach(() => rm(join(folder, '..'), { recursive: true }));
 
-async function config(path: string, content: unknown = { port: 3001 }): Promise<string> {
+async function writeConfig(path: string, content: unknown = { port: 3001 }): Promise<string> {
   await writeFile(path, typeof content === 'string' ? content : JSON.stringify(content));
   return path;
 }
 
 describe('findConfig', () => {
   test('finds a path, with or without .json', async () => {
-    const path = await config(join(folder, 'a.json'));
+    const path = await writeConfig(join(folder, 'a.json'));
     for (const name of ['a', 'a.json', './a', path]) expect(findConfig(name, folder, root)).toBe(path);
   });
 
   test('looks for configs/ in the working directory first, and then next to cli.js', async () => {
-    const beside = await config(join(root, 'configs', 'a.json'));
+    const beside = await writeConfig(join(root, 'configs', 'a.json'));
     expect(findConfig('a', folder, root)).toBe(beside);
-    const here = await config(join(folder, 'configs', 'a.json'));
+    const here = await writeConfig(join(folder, 'configs', 'a.json'));
     expect(findConfig('a.json', folder, root)).toBe(here);
     await mkdir(join(folder, 'a'));
     expect(findConfig('a', folder, root)).toBe(here);
@@ -63,7 +63,7 @@ describe('findConfig', () => {
 
 describe('resolveConfigTarget', () => {
   const resolveTarget = async (content: unknown) =>
-    resolveConfigTarget(await config(join(folder, 'c.json'), content));
+    resolveConfigTarget(await writeConfig(join(folder, 'c.json'), content));
 
   test.each([
     [{ port: 3001 }, 'http://127.0.0.1:3001'],
@@ -80,7 +80,8 @@ describe('resolveConfigTarget', () => {
   });
 
   test('reads the limits from the config', async () => {
-    expect((await resolveTarget({ port: 1, limits: { valueBytes: 10 } })).limits).toMatchObject({
+    const target = await resolveTarget({ port: 1, limits: { valueBytes: 10 } });
+    expect(target.limits).toMatchObject({
       keyBytes: 1024,
       valueBytes: 10,
       valueDepth: 256,

@@ -23,7 +23,8 @@ test('ends the source on abort even if the stream is never read', async () => {
 
 test('toArray collects all items, and rejects if converting an item throws', async () => {
   const source = (): AsyncIterator<number> => [1, 2][Symbol.iterator]() as never;
-  expect(await createStream(source, undefined, (item) => item * 2).toArray()).toEqual([2, 4]);
+  const doubled = createStream(source, undefined, (item) => item * 2);
+  expect(await doubled.toArray()).toEqual([2, 4]);
   const fail = (): never => {
     throw new RangeError('no');
   };

@@ -8,18 +8,18 @@ type Fields = Partial<ClusterIdentity>;
 const OWN: ClusterIdentity = { name: 'shop', peerIds: ['a', 'b'], isDurable: true, isJoining: false };
 const MISMATCH = 'CLUSTER_MISMATCH';
 
-function admit(known: Fields, found: Fields, isOnlyChoice: boolean): string {
+function admit(first: Fields, second: Fields, { isOnlyChoice }: { isOnlyChoice: boolean }): string {
   const cluster = new KnownCluster();
-  cluster.admit('first', { ...OWN, ...known }, true);
+  cluster.admit('first', { ...OWN, ...first }, true);
   try {
-    cluster.admit('second', { ...OWN, peerIds: ['c'], ...found }, isOnlyChoice);
+    cluster.admit('second', { ...OWN, peerIds: ['c'], ...second }, isOnlyChoice);
     return 'ok';
   } catch (thrown) {
     return toRumeurError(thrown).code;
   }
 }
 
-test.each<[string, Fields, Fields, string, string]>([
+test.each<[name: string, first: Fields, second: Fields, asOnlyChoice: string, otherwise: string]>([
   ['a peer with a common id', {}, { peerIds: ['c', 'b'] }, 'ok', 'ok'],
   ['another name', { isDurable: false }, { name: 'staging', peerIds: ['a'] }, MISMATCH, MISMATCH],
   ['a stranger with the same name', {}, {}, MISMATCH, MISMATCH],
@@ -27,7 +27,7 @@ test.each<[string, Fields, Fields, string, string]>([
   ['a restarted in-memory cluster', { isDurable: false }, {}, 'ok', MISMATCH],
   ['a rebuilt cluster', {}, { generation: 'g' }, 'ok', MISMATCH],
   ['a survivor of a rebuild', { generation: 'g' }, { peerIds: ['a'] }, MISMATCH, MISMATCH],
-])('a client checks %s', (_case, known, found, asOnlyChoice, otherwise) => {
-  expect(admit(known, found, true)).toBe(asOnlyChoice);
-  expect(admit(known, found, false)).toBe(otherwise);
+])('a client checks %s', (_case, first, second, asOnlyChoice, otherwise) => {
+  expect(admit(first, second, { isOnlyChoice: true })).toBe(asOnlyChoice);
+  expect(admit(first, second, { isOnlyChoice: false })).toBe(otherwise);
 });

@@ -8,8 +8,8 @@ describe('StreamBuffer', () => {
   let stream: StreamBuffer<number>;
   beforeEach(() => {
     stops = 0;
-    stream = new StreamBuffer<number>((given) => {
-      push = (item, bytes = 1) => given(item, bytes);
+    stream = new StreamBuffer<number>((pushToBuffer) => {
+      push = (item, bytes = 1) => pushToBuffer(item, bytes);
       return () => {
         stops++;
       };
@@ -41,13 +41,18 @@ describe('StreamBuffer', () => {
     expect((await stream.next()).value).toBe(0);
     push(20_000);
     let last = 0;
-    while (last < 20_000 && (await stream.next()).value === last + 1) last++;
+    while (last < 20_000) {
+      const item = await stream.next();
+      if (item.value !== last + 1) break;
+      last++;
+    }
     expect(last).toBe(20_000);
     expect(stops).toBe(0);
   });
 
   test('delivers 64 MiB of unread items and then fails with WATCH_OVERFLOW', async () => {
-    const half = 32 * 2 ** 20 - 256;
+    const itemOverheadBytes = 256;
+    const half = 32 * 2 ** 20 - itemOverheadBytes;
     for (let i = 0; i < 10; i++) {
       push(i, half);
       expect((await stream.next()).value).toBe(i);

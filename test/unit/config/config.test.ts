@@ -133,9 +133,8 @@ describe('defaults', () => {
   });
 
   test('accepts $schema, and accepts a non-loopback host when security is off', () => {
-    expect(
-      parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', security: { mode: 'off' } }).host,
-    ).toBe('0.0.0.0');
+    const exposed = parseConfig({ $schema: './s.json', port: 1, host: '0.0.0.0', security: { mode: 'off' } });
+    expect(exposed.host).toBe('0.0.0.0');
     for (const host of ['127.0.0.1', '127.3.2.1', 'localhost', '::1']) {
       expect(parseConfig({ port: 1, host }).host).toBe(host);
     }
@@ -279,12 +278,8 @@ describe('invalid fields', () => {
     const { message } = getConfigError({ port: 'x', gosip: 1, host: '[::]', limits: { links: 0 } });
     const [first, ...lines] = message.split('\n');
     expect(first).toBe('c.json: 4 problems');
-    expect(lines.map((line) => line.split(': ')[0]).sort()).toEqual([
-      '  gosip',
-      '  host',
-      '  limits.links',
-      '  port',
-    ]);
+    const paths = lines.map((line) => line.split(': ')[0]);
+    expect(paths.sort()).toEqual(['  gosip', '  host', '  limits.links', '  port']);
   });
 
   test('truncates a long value in the message', () => {
@@ -306,13 +301,13 @@ describe('consistency with the model and the protocol', () => {
   test.each(['a', '0', 'a-b_c', 'a'.repeat(64), 'a'.repeat(65), '-a', '_a', 'A', '', 'a b', 'é'])(
     'agrees with isBucketName about %j',
     (name) => {
-      const accepted = (() => {
-        try {
-          return name in parseConfig({ port: 1, buckets: { [name]: {} } }).buckets;
-        } catch {
-          return false;
-        }
-      })();
+      let accepted: boolean;
+      try {
+        const { buckets } = parseConfig({ port: 1, buckets: { [name]: {} } });
+        accepted = name in buckets;
+      } catch {
+        accepted = false;
+      }
       expect(accepted).toBe(isBucketName(name));
     },
   );

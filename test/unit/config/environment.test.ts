@@ -74,7 +74,8 @@ describe('configFromEnv', () => {
 
   function collectWarnings(name: string): string[] {
     const warnings: string[] = [];
-    expect(configFromEnv({ PORT: '1', [name]: 'x' }, (message) => warnings.push(message))).toEqual({
+    const config = configFromEnv({ PORT: '1', [name]: 'x' }, (message) => warnings.push(message));
+    expect(config).toEqual({
       port: 1,
     });
     return warnings;

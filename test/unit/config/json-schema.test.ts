@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { configJsonSchema } from '../../../src/config/config.js';
 
-const docs = (name: string): Promise<string> => readFile(join(process.cwd(), 'docs', name), 'utf8');
+const readDoc = (name: string): Promise<string> => readFile(join(process.cwd(), 'docs', name), 'utf8');
 
 interface Node {
   description?: string;
@@ -20,11 +20,13 @@ function* fields(node: Node, prefix = ''): Generator<[string, Node]> {
 
 describe('the config reference', () => {
   test('docs/config.schema.json is up to date (to fix, run `npm run generate -- config-schema`)', async () => {
-    expect(JSON.parse(await docs('config.schema.json'))).toEqual(configJsonSchema());
+    const published = JSON.parse(await readDoc('config.schema.json'));
+    expect(published).toEqual(configJsonSchema());
   });
 
   test('every field has a description, and docs/reference/config.md lists the field with its default', async () => {
-    const rows = (await docs('reference/config.md')).split('\n').filter((line) => line.startsWith('| `'));
+    const page = await readDoc('reference/config.md');
+    const rows = page.split('\n').filter((line) => line.startsWith('| `'));
     for (const [path, field] of fields(configJsonSchema())) {
       const row = rows.find((line) => line.startsWith(`| \`${path}\` |`));
       expect({ path, description: field.description }).toEqual({ path, description: expect.any(String) });

@@ -13,7 +13,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(folder, { recursive: true }));
 
-async function file(name: string, content: string | Uint8Array): Promise<string> {
+async function createFile(name: string, content: string | Uint8Array): Promise<string> {
   const path = join(folder, name);
   await writeFile(path, content);
   return path;
@@ -21,7 +21,7 @@ async function file(name: string, content: string | Uint8Array): Promise<string>
 
 describe('loadConfig with a file', () => {
   test('derives the peer name and the data directory from the file', async () => {
-    const config = await loadConfig(await file('config1.json', '{ "port": 3001 }'));
+    const config = await loadConfig(await createFile('config1.json', '{ "port": 3001 }'));
     expect(config).toMatchObject({
       name: 'config1',
       port: 3001,
@@ -31,15 +31,15 @@ describe('loadConfig with a file', () => {
 
   test('resolves relative paths against the directory of the config file, and keeps absolute paths', async () => {
     await mkdir(join(folder, 'configs'));
-    const path = await file('configs/a.json', '{ "port": 1, "dataDir": "../data" }');
+    const path = await createFile('configs/a.json', '{ "port": 1, "dataDir": "../data" }');
     expect((await loadConfig(path)).dataDir).toBe(join(folder, 'data'));
     expect((await loadConfig('configs/a.json', folder)).dataDir).toBe(join(folder, 'data'));
-    const absolute = await file('b.json', JSON.stringify({ port: 1, dataDir: join(folder, 'x') }));
+    const absolute = await createFile('b.json', JSON.stringify({ port: 1, dataDir: join(folder, 'x') }));
     expect((await loadConfig(absolute, '/')).dataDir).toBe(join(folder, 'x'));
   });
 
   test('accepts a byte order mark, and replaces invalid name characters with dashes', async () => {
-    const path = await file('my peer.JSON', '\uFEFF{ "port": 1 }');
+    const path = await createFile('my peer.JSON', '\uFEFF{ "port": 1 }');
     expect((await loadConfig(path)).name).toBe('my-peer');
   });
 });
@@ -63,8 +63,8 @@ describe('loadConfig errors', () => {
   test('rejects a missing file, a directory, an oversized file and invalid UTF-8', async () => {
     await expectRejection(join(folder, 'none.json'), /none\.json: no such file/);
     await expectRejection(folder, /: is a directory, not a file/);
-    await expectRejection(await file('a.json', new Uint8Array(1_048_577)), /: too large/);
-    await expectRejection(await file('b.json', Uint8Array.of(0x7b, 0xff, 0x7d)), /: not UTF-8/);
+    await expectRejection(await createFile('a.json', new Uint8Array(1_048_577)), /: too large/);
+    await expectRejection(await createFile('b.json', Uint8Array.of(0x7b, 0xff, 0x7d)), /: not UTF-8/);
   });
 
   test.each([
@@ -77,11 +77,11 @@ describe('loadConfig errors', () => {
     ['{ "port": 1', 'line 1, column 12'],
     ['{ "name": "a\nb", "port": 1 }', 'line 1, column 13'],
   ])('locates the syntax error of %j at %s', async (text, position) => {
-    await expectRejection(await file('c.json', text), new RegExp(`c\\.json: ${position}: `));
+    await expectRejection(await createFile('c.json', text), new RegExp(`c\\.json: ${position}: `));
   });
 
   test('names the file that has an invalid field', async () => {
-    await expectRejection(await file('d.json', '{ "port": "x" }'), /d\.json: port: found "x"/);
+    await expectRejection(await createFile('d.json', '{ "port": "x" }'), /d\.json: port: found "x"/);
   });
 });
 
@@ -90,7 +90,8 @@ test('every example in configs/ is valid, and policies.json has a bucket of each
   const names = (await readdir('configs')).filter((name) => name.endsWith('.json'));
   expect(names).toEqual(expect.arrayContaining(['config1.json', 'policies.json']));
   const configs = await Promise.all(names.map((name) => loadConfig(join('configs', name))));
-  expect(new Set(configs.map(({ port }) => port)).size).toBe(names.length);
-  const { buckets = {} } = configs[names.indexOf('policies.json')] ?? {};
+  const ports = configs.map(({ port }) => port);
+  expect(new Set(ports).size).toBe(names.length);
+  const buckets = configs[names.indexOf('policies.json')]?.buckets ?? {};
   expect(Object.values(buckets).map(({ policy }) => policy)).toEqual([...BUCKET_POLICIES]);
 });

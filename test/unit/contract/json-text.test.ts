@@ -22,9 +22,10 @@ describe('scanning JSON text', () => {
 
   test('reads the members of a large object in linear time', () => {
     const rows = Array.from({ length: 50_000 }, (_, i) => [`key ${i}`, { i, text: 'x'.repeat(50) }] as const);
-    const members = listProperties(compactJson(JSON.stringify(Object.fromEntries(rows), null, 1)));
-    expect(members).toHaveLength(rows.length);
-    expect(members.at(-1)).toEqual(['key 49999', JSON.stringify(rows.at(-1)?.[1])]);
+    const indented = JSON.stringify(Object.fromEntries(rows), null, 1);
+    const properties = listProperties(compactJson(indented));
+    expect(properties).toHaveLength(rows.length);
+    expect(properties.at(-1)).toEqual(['key 49999', JSON.stringify({ i: 49_999, text: 'x'.repeat(50) })]);
   });
 
   test.each(['{"a":1,"a":1}', '{"a":1,"b":{"c":1,"c":2}}', '[{"":1,"":2}]', '{"a":1,"\\u0061":2}'])(
@@ -38,8 +39,10 @@ describe('scanning JSON text', () => {
   );
 
   test('returns the members of an object, including __proto__ and duplicates', () => {
-    const members = listProperties(compactJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }'));
-    expect(members).toEqual([
+    const properties = listProperties(
+      compactJson('{ "__proto__": { "x": [1, 2] }, "a": 1.10, "a": "\\"}" }'),
+    );
+    expect(properties).toEqual([
       ['__proto__', '{"x":[1,2]}'],
       ['a', '1.10'],
       ['a', '"\\"}"'],

@@ -65,7 +65,8 @@ describe('encodeValue', () => {
       fc.property(fc.jsonValue({ stringUnit: anyCharacter, maxDepth: 8 }), (value) => {
         const text = JSON.stringify(value);
         expect(encodeValue(value, limits)).toBe(text);
-        expect(JSON.stringify(decodeValue(encodeValue(value, limits)))).toBe(text);
+        const decoded = decodeValue(encodeValue(value, limits));
+        expect(JSON.stringify(decoded)).toBe(text);
       }),
     );
   });

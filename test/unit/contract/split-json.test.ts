@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { getPropertyText, splitJson } from '../../../src/contract/json-text.js';
 
+/** JSON text with a space after every comma and colon. */
 const anyJson = fc.json({ maxDepth: 4 }).map((text) => text.replace(/([,:])/g, '$1 '));
 
 test('splits an array into the unchanged texts of its items', () => {
@@ -14,9 +15,9 @@ test('splits an array into the unchanged texts of its items', () => {
 });
 
 test('returns the text of the last member with a given name', () => {
-  const one = '{"a":[1.10,"]}"],"\\u0061":"\\\\\\""}';
-  const two = '{"b" : {"a": 1}, "a" : 2e0 }';
-  expect(getPropertyText(one, 'a')).toBe('"\\\\\\""');
-  expect(getPropertyText(two, 'a')).toBe(' 2e0 ');
-  expect(getPropertyText(two, 'c')).toBeUndefined();
+  const escaped = '{"a":[1.10,"]}"],"\\u0061":"\\\\\\""}';
+  const spaced = '{"b" : {"a": 1}, "a" : 2e0 }';
+  expect(getPropertyText(escaped, 'a')).toBe('"\\\\\\""');
+  expect(getPropertyText(spaced, 'a')).toBe(' 2e0 ');
+  expect(getPropertyText(spaced, 'c')).toBeUndefined();
 });

@@ -29,14 +29,15 @@ test('lines arrive once and in order when frames are dropped, repeated and reord
     for (const line of lines) sender.write(line);
     sender.flush();
     for (const [index, copies] of steps) {
-      for (const frame of inTransit.splice(index % inTransit.length, 1)) {
+      const picked = inTransit.splice(index % inTransit.length, 1);
+      for (const frame of picked) {
         for (let i = 0; i < copies; i++) receiver.receive(frame);
       }
     }
     for (let tick = 0; tick < 8; tick++) {
       sender.tick();
       receiver.tick();
-      for (let frame = inTransit.shift(); frame; frame = inTransit.shift()) receiver.receive(frame);
+      while (inTransit.length > 0) receiver.receive(inTransit.shift() as StreamFrame);
     }
     return received.join() === lines.join();
   });
@@ -51,7 +52,8 @@ test('a receiver reports a frame that never arrives, and continues with the next
     if (frame.seq !== 1) receiver.receive(frame);
   }
   expect(received).toEqual(['first']);
-  while (receiver.tick());
+  let isWaiting = true;
+  while (isWaiting) isWaiting = receiver.tick();
   expect(received).toEqual(['first', LOSS, 'last']);
 });
 

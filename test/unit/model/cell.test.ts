@@ -12,8 +12,11 @@ const live = write(2, '1');
 
 describe('a cell', () => {
   test('is live if at least one of its writes is not a tombstone', () => {
-    expect([tombstone, live].map(isLive)).toEqual([false, true]);
-    expect([EMPTY_CELL, [tombstone], [tombstone, live]].map(hasLive)).toEqual([false, false, true]);
+    expect(isLive(tombstone)).toBe(false);
+    expect(isLive(live)).toBe(true);
+    expect(hasLive(EMPTY_CELL)).toBe(false);
+    expect(hasLive([tombstone])).toBe(false);
+    expect(hasLive([tombstone, live])).toBe(true);
   });
 
   test('findByDot() returns the write with the given dot, if the cell contains it', () => {

@@ -38,7 +38,9 @@ describe('the order of writes', () => {
   test('is total and antisymmetric', () => {
     fc.assert(
       fc.property(entry, entry, (a, b) => {
-        expect(Math.sign(compareEntries(a, b))).toBe(0 - Math.sign(compareEntries(b, a)));
+        const forward = Math.sign(compareEntries(a, b));
+        const backward = Math.sign(compareEntries(b, a));
+        expect(forward + backward).toBe(0);
         expect(compareEntries(a, b) === 0).toBe(same(a, b));
       }),
     );
@@ -48,9 +50,9 @@ describe('the order of writes', () => {
     fc.assert(
       fc.property(entry, entry, entry, (a, b, c) => {
         const [x, y, z] = [a, b, c].sort(compareEntries) as [Entry, Entry, Entry];
-        expect(compareEntries(x, y) <= 0 && compareEntries(y, z) <= 0 && compareEntries(x, z) <= 0).toBe(
-          true,
-        );
+        expect(compareEntries(x, y)).toBeLessThanOrEqual(0);
+        expect(compareEntries(y, z)).toBeLessThanOrEqual(0);
+        expect(compareEntries(x, z)).toBeLessThanOrEqual(0);
       }),
     );
   });
@@ -63,19 +65,21 @@ describe('the order of writes', () => {
       stamp: createStamp(5),
       value: null,
     });
-    const other = (change: Partial<Entry>): Entry => sealEntry({ ...base, ...change });
-    expect(compareWrites(other({ stamp: createStamp(6), seq: 1 }), base)).toBeGreaterThan(0);
-    expect(compareWrites(other({ writerId: 'a'.repeat(21) as WriterId, seq: 9 }), base)).toBeLessThan(0);
-    expect(compareWrites(other({ seq: 6 }), base)).toBeGreaterThan(0);
-    expect(compareWrites(other({ value: '1' }), base)).toBe(0);
-    expect(compareEntries(other({ value: '1' }), base)).not.toBe(0);
+    const vary = (change: Partial<Entry>): Entry => sealEntry({ ...base, ...change });
+    expect(compareWrites(vary({ stamp: createStamp(6), seq: 1 }), base)).toBeGreaterThan(0);
+    expect(compareWrites(vary({ writerId: 'a'.repeat(21) as WriterId, seq: 9 }), base)).toBeLessThan(0);
+    expect(compareWrites(vary({ seq: 6 }), base)).toBeGreaterThan(0);
+    expect(compareWrites(vary({ value: '1' }), base)).toBe(0);
+    expect(compareEntries(vary({ value: '1' }), base)).not.toBe(0);
   });
 
   test('makes exactly one of two different writes win under lww', () => {
     fc.assert(
       fc.property(entry, entry, (a, b) => {
         expect(getPolicy('lww')).toBe(lww);
-        expect([lww.admit([b], a), lww.admit([a], b)].filter(Boolean)).toHaveLength(same(a, b) ? 0 : 1);
+        const admitted = [lww.admit([b], a), lww.admit([a], b)].filter(Boolean);
+        const winners = same(a, b) ? 0 : 1;
+        expect(admitted).toHaveLength(winners);
       }),
     );
   });
@@ -99,17 +103,17 @@ describe('the checksum of an entry', () => {
     // The standard CRC-32 test vector for "123456789".
     expect(highBits(getChecksum({}))).toBe(highBits(0xcbf4_3926));
     expect(getChecksum({ value: null })).toBe(0);
-    expect(highBits(getChecksum({ context }))).toBe(
-      highBits(crc32(Buffer.concat([Buffer.from('123456789'), context.hash()]))),
-    );
+    const valueAndContext = Buffer.concat([Buffer.from('123456789'), context.hash()]);
+    expect(highBits(getChecksum({ context }))).toBe(highBits(crc32(valueAndContext)));
     expect(highBits(getChecksum({ value: null, context }))).toBe(highBits(crc32(context.hash())));
   });
 
   test('distinguishes a value from a tombstone, for any value and context', () => {
     fc.assert(
       fc.property(fc.json(), fc.option(fc.nat()), (json, seq) => {
-        const known = seq === null ? {} : { context: new VersionVector([[base.writerId, [1, seq + 1]]]) };
-        const entries = [json, null].map((value) => sealEntry({ ...base, value, ...known }));
+        const contextField =
+          seq === null ? {} : { context: new VersionVector([[base.writerId, [1, seq + 1]]]) };
+        const entries = [json, null].map((value) => sealEntry({ ...base, value, ...contextField }));
         expect(entries.map(isLive)).toEqual([true, false]);
       }),
     );

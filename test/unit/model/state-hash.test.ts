@@ -52,22 +52,23 @@ describe('SetHash', () => {
 
   test('remove() undoes add()', () => {
     fc.assert(
-      fc.property(digests, digests, (stay, go) => {
-        const setHash = sum([...go, ...stay]);
-        for (const item of go) setHash.remove(readHash128(Buffer.from(item)));
-        expect(setHash.toText()).toBe(sum(stay).toText());
+      fc.property(digests, digests, (kept, removed) => {
+        const setHash = sum([...removed, ...kept]);
+        for (const item of removed) setHash.remove(readHash128(Buffer.from(item)));
+        expect(setHash.toText()).toBe(sum(kept).toText());
       }),
     );
   });
 
   test('adds and removes the hash of an entry', () => {
     fc.assert(
-      fc.property(fc.array(entry), entry, (others, one) => {
+      fc.property(fc.array(entry), entry, (others, added) => {
         const setHash = sum(others.map(hashToBytes));
         const before = setHash.toText();
-        setHash.add(hashEntry(one));
-        expect(setHash.toText()).toBe(sum([...others, one].map(hashToBytes)).toText());
-        setHash.remove(hashEntry(one));
+        setHash.add(hashEntry(added));
+        const expected = sum([...others, added].map(hashToBytes));
+        expect(setHash.toText()).toBe(expected.toText());
+        setHash.remove(hashEntry(added));
         expect(setHash.toText()).toBe(before);
       }),
     );
@@ -94,14 +95,16 @@ describe('hashEntry', () => {
     ];
     const terms = [{}, ...changes].map((change) => toHex(hashToBytes({ ...base, ...change })));
     for (const at of [0, 8, 16, 24]) {
-      expect(new Set(terms.map((term) => term.slice(at, at + 8))).size).toBe(terms.length);
+      const words = terms.map((term) => term.slice(at, at + 8));
+      expect(new Set(words).size).toBe(terms.length);
     }
   });
 
   test('gives 100,000 similar entries distinct 64-bit prefixes', () => {
     const halves = new Set<string>();
     for (let seq = 1; seq <= 100_000; seq++) {
-      halves.add(toHex(hashToBytes({ ...base, key: `k${seq}`, seq, check: seq & 7 }).subarray(0, 8)));
+      const hash = hashToBytes({ ...base, key: `k${seq}`, seq, check: seq % 8 });
+      halves.add(toHex(hash.subarray(0, 8)));
     }
     expect(halves.size).toBe(100_000);
   });

@@ -30,7 +30,8 @@ describe('stamps', () => {
     fc.assert(
       fc.property(fc.bigInt({ min: 0n, max: STAMP_MAX - 1n }), fc.nat(2 ** 31), (last, now) => {
         const next = nextStamp(last as Stamp, now);
-        expect(next > last && next >= createStamp(now)).toBe(true);
+        expect(next).toBeGreaterThan(last);
+        expect(next).toBeGreaterThanOrEqual(createStamp(now));
       }),
     );
   });

@@ -83,23 +83,20 @@ describe('dial failure reasons', () => {
     const silent = await serve(createServer());
     const mute = await serveWebSocket(() => undefined);
     const stuck = await serveWebSocket((ws) => ws.send(HANDSHAKE));
-    const from = performance.now();
-    expect(await Promise.all([silent, mute, stuck].map((url) => getDialFailure(url, 300)))).toEqual(
-      Array.from({ length: 3 }, () => DIAL_FAILURES.timeout),
-    );
-    expect(performance.now() - from).toBeLessThan(2000);
+    const startedAt = performance.now();
+    const reasons = await Promise.all([silent, mute, stuck].map((url) => getDialFailure(url, 300)));
+    expect(reasons).toEqual(Array.from({ length: 3 }, () => DIAL_FAILURES.timeout));
+    expect(performance.now() - startedAt).toBeLessThan(2000);
   });
 
   test('reports a server that accepts and then closes', async () => {
-    expect(await getDialFailure(await serve(createServer((socket) => socket.end())))).toBe(
-      DIAL_FAILURES.hungUp,
-    );
-    expect(
-      await getDialFailure(
-        await serve(createServer((socket) => socket.once('data', () => socket.resetAndDestroy()))),
-      ),
-    ).toBe(DIAL_FAILURES.hungUp);
-    expect(await getDialFailure(await serveWebSocket((ws) => ws.close()))).toBe(DIAL_FAILURES.hungUp);
+    const closingUrl = await serve(createServer((socket) => socket.end()));
+    expect(await getDialFailure(closingUrl)).toBe(DIAL_FAILURES.hungUp);
+    const resetting = createServer((socket) => socket.once('data', () => socket.resetAndDestroy()));
+    const resettingUrl = await serve(resetting);
+    expect(await getDialFailure(resettingUrl)).toBe(DIAL_FAILURES.hungUp);
+    const webSocketUrl = await serveWebSocket((ws) => ws.close());
+    expect(await getDialFailure(webSocketUrl)).toBe(DIAL_FAILURES.hungUp);
   });
 
   test.each([200, 301, 400, 404, 500])(
@@ -115,9 +112,8 @@ describe('dial failure reasons', () => {
   );
 
   test('reports "not a peer" for a server that does not speak HTTP', async () => {
-    expect(
-      await getDialFailure(await serve(createServer((socket) => socket.end('220 mail.example ESMTP\r\n')))),
-    ).toBe(DIAL_FAILURES.notAPeer);
+    const url = await serve(createServer((socket) => socket.end('220 mail.example ESMTP\r\n')));
+    expect(await getDialFailure(url)).toBe(DIAL_FAILURES.notAPeer);
   });
 
   test('reports a 403 from the origin check of the other peer', async () => {
@@ -125,7 +121,8 @@ describe('dial failure reasons', () => {
     server.on('upgrade', (_request, socket) =>
       socket.end('HTTP/1.1 403 Forbidden\r\nconnection: close\r\n\r\n'),
     );
-    expect(await getDialFailure(await serve(server))).toBe(DIAL_FAILURES.forbidden);
+    const url = await serve(server);
+    expect(await getDialFailure(url)).toBe(DIAL_FAILURES.forbidden);
   });
 
   test('reports "not a peer" for an unrelated Socket.IO server on the peer path', async () => {
@@ -178,11 +175,9 @@ describe('hostile servers', () => {
     });
     const reason = await getDialFailure(url, 1000);
     // Bytes before the handshake are ignored, so the dial may time out.
-    expect([
-      DIAL_FAILURES.notAPeer,
-      DIAL_FAILURES.hungUp,
-      ...(name === 'bytes' ? [DIAL_FAILURES.timeout] : []),
-    ]).toContain(reason);
+    const allowed: string[] = [DIAL_FAILURES.notAPeer, DIAL_FAILURES.hungUp];
+    if (name === 'bytes') allowed.push(DIAL_FAILURES.timeout);
+    expect(allowed).toContain(reason);
   });
 
   const later: [string, (string | Buffer)[], string][] = [
@@ -226,9 +221,9 @@ test('completes a dial while another one hangs, and cancels the hanging one on s
   transport.dial(silent);
   transport.dial(`http://127.0.0.1:${port}`);
   await seen.link();
-  const from = performance.now();
+  const startedAt = performance.now();
   await transport.stop();
-  expect(performance.now() - from).toBeLessThan(1000);
+  expect(performance.now() - startedAt).toBeLessThan(1000);
   expect(seen.failures).toEqual([{ url: silent, reason: DIAL_FAILURES.stopped }]);
   expect(seen.links[0]?.closed).toBe(CLOSE_REASONS.stopped);
 });

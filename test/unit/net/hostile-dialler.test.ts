@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { encode } from '@msgpack/msgpack';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { io } from 'socket.io-client';
@@ -44,7 +45,7 @@ async function stopPeer(peer: TestPeer): Promise<void> {
  * Opens a raw WebSocket to the peer endpoint and completes the Engine.IO handshake. If `join` is true, also
  * completes the Socket.IO handshake.
  */
-async function dialRaw(port: number, join: boolean): Promise<WebSocket> {
+async function dialRaw(port: number, { join } = { join: true }): Promise<WebSocket> {
   const ws = new WebSocket(`ws://127.0.0.1:${port}/rumeur/?EIO=4&transport=websocket`);
   ws.on('error', () => undefined);
   await once(ws, 'message');
@@ -54,6 +55,8 @@ async function dialRaw(port: number, join: boolean): Promise<WebSocket> {
   }
   return ws;
 }
+
+const getTcpSocket = (ws: WebSocket): Socket => (ws as unknown as { _socket: Socket })._socket;
 
 describe('invalid input on the peer path', () => {
   let victim: TestPeer;
@@ -99,7 +102,7 @@ describe('invalid input on the peer path', () => {
   test.each(sampleRows(beforeJoining, beforeJoining.length - 1))(
     'closes the connection without opening a link if %s arrives before the Socket.IO connect',
     async (_name, data) => {
-      const ws = await dialRaw(victim.port, false);
+      const ws = await dialRaw(victim.port, { join: false });
       const closed = once(ws, 'close');
       ws.send(data);
       await closed;
@@ -128,7 +131,7 @@ describe('invalid input on the peer path', () => {
     ['a normal disconnect', '41', CLOSE_REASONS.byPeer],
   ];
   test.each(afterJoining)('closes an open link that receives %s', async (_name, data, reason) => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     await victim.seen.link(1);
     const closed = once(ws, 'close');
     ws.send(data);
@@ -140,19 +143,19 @@ describe('invalid input on the peer path', () => {
   });
 
   test('delivers messages that arrive in the same TCP packet as a disconnect', async () => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     await victim.seen.link(1);
-    const cork = (ws as unknown as { _socket: { cork(): void; uncork(): void } })._socket;
-    cork.cork();
+    const socket = getTcpSocket(ws);
+    socket.cork();
     ws.send(Buffer.from('last words'));
     ws.send('41');
-    cork.uncork();
+    socket.uncork();
     const link = await victim.seen.closedLink(1);
     expect(link.messages.map(String)).toEqual(['last words']);
   });
 
   test('opens at most one link for a thousand connect packets', async () => {
-    const ws = await dialRaw(victim.port, false);
+    const ws = await dialRaw(victim.port, { join: false });
     const closed = once(ws, 'close');
     for (let i = 0; i < 1000; i++) ws.send('40');
     await closed;
@@ -161,7 +164,7 @@ describe('invalid input on the peer path', () => {
   });
 
   test('delivers any bytes as a message without inspecting them', async () => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     const all = [
       randomBytes(1),
       Buffer.alloc(0),
@@ -170,32 +173,32 @@ describe('invalid input on the peer path', () => {
     ];
     for (const bytes of all) ws.send(bytes);
     await victim.seen.until(() => victim.seen.links[1]?.messages.length === all.length);
-    expect(
-      victim.seen.links[1]?.messages.map((bytes) => Buffer.compare(bytes, all.shift() as Buffer)),
-    ).toEqual([0, 0, 0, 0]);
+    const received = victim.seen.links[1]?.messages ?? [];
+    const comparisons = received.map((bytes, i) => Buffer.compare(bytes, all[i] as Buffer));
+    expect(comparisons).toEqual([0, 0, 0, 0]);
     ws.close();
     expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.byPeer);
   });
 
   test('closes the link on an invalid WebSocket frame', async () => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     await victim.seen.link(1);
-    const raw = (ws as unknown as { _socket: { write(data: Buffer): void } })._socket;
-    raw.write(Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff]));
+    getTcpSocket(ws).write(Buffer.alloc(10, 0xff));
     expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.badMessage);
   });
 
   test('reports a connection reset as a lost link', async () => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     await victim.seen.link(1);
-    (ws as unknown as { _socket: { resetAndDestroy(): void } })._socket.resetAndDestroy();
+    getTcpSocket(ws).resetAndDestroy();
     expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.lost);
   });
 
   test('rejects a frame header with a huge length immediately', async () => {
-    const ws = await dialRaw(victim.port, true);
+    const ws = await dialRaw(victim.port);
     await victim.seen.link(1);
-    const raw = (ws as unknown as { _socket: { write(data: Buffer): void } })._socket;
+    const raw = getTcpSocket(ws);
+    // The header of a masked binary frame of 2^53 - 1 bytes.
     raw.write(Buffer.from([0x82, 0xff, 0x00, 0x1f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4]));
     expect((await victim.seen.closedLink(1)).closed).toBe(CLOSE_REASONS.tooLarge);
   });
@@ -223,14 +226,13 @@ describe('invalid input on the peer path', () => {
 
   test('stops promptly even if a connection has stalled in the middle of a frame', async () => {
     const other = await startPeer();
-    const ws = await dialRaw(other.port, true);
-    (ws as unknown as { _socket: { write(data: Buffer): void } })._socket.write(
-      Buffer.from([0x82, 0xfe, 0x10]),
-    );
+    const ws = await dialRaw(other.port);
+    const incompleteHeader = Buffer.from([0x82, 0xfe, 0x10]);
+    getTcpSocket(ws).write(incompleteHeader);
     const silent = await open(other.port);
-    const from = performance.now();
+    const startedAt = performance.now();
     await stopPeer(other);
-    expect(performance.now() - from).toBeLessThan(2000);
+    expect(performance.now() - startedAt).toBeLessThan(2000);
     silent.destroy();
   });
 });
@@ -248,7 +250,8 @@ describe('link limits', () => {
     expect(third.seen.failures).toEqual([{ url: full.url, reason: DIAL_FAILURES.tooManyLinks }]);
     expect(full.seen.links).toHaveLength(2);
 
-    first.transport.close((await first.seen.link()).id, 'free a slot');
+    const firstLink = await first.seen.link();
+    first.transport.close(firstLink.id, 'free a slot');
     await full.seen.until(() => full.seen.links.some(({ closed }) => closed !== undefined));
     third.transport.dial(full.url);
     await third.seen.link();
@@ -257,7 +260,7 @@ describe('link limits', () => {
 
   test('closes a link that has sent nothing, to make room for a new link', async () => {
     const full = await startPeer(1);
-    const silent = await dialRaw(full.port, true);
+    const silent = await dialRaw(full.port);
     await full.seen.link();
     const other = await startPeer();
     await eventually('the other peer is linked', () => {
@@ -270,7 +273,7 @@ describe('link limits', () => {
 
   test('limits connections that never complete the Socket.IO connect', async () => {
     const full = await startPeer(1);
-    const sockets = await Promise.all(Array.from({ length: 17 }, () => dialRaw(full.port, false)));
+    const sockets = await Promise.all(Array.from({ length: 17 }, () => dialRaw(full.port, { join: false })));
     const late = new WebSocket(`ws://127.0.0.1:${full.port}/rumeur/?EIO=4&transport=websocket`);
     const [error] = (await once(late, 'error')) as [Error];
     expect(error.message).toContain('400');
@@ -282,14 +285,14 @@ describe('link limits', () => {
     // Use a grace period far below the time limit asserted below, so that the test also passes on a busy
     // machine.
     const writer = await startPeer(8, { closeGraceMs: 100 });
-    const ws = await dialRaw(writer.port, true);
+    const ws = await dialRaw(writer.port);
     const { id } = await writer.seen.link();
     ws.pause();
     for (let i = 0; i < 500; i++) writer.transport.send(id, Buffer.alloc(MAX_MESSAGE_BYTES));
-    const from = performance.now();
+    const startedAt = performance.now();
     writer.transport.close(id, 'enough');
     expect((await writer.seen.closedLink()).closed).toBe('enough');
-    expect(performance.now() - from).toBeLessThan(1500);
+    expect(performance.now() - startedAt).toBeLessThan(1500);
     ws.terminate();
     await stopPeer(writer);
   });

@@ -151,29 +151,33 @@ describe('Origin', () => {
 });
 
 describe('browser requests without Origin', () => {
-  const from = (site: string, ...more: string[]): boolean =>
+  const isAcceptedFrom = (site: string, ...more: string[]): boolean =>
     isAccepted('localhost:3001', 'Sec-Fetch-Site', site, ...more);
 
   test('accepts same-origin pages and URLs typed into the address bar, and rejects other sites', () => {
-    expect(from('same-origin')).toBe(true);
-    expect(from('none')).toBe(true);
-    expect(from('same-site')).toBe(false);
-    expect(from('cross-site')).toBe(false);
-    expect(from('cross-site', 'Sec-Fetch-Mode', 'no-cors', 'Sec-Fetch-Dest', 'script')).toBe(false);
-    expect(from('something-new')).toBe(false);
-    expect(from('none', 'Sec-Fetch-Site', 'cross-site')).toBe(false);
+    expect(isAcceptedFrom('same-origin')).toBe(true);
+    expect(isAcceptedFrom('none')).toBe(true);
+    expect(isAcceptedFrom('same-site')).toBe(false);
+    expect(isAcceptedFrom('cross-site')).toBe(false);
+    expect(isAcceptedFrom('cross-site', 'Sec-Fetch-Mode', 'no-cors', 'Sec-Fetch-Dest', 'script')).toBe(false);
+    expect(isAcceptedFrom('something-new')).toBe(false);
+    expect(isAcceptedFrom('none', 'Sec-Fetch-Site', 'cross-site')).toBe(false);
   });
 
   test('accepts navigation by a link, and rejects an iframe', () => {
-    expect(from('cross-site', 'Sec-Fetch-Mode', 'navigate', 'Sec-Fetch-Dest', 'document')).toBe(true);
-    expect(from('cross-site', 'Sec-Fetch-Mode', 'navigate', 'Sec-Fetch-Dest', 'iframe')).toBe(false);
+    expect(isAcceptedFrom('cross-site', 'Sec-Fetch-Mode', 'navigate', 'Sec-Fetch-Dest', 'document')).toBe(
+      true,
+    );
+    expect(isAcceptedFrom('cross-site', 'Sec-Fetch-Mode', 'navigate', 'Sec-Fetch-Dest', 'iframe')).toBe(
+      false,
+    );
   });
 
   test('accepts a script tag on an allowed origin, based on its Referer', () => {
-    expect(from('cross-site', 'Referer', 'https://app.example/some/page')).toBe(true);
-    expect(from('cross-site', 'Referer', 'https://evil.example/https://app.example')).toBe(false);
-    expect(from('cross-site', 'Referer', 'about:blank')).toBe(false);
-    expect(from('cross-site', 'Referer', 'nonsense')).toBe(false);
+    expect(isAcceptedFrom('cross-site', 'Referer', 'https://app.example/some/page')).toBe(true);
+    expect(isAcceptedFrom('cross-site', 'Referer', 'https://evil.example/https://app.example')).toBe(false);
+    expect(isAcceptedFrom('cross-site', 'Referer', 'about:blank')).toBe(false);
+    expect(isAcceptedFrom('cross-site', 'Referer', 'nonsense')).toBe(false);
   });
 });
 
@@ -195,14 +199,11 @@ test('never throws and never accepts an unknown origin, for any headers', () => 
     fc.property(fc.array(fc.tuple(name, value)), (headers) => {
       const origins = headers.filter(([key]) => key === 'Origin');
       const result = checkOrigin(headers.flat());
-      const known = new Set(['https://app.example', 'http://localhost', 'https://peer.example:8443']);
-      if (
-        origins.some(
-          ([, origin]) => !known.has(origin) && !headers.some(([k, v]) => k === 'Host' && origin.includes(v)),
-        )
-      ) {
-        expect(result.ok).toBe(false);
-      }
+      const allowed = new Set(['https://app.example', 'http://localhost', 'https://peer.example:8443']);
+      const namesHost = (origin: string) =>
+        headers.some(([key, host]) => key === 'Host' && origin.includes(host));
+      const hasUnknownOrigin = origins.some(([, origin]) => !allowed.has(origin) && !namesHost(origin));
+      if (hasUnknownOrigin) expect(result.ok).toBe(false);
     }),
   );
 });

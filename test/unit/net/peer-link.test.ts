@@ -33,11 +33,11 @@ function createUnreadLinks(count: number): { send(): void; getBacklog(): number;
   });
   const getBacklog = (): number => links.reduce((sum, { backlog }) => sum + backlog, 0);
   const message = new Uint8Array(MB);
-  return {
-    getBacklog,
-    closed,
-    send: () => links.forEach((link) => link.send(message, () => computeBacklogLimit(getBacklog(), count))),
+  const getLimit = (): number => computeBacklogLimit(getBacklog(), count);
+  const send = (): void => {
+    for (const link of links) link.send(message, getLimit);
   };
+  return { getBacklog, closed, send };
 }
 
 test.each([

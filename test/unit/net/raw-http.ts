@@ -17,6 +17,13 @@ export async function exchange(port: number, text: string | Uint8Array): Promise
   return Buffer.concat(chunks).toString('latin1');
 }
 
+function parseResponse(response: string): RawResponse {
+  const [, status] = /^HTTP\/1\.1 (\d{3}) /.exec(response) ?? [];
+  const endOfHead = '\r\n\r\n';
+  const bodyStart = response.indexOf(endOfHead) + endOfHead.length;
+  return { status: Number(status ?? 0), text: response.slice(bodyStart) };
+}
+
 export async function open(port: number): Promise<Socket> {
   const socket = connect(port, '127.0.0.1');
   // Ignore errors, because the server may reset the connection. `closing` still resolves after a reset.
@@ -36,14 +43,10 @@ export async function request(
   fields: Readonly<Record<string, string>>,
   method = 'GET',
 ): Promise<RawResponse> {
-  const head = Object.entries({
-    ...fields,
-    ...(fields['Connection'] === undefined ? { Connection: 'close' } : {}),
-  });
+  const head = Object.entries({ ...fields, Connection: fields['Connection'] ?? 'close' });
   const lines = [`${method} ${path} HTTP/1.1`, ...head.map(([name, value]) => `${name}: ${value}`), '', ''];
   const response = await exchange(port, lines.join('\r\n'));
-  const [, status] = /^HTTP\/1\.1 (\d{3}) /.exec(response) ?? [];
-  return { status: Number(status ?? 0), text: response.slice(response.indexOf('\r\n\r\n') + 4) };
+  return parseResponse(response);
 }
 
 /**
@@ -77,6 +80,5 @@ export async function upgrade(
   socket.write(lines.join('\r\n'));
   await done;
   socket.destroy();
-  const [, status] = /^HTTP\/1\.1 (\d{3}) /.exec(response) ?? [];
-  return { status: Number(status ?? 0), text: response.slice(response.indexOf('\r\n\r\n') + 4) };
+  return parseResponse(response);
 }

@@ -151,11 +151,8 @@ describe('StandaloneHttpServer', () => {
       `GET / HTTP/1.1\r\nHost: a\r\nX: ${'a'.repeat(40_000)}\r\n\r\n`,
     ];
     const responses = await Promise.all(nonsense.map((text) => exchange(port, text)));
-    expect(responses.map((text) => text.slice(0, 12))).toEqual([
-      'HTTP/1.1 400',
-      'HTTP/1.1 400',
-      'HTTP/1.1 431',
-    ]);
+    const statusLines = responses.map((text) => text.slice(0, 12));
+    expect(statusLines).toEqual(['HTTP/1.1 400', 'HTTP/1.1 400', 'HTTP/1.1 431']);
     expect(await exchange(port, 'GET / HTTP/1.1\r\n\r\n')).toMatch(/^HTTP\/1\.1 400 /);
     expect(await exchange(port, 'GET / HTTP/1.0\r\nHost: evil.example\r\n\r\n')).toMatch(/^HTTP\/1\.1 403 /);
     const many = Array.from({ length: 200 }, (_, i) => [`X-${i}`, '1']);
@@ -164,7 +161,8 @@ describe('StandaloneHttpServer', () => {
       ...(Object.fromEntries(many) as Record<string, string>),
       Origin: 'http://evil.example',
     };
-    expect((await request(port, '/', { Connection: 'close', ...hidden })).status).toBe(403);
+    const withHiddenOrigin = await request(port, '/', { Connection: 'close', ...hidden });
+    expect(withHiddenOrigin.status).toBe(403);
     expect((await request(port, BUNDLE, local)).status).toBe(200);
   });
 
@@ -194,14 +192,14 @@ describe('StandaloneHttpServer', () => {
       transports: ['polling'],
     });
     opened.push(client, polling);
-    await Promise.all(
-      [client, polling].map((each) => new Promise<void>((resolve) => each.once('connect', () => resolve()))),
-    );
+    const waitForConnect = (socket: Client) =>
+      new Promise<void>((resolve) => socket.once('connect', () => resolve()));
+    await Promise.all([client, polling].map(waitForConnect));
     const ends = Promise.all([silent, halfSent, keepAlive].map(closing));
-    const from = performance.now();
+    const startedAt = performance.now();
     await Promise.all([server.close(), server.close()]);
     await ends;
-    expect(performance.now() - from).toBeLessThan(1000);
+    expect(performance.now() - startedAt).toBeLessThan(1000);
   });
 
   test('closes connections beyond the limit, and accepts a new one after another ends', async () => {
@@ -237,20 +235,20 @@ describe('StandaloneHttpServer', () => {
 
   test('closes an idle keep-alive connection to make room for a new one, but never a busy connection', async () => {
     const small = new StandaloneHttpServer({ host: '127.0.0.1', maxConnections: 2 });
-    small
-      .mount('/')
-      .on('request', ({ url }, response) => (url === '/stream' ? response.write('.') : response.end()));
+    small.mount('/').on('request', ({ url }, response) => {
+      if (url === '/stream') response.write('.');
+      else response.end();
+    });
     const smallPort = await small.listen('127.0.0.1', 0);
     const busy = await open(smallPort);
     const idle = await open(smallPort);
-    for (const [socket, path] of [
-      [busy, '/'],
-      [busy, '/stream'],
-      [idle, '/'],
-    ] as const) {
+    const get = async (socket: typeof busy, path: string): Promise<void> => {
       socket.write(`GET ${path} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
       await once(socket, 'data');
-    }
+    };
+    await get(busy, '/');
+    await get(busy, '/stream');
+    await get(idle, '/');
     const evicted = closing(idle);
     await eventually(
       'a new request succeeds',

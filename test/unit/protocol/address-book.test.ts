@@ -21,14 +21,16 @@ function createBook(
   return new AddressBook(configured.map(url), stored, { ...OPTIONS, ...options }, Random.fromNumber(1));
 }
 
-const urls = (of: Iterable<KnownAddress>): string[] => [...of].map(({ record }) => record.url);
+const urls = (addresses: Iterable<KnownAddress>): string[] => [...addresses].map(({ record }) => record.url);
 /** Returns the addresses that may be dialled at this time. */
 const due = (book: AddressBook, now: number, isLinked: (id: PeerId) => boolean = noneLinked): string[] =>
   urls([...book.idle(isLinked)].filter(({ dueAt }) => dueAt <= now));
-const nextDueAt = (book: AddressBook): number =>
-  Math.min(...[...book.idle(noneLinked)].map(({ dueAt }) => dueAt));
+const nextDueAt = (book: AddressBook): number => {
+  const dueTimes = Array.from(book.idle(noneLinked), ({ dueAt }) => dueAt);
+  return Math.min(...dueTimes);
+};
 
-const known = (book: AddressBook): string[] => urls(book.active()).sort();
+const activeUrls = (book: AddressBook): string[] => urls(book.active()).sort();
 
 /** Returns the address book after a restart with this config. */
 function restarted(book: AddressBook, configured: readonly string[] = []): AddressBook {
@@ -73,7 +75,8 @@ describe('dialling', () => {
     const book = createBook(['a']);
     for (let i = 0; i < 10; i++) book.dialFailed(url('a'), 0);
     book.dialSucceeded(url('a'), peer('a'), 'a');
-    book.onLinkLost(peer('a'), 0, false);
+    const wasRejected = false;
+    book.onLinkLost(peer('a'), 0, wasRejected);
     expect(nextDueAt(book)).toBeLessThanOrEqual(400);
     book.dialFailed(url('a'), 0);
     expect(book.get(url('a'))?.failures).toBe(1);
@@ -82,8 +85,10 @@ describe('dialling', () => {
   test('a rejection sets the maximum backoff for all addresses of that peer', () => {
     const book = createBook(['a', 'alias', 'b']);
     for (const name of ['a', 'alias']) book.dialSucceeded(url(name), peer('a'), 'a');
-    book.onLinkLost(peer('a'), 0, true);
-    expect(due(book, 1249)).toEqual([url('b')]);
+    const wasRejected = true;
+    book.onLinkLost(peer('a'), 0, wasRejected);
+    const shortestPauseMs = 5000 / 4;
+    expect(due(book, shortestPauseMs - 1)).toEqual([url('b')]);
     expect(due(book, 5000)).toEqual([url('a'), url('alias'), url('b')]);
   });
 
@@ -93,7 +98,7 @@ describe('dialling', () => {
     book.markSelf(url('localhost'));
     book.dialFailed(url('localhost'), 0);
     expect(due(book, 1e9)).toEqual([]);
-    expect(known(book)).toEqual([]);
+    expect(activeUrls(book)).toEqual([]);
   });
 });
 
@@ -113,7 +118,7 @@ describe('persistence', () => {
     const book = createBook(['a']);
     book.add(url('b'));
     book.dialSucceeded(url('a'), peer('a'), 'a');
-    expect(known(restarted(book))).toEqual([url('b')]);
+    expect(activeUrls(restarted(book))).toEqual([url('b')]);
   });
 
   test('a learned address keeps its peer id when the address is added to the config', () => {
@@ -130,14 +135,14 @@ describe('removing a peer', () => {
     for (const name of ['a', 'alias']) book.dialSucceeded(url(name), peer('a'), 'a');
     book.remove([url('a')], peer('a'));
     const next = restarted(book, ['a', 'alias']);
-    expect(known(next)).toEqual([]);
+    expect(activeUrls(next)).toEqual([]);
     expect(next.isRemoved(url('a'), peer('z'))).toBe(true);
     expect(next.isRemoved(url('elsewhere'), peer('a'))).toBe(true);
     expect(next.isRemoved(null, peer('z'))).toBe(false);
     next.add(url('a'));
-    expect(known(next)).toEqual([url('a')]);
+    expect(activeUrls(next)).toEqual([url('a')]);
     expect(next.isRemoved(url('alias'), peer('a'))).toBe(false);
-    expect(known(restarted(next))).toEqual([url('a')]);
+    expect(activeUrls(restarted(next))).toEqual([url('a')]);
   });
 
   test('blocks a peer without an address by its id', () => {
@@ -154,7 +159,7 @@ describe('removing a peer', () => {
     book.remove([url('a')], peer('a'));
     expect(book.learn(url('a'), peer('z'), 'z')).toBe(false);
     expect(book.learn(url('new'), peer('a'), 'a')).toBe(false);
-    expect(known(book)).toEqual([]);
+    expect(activeUrls(book)).toEqual([]);
   });
 
   test('blocks the peer id of a removed address as soon as that id is known', () => {
@@ -224,8 +229,8 @@ describe('gossiped addresses', () => {
     book.add(url('c'));
     for (const name of ['a', 'b', 'c']) book.dialFailed(url(name), 0);
     for (let i = 0; i < 100; i++) book.learn(url(`fake-${i}`), peer('f'), 'fake');
-    expect(known(book)).toHaveLength(5);
-    expect(known(book)).toEqual(expect.arrayContaining([url('a'), url('b'), url('c')]));
+    expect(activeUrls(book)).toHaveLength(5);
+    expect(activeUrls(book)).toEqual(expect.arrayContaining([url('a'), url('b'), url('c')]));
   });
 
   test('evict an unverified address when the book is full', () => {
@@ -234,6 +239,6 @@ describe('gossiped addresses', () => {
     book.dialSucceeded(url('a'), peer('a'), 'a');
     book.dialStarted(url('b'));
     expect(book.learn(url('d'), peer('d'), 'd')).toBe(true);
-    expect(known(book)).toEqual([url('a'), url('b'), url('d')]);
+    expect(activeUrls(book)).toEqual([url('a'), url('b'), url('d')]);
   });
 });

@@ -37,7 +37,11 @@ const intervals = fc
   .array(fc.tuple(fc.integer({ min: 2, max: 2 ** 40 }), fc.nat(2 ** 34)), { minLength: 1, maxLength: 5 })
   .map((steps) => {
     let last = -1;
-    return steps.flatMap(([gap, length]) => [last + gap, (last = last + gap + length)]);
+    return steps.flatMap(([gap, length]) => {
+      const first = last + gap;
+      last = first + length;
+      return [first, last];
+    });
   });
 export const vector = fc
   .array(fc.tuple(writerId, intervals), { maxLength: 4 })
@@ -65,15 +69,22 @@ const arbitraryContext = (own: WriterId): fc.Arbitrary<VersionVector | undefined
 export const ops = writerId.chain((own) =>
   fc
     .uniqueArray(fc.tuple(seq, stamp, key, value, arbitraryContext(own)), {
-      selector: ([s]) => s,
+      selector: ([writeSeq]) => writeSeq,
       maxLength: 6,
     })
     .map((list) => {
-      const stamps = [...new Set(list.map(([, s]) => s))].sort((a, b) => (a < b ? -1 : 1));
-      const seqs = list.map(([s]) => s).sort((a, b) => a - b);
-      return stamps.map((s, i): UnsealedEntry => {
-        const [, , k, v, context] = list[i] as (typeof list)[number];
-        const op = { writerId: own, seq: seqs[i] as number, stamp: s, key: k, value: v };
+      const uniqueStamps = new Set(list.map(([, writeStamp]) => writeStamp));
+      const stamps = [...uniqueStamps].sort((a, b) => (a < b ? -1 : 1));
+      const seqs = list.map(([writeSeq]) => writeSeq).sort((a, b) => a - b);
+      return stamps.map((writeStamp, i): UnsealedEntry => {
+        const [, , writeKey, writeValue, context] = list[i] as (typeof list)[number];
+        const op = {
+          writerId: own,
+          seq: seqs[i] as number,
+          stamp: writeStamp,
+          key: writeKey,
+          value: writeValue,
+        };
         return context === undefined ? op : { ...op, context };
       });
     }),
@@ -106,9 +117,11 @@ const blocks: fc.Arbitrary<CompareMessage['blocks']> = fc
     { maxLength: 4 },
   )
   .map((runs) =>
-    runs.flatMap(([o, level, at, sums]) => {
-      const first = Math.floor(at * (2 ** (53 - (RANGE_SHIFTS[level] as number)) - 4));
-      return sums.map((sum, i) => ({ writerId: o, level, index: first + i, sum }));
+    runs.flatMap(([writer, level, at, sums]) => {
+      const blockCount = 2 ** (53 - (RANGE_SHIFTS[level] as number));
+      const longestRun = 4;
+      const first = Math.floor(at * (blockCount - longestRun));
+      return sums.map((sum, i) => ({ writerId: writer, level, index: first + i, sum }));
     }),
   );
 
@@ -139,7 +152,7 @@ export const record: fc.Arbitrary<MemberRecord> = fc.record(
 
 const addresses = fc.array(fc.record({ url: text, id: peer, name: text }), { maxLength: 3 });
 
-const of = <T extends PeerMessage['type']>(
+const messageOf = <T extends PeerMessage['type']>(
   type: T,
   fields: {
     [K in keyof Omit<Extract<PeerMessage, { type: T }>, 'type'>]: fc.Arbitrary<
@@ -149,15 +162,17 @@ const of = <T extends PeerMessage['type']>(
 ): fc.Arbitrary<PeerMessage> =>
   fc.record({ type: fc.constant(type), ...fields }) as unknown as fc.Arbitrary<PeerMessage>;
 
-const rows = (of: fc.Arbitrary<VersionVector>): fc.Arbitrary<(readonly [BucketName, VersionVector])[]> =>
-  fc.uniqueArray(fc.tuple(bucket, of), { selector: ([name]) => name, maxLength: 3 });
+const rows = (
+  anyVector: fc.Arbitrary<VersionVector>,
+): fc.Arbitrary<(readonly [BucketName, VersionVector])[]> =>
+  fc.uniqueArray(fc.tuple(bucket, anyVector), { selector: ([name]) => name, maxLength: 3 });
 
 /** Generates a vector that is small enough to fit in a `graft` message. */
 const fewDots = fc
   .uniqueArray(fc.tuple(writerId, seq), { selector: ([name]) => name, maxLength: 3 })
   .map((dots) => VersionVector.fromDots(dots.map(([name, at]) => ({ writerId: name, seq: at }))));
 
-const session = id.map((t) => t as PeerSessionId);
+const peerSession = id.map((t) => t as PeerSessionId);
 const requestedWrites = fc.uniqueArray(fc.record({ bucket, writerId, from: seq }), {
   selector: (each) => `${each.bucket} ${each.writerId}`,
   maxLength: 3,
@@ -176,15 +191,15 @@ const command = fc.record({
   ops: fc.array(fc.record({ key, increment: count }), { maxLength: 3 }),
   leaderOnlyAck: fc.boolean(),
 });
-const transientHeader = { peer, sender: session, n: seq, hops: fc.nat(127) };
+const transientHeader = { peer, sender: peerSession, n: seq, hops: fc.nat(127) };
 
 /** A generator of valid messages for each type. */
 export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMessage>>> = {
-  hello: of('hello', {
+  hello: messageOf('hello', {
     protocol: fc.tuple(count, count),
     cluster: text,
     peer,
-    session,
+    session: peerSession,
     name: text,
     url: fc.option(text),
     clock: count,
@@ -193,26 +208,26 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     links: count,
     partialViewPeers: count,
   }),
-  goodbye: of('goodbye', { code: text, reason: text }),
-  push: of('push', { hops: fc.nat(127), frame }),
-  have: of('have', { buckets: rows(vector), onRequest: fc.boolean(), lossTimeoutMs: fc.nat() }),
-  graft: of('graft', { buckets: rows(fewDots), eager: fc.boolean() }),
-  prune: of('prune', { writerIds: fc.uniqueArray(writerId, { maxLength: 3 }) }),
+  goodbye: messageOf('goodbye', { code: text, reason: text }),
+  push: messageOf('push', { hops: fc.nat(127), frame }),
+  have: messageOf('have', { buckets: rows(vector), onRequest: fc.boolean(), lossTimeoutMs: fc.nat() }),
+  graft: messageOf('graft', { buckets: rows(fewDots), eager: fc.boolean() }),
+  prune: messageOf('prune', { writerIds: fc.uniqueArray(writerId, { maxLength: 3 }) }),
   digest: fc.oneof(
-    of('digest', { round: count, buckets: digests, membersHash: hash }),
-    of('digest', {
+    messageOf('digest', { round: count, buckets: digests, membersHash: hash }),
+    messageOf('digest', {
       round: count,
       buckets: digests,
       membersHash: hash,
       ttl: fc.record({ cutoff: count, hashes: fc.array(fc.record({ bucket, hash }), { maxLength: 1 }) }),
     }),
   ),
-  same: of('same', { round: count }),
-  vectors: of('vectors', {
+  same: messageOf('same', { round: count }),
+  vectors: messageOf('vectors', {
     reply: fc.boolean(),
     buckets: rows(vector),
   }),
-  deltaRequest: of('deltaRequest', {
+  deltaRequest: messageOf('deltaRequest', {
     request: count,
     bucket,
     vector,
@@ -220,7 +235,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     horizon: count,
     credit: count,
   }),
-  chunk: of('chunk', {
+  chunk: messageOf('chunk', {
     request: count,
     n: count,
     frames,
@@ -230,105 +245,105 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     deferredUntil: count,
     seenUpTo: stamp,
   }),
-  credit: of('credit', { request: count, chunks: count }),
-  cancel: of('cancel', { request: count, reason: text }),
-  repairRequired: of('repairRequired', { request: count }),
-  ping: of('ping', { id: count, clock: count }),
-  pong: of('pong', { id: count, clock: count }),
-  peers: of('peers', { addresses }),
-  ack: of('ack', { bytes: count }),
-  compare: of('compare', { request: count, n: count, bucket, blocks }),
-  differ: of('differ', {
+  credit: messageOf('credit', { request: count, chunks: count }),
+  cancel: messageOf('cancel', { request: count, reason: text }),
+  repairRequired: messageOf('repairRequired', { request: count }),
+  ping: messageOf('ping', { id: count, clock: count }),
+  pong: messageOf('pong', { id: count, clock: count }),
+  peers: messageOf('peers', { addresses }),
+  ack: messageOf('ack', { bytes: count }),
+  compare: messageOf('compare', { request: count, n: count, bucket, blocks }),
+  differ: messageOf('differ', {
     request: count,
     n: count,
     blocks: indexes,
     start: fc.option(fc.record({ vector, gcWatermark: vector })),
   }),
-  listing: of('listing', { request: count, n: count, bucket, items: listed }),
-  answer: of('answer', { request: count, n: count, drop: indexes, frames, answered: count }),
-  roster: of('roster', {
+  listing: messageOf('listing', { request: count, n: count, bucket, items: listed }),
+  answer: messageOf('answer', { request: count, n: count, drop: indexes, frames, answered: count }),
+  roster: messageOf('roster', {
     full: fc.boolean(),
     members: fc.uniqueArray(fc.record({ peer, number: stamp, ...statusStamps }), {
       selector: (member) => member.peer,
       maxLength: 3,
     }),
   }),
-  members: of('members', {
+  members: messageOf('members', {
     records: fc.uniqueArray(record, { selector: (member) => member.peer, maxLength: 3 }),
   }),
-  probe: of('probe', { id: count, peer }),
-  shuffle: of('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
-  shuffled: of('shuffled', { id: count, partialViewPeers: count, addresses }),
-  probed: of('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
-  topic: of('topic', { ...transientHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
-  ackRequest: of('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
-  ackResponse: of('ackResponse', { to: session, peer, buckets: rows(vector) }),
-  statusRequest: of('statusRequest', {
-    sender: session,
+  probe: messageOf('probe', { id: count, peer }),
+  shuffle: messageOf('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
+  shuffled: messageOf('shuffled', { id: count, partialViewPeers: count, addresses }),
+  probed: messageOf('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
+  topic: messageOf('topic', { ...transientHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
+  ackRequest: messageOf('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
+  ackResponse: messageOf('ackResponse', { to: peerSession, peer, buckets: rows(vector) }),
+  statusRequest: messageOf('statusRequest', {
+    sender: peerSession,
     hops: count,
     round: count,
     traced: requestedWrites.map((all) => all.map(({ from, ...about }) => ({ ...about, seq: from }))),
   }),
-  statusResponse: of('statusResponse', {
-    to: session,
+  statusResponse: messageOf('statusResponse', {
+    to: peerSession,
     round: count,
     text: fc.string({ unit: anyCharacter }),
   }),
-  bootstrapQuery: of('bootstrapQuery', {
+  bootstrapQuery: messageOf('bootstrapQuery', {
     request: count,
     bucket,
     candidate: peer,
-    session,
+    session: peerSession,
     round: count,
     viaSeeds: fc.boolean(),
   }),
-  bootstrapReply: of('bootstrapReply', {
+  bootstrapReply: messageOf('bootstrapReply', {
     request: count,
     objection: fc.option(text),
     answered: fc.array(peer),
     holders: fc.array(peer),
   }),
-  copyQuery: of('copyQuery', { bucket, round: count }),
-  copyReport: of('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
-  trust: of('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
-  relay: of('relay', { payload: fc.uint8Array() }),
-  hostAlive: of('hostAlive', { ...transientHeader, host: text }),
-  bucketHeld: of('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
-  bucketClosed: of('bucketClosed', { bucket, isAck: fc.boolean() }),
-  pastWriters: of('pastWriters', {
+  copyQuery: messageOf('copyQuery', { bucket, round: count }),
+  copyReport: messageOf('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
+  trust: messageOf('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),
+  relay: messageOf('relay', { payload: fc.uint8Array() }),
+  hostAlive: messageOf('hostAlive', { ...transientHeader, host: text }),
+  bucketHeld: messageOf('bucketHeld', { bucket, policy: text, copy: fc.constantFrom(...COPY_STATES) }),
+  bucketClosed: messageOf('bucketClosed', { bucket, isAck: fc.boolean() }),
+  pastWriters: messageOf('pastWriters', {
     bucket,
     hash: fc.option(hash),
     except: fc.uniqueArray(writerId, { maxLength: 4 }),
   }),
-  voterHello: of('voterHello', {
+  voterHello: messageOf('voterHello', {
     bucket,
     voterId: id,
     proposedVoters: fc.array(peer, { maxLength: 3 }),
     bootstrapConfig: fc.option(bootstrapConfig),
     isLeader: fc.boolean(),
   }),
-  requestVote: of('requestVote', {
+  requestVote: messageOf('requestVote', {
     bucket,
     term: count,
     preVote: fc.boolean(),
     logTerm: count,
     last: count,
   }),
-  vote: of('vote', { bucket, term: count, preVote: fc.boolean(), granted: fc.boolean() }),
-  append: of('append', { bucket, term: count, round: count, commitIndex: count, base: count, frames }),
-  appendAck: of('appendAck', { bucket, term: count, round: count, last: count }),
-  forward: of('forward', { bucket, request: count, withinMs: count, command }),
-  forwardResult: of('forwardResult', {
+  vote: messageOf('vote', { bucket, term: count, preVote: fc.boolean(), granted: fc.boolean() }),
+  append: messageOf('append', { bucket, term: count, round: count, commitIndex: count, base: count, frames }),
+  appendAck: messageOf('appendAck', { bucket, term: count, round: count, last: count }),
+  forward: messageOf('forward', { bucket, request: count, withinMs: count, command }),
+  forwardResult: messageOf('forwardResult', {
     bucket,
     request: count,
     upTo: count,
     response: fc.record({ held: fc.record({ fencingToken: count, ttlMs: count }) }),
   }),
-  seenSeqs: of('seenSeqs', {
-    senders: fc.uniqueArray(fc.tuple(session, seq), { selector: ([name]) => name, maxLength: 3 }),
+  seenSeqs: messageOf('seenSeqs', {
+    senders: fc.uniqueArray(fc.tuple(peerSession, seq), { selector: ([name]) => name, maxLength: 3 }),
   }),
-  subscribeSender: of('subscribeSender', {
-    senders: fc.uniqueArray(session, { maxLength: 3 }),
+  subscribeSender: messageOf('subscribeSender', {
+    senders: fc.uniqueArray(peerSession, { maxLength: 3 }),
     wanted: fc.boolean(),
   }),
 };
@@ -337,17 +352,21 @@ export const message = fc.oneof(...Object.values(MESSAGES));
 
 /** Copies the fields of a write into a plain object. */
 export const plainWrite = ({ writerId, seq, stamp, key, value, context }: UnsealedEntry): UnsealedEntry => ({
-  ...{ writerId, seq, stamp, key, context },
+  writerId,
+  seq,
+  stamp,
+  key,
+  context,
   value,
 });
 
 /** Converts a message to plain data for comparison. Vectors and bytes become text. */
-export const toPlainData = (m: unknown): unknown =>
+export const toPlainData = (decoded: unknown): unknown =>
   JSON.parse(
-    JSON.stringify(m, (_, v: unknown) => {
-      if (v instanceof VersionVector) return v.toText();
-      if (v instanceof Frame) return { bucket: v.bucket, writes: v.entries.map(plainWrite) };
-      if (v instanceof Uint8Array) return `bytes ${[...v].join(',')}`;
-      return typeof v === 'bigint' ? v.toString() : v;
+    JSON.stringify(decoded, (_, field: unknown) => {
+      if (field instanceof VersionVector) return field.toText();
+      if (field instanceof Frame) return { bucket: field.bucket, writes: field.entries.map(plainWrite) };
+      if (field instanceof Uint8Array) return `bytes ${[...field].join(',')}`;
+      return typeof field === 'bigint' ? field.toString() : field;
     }),
   );

@@ -8,6 +8,18 @@ import { MAX_MESSAGE_BYTES } from '../../../src/protocol/limits.js';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { message, MESSAGES, toPlainData } from './arbitrary.js';
 
+/** The type numbers of the messages that these tests build by hand. */
+const TYPE = {
+  hello: 1,
+  goodbye: 2,
+  obsoletePush: 3,
+  digest: 4,
+  vectors: 6,
+  chunk: 8,
+  ping: 12,
+  peers: 14,
+  listing: 18,
+};
 const O = 'o'.repeat(21) as WriterId;
 
 describe('messages', () => {
@@ -24,7 +36,8 @@ describe('messages', () => {
   });
 
   test('ignores extra fields from later versions', () => {
-    expect(decodeMessage(packList([12, 1, 2, 'new', [[]]]))).toEqual({ type: 'ping', id: 1, clock: 2 });
+    const extended = packList([TYPE.ping, 1, 2, 'new', [[]]]);
+    expect(decodeMessage(extended)).toEqual({ type: 'ping', id: 1, clock: 2 });
   });
 
   test('truncates a long reason at a character boundary', () => {
@@ -36,9 +49,8 @@ describe('messages', () => {
 describe('text fields', () => {
   test('rejects a name with control characters, which could forge log lines', () => {
     const [hello] = fc.sample(MESSAGES.hello, 1);
-    const bytes = encodeMessage({ ...hello, name: 'x\u001b[2J\nready' } as Parameters<
-      typeof encodeMessage
-    >[0]);
+    const forged = { ...hello, name: 'x\u001b[2J\nready' };
+    const bytes = encodeMessage(forged as Parameters<typeof encodeMessage>[0]);
     expect(() => decodeMessage(bytes)).toThrow(/control characters/);
   });
 
@@ -64,7 +76,9 @@ describe('hostile bytes', () => {
   });
 
   test('random bytes after a valid prefix decode or throw MalformedMessage', () => {
-    const head = fc.tuple(fc.constantFrom(0x92, 0x95, 0x98, 0x9a, 0xdc), fc.integer({ min: 1, max: 21 }));
+    const listHeader = fc.constantFrom(0x92, 0x95, 0x98, 0x9a, 0xdc);
+    const typeNumber = fc.integer({ min: 1, max: 21 });
+    const head = fc.tuple(listHeader, typeNumber);
     fc.assert(
       fc.property(head, fc.uint8Array({ maxLength: 100 }), (start, rest) =>
         decodeOrRefuse(new Uint8Array([...start, ...rest])),
@@ -77,7 +91,8 @@ describe('hostile bytes', () => {
     fc.assert(
       fc.property(message, (sent) => {
         const bytes = encodeMessage(sent);
-        for (let end = 0; end < bytes.length; end += 1 + (end >> 4)) {
+        // The step grows with the length, so that long messages stay cheap.
+        for (let end = 0; end < bytes.length; end += 1 + Math.floor(end / 16)) {
           expect(() => decodeMessage(bytes.subarray(0, end))).toThrow(MalformedMessage);
         }
         expect(() => decodeMessage(new Uint8Array([...bytes, 0xc0]))).toThrow(MalformedMessage);
@@ -90,8 +105,9 @@ describe('hostile bytes', () => {
       fc.property(message, fc.array(fc.nat(), { minLength: 1, maxLength: 4 }), (sent, flips) => {
         const bytes = Uint8Array.from(encodeMessage(sent));
         for (const flip of flips) {
-          const at = (flip >> 3) % bytes.length;
-          bytes[at] = (bytes[at] as number) ^ (1 << (flip & 7));
+          const at = Math.floor(flip / 8) % bytes.length;
+          const bit = 1 << (flip % 8);
+          bytes[at] = (bytes[at] as number) ^ bit;
         }
         decodeOrRefuse(bytes);
       }),
@@ -102,6 +118,7 @@ describe('hostile bytes', () => {
   test('rejects oversized length headers, single or nested, without allocating for them', () => {
     const before = process.memoryUsage().heapUsed;
     const started = performance.now();
+    // MessagePack headers: 0x90 to 0x9f, 0xdc and 0xdd begin a list, 0xdb a string, and 0xc6 binary data.
     const huge = [0xdd, 0xff, 0xff, 0xff, 0xff];
     const attacks = [
       huge,
@@ -122,11 +139,13 @@ describe('hostile bytes', () => {
 
   test('rejects a message with too many elements before it allocates them', () => {
     const bytes = new Uint8Array(MAX_MESSAGE_BYTES);
+    // The header of a list with about 17 million elements.
     bytes.set([0xdd, 0x01, 0x0f, 0xff, 0xfb]);
     expect(() => decodeMessage(bytes)).toThrow('nested too deeply or have too many elements');
     expect(() => decodeMessage(new Uint8Array(MAX_MESSAGE_BYTES + 1))).toThrow('too large');
   });
 
+  // 0x93 0x0c begins a ping: a list of three elements, of which the first is the type number.
   test.each([
     ['a map', [0x81, 0x01, 0x01]],
     ['a map as a field', [0x93, 0x0c, 0x80, 0x01]],
@@ -153,25 +172,25 @@ describe('hostile bytes', () => {
   });
 
   test.each<[string, unknown[]]>([
-    ['a push of version 3', [3, 1, 'default', O, 1, 1, new Uint8Array()]],
-    ['an invalid writer id', [6, false, ['default', ['o', [1, 0]]]]],
-    ['an invalid bucket name', [6, false, ['Default', []]]],
-    ['a vector with a writer id twice', [6, false, ['default', [O, [1, 0], O, [3, 0]]]]],
-    ['a vector with an empty row', [6, false, ['default', [O, []]]]],
-    ['a vector with half an interval', [6, false, ['default', [O, [1]]]]],
-    ['a vector with adjacent intervals', [6, false, ['default', [O, [1, 0, 1, 0]]]]],
-    ['a vector that starts at zero', [6, false, ['default', [O, [0, 5]]]]],
-    ['a vector beyond 2^53', [6, false, ['default', [O, [1, Number.MAX_SAFE_INTEGER]]]]],
-    ['a duplicate bucket', [6, false, ['default', [], 'default', []]]],
+    ['a push of version 3', [TYPE.obsoletePush, 1, 'default', O, 1, 1, new Uint8Array()]],
+    ['an invalid writer id', [TYPE.vectors, false, ['default', ['o', [1, 0]]]]],
+    ['an invalid bucket name', [TYPE.vectors, false, ['Default', []]]],
+    ['a vector with a writer id twice', [TYPE.vectors, false, ['default', [O, [1, 0], O, [3, 0]]]]],
+    ['a vector with an empty row', [TYPE.vectors, false, ['default', [O, []]]]],
+    ['a vector with half an interval', [TYPE.vectors, false, ['default', [O, [1]]]]],
+    ['a vector with adjacent intervals', [TYPE.vectors, false, ['default', [O, [1, 0, 1, 0]]]]],
+    ['a vector that starts at zero', [TYPE.vectors, false, ['default', [O, [0, 5]]]]],
+    ['a vector beyond 2^53', [TYPE.vectors, false, ['default', [O, [1, Number.MAX_SAFE_INTEGER]]]]],
+    ['a duplicate bucket', [TYPE.vectors, false, ['default', [], 'default', []]]],
     [
       'a duplicate bucket in a digest',
-      [4, 1, Array.from({ length: 2 }, () => ['a', new Uint8Array(16), new Uint8Array(16)]).flat()],
+      [TYPE.digest, 1, Array.from({ length: 2 }, () => ['a', new Uint8Array(16), new Uint8Array(16)]).flat()],
     ],
-    ['a hash of 15 bytes', [4, 1, ['a', new Uint8Array(15), new Uint8Array(16)]]],
-    ['a list with a truncated row', [4, 1, ['a', new Uint8Array(16)]]],
-    ['a name that is too long', [2, 'x'.repeat(1025), '']],
-    ['too many addresses', [14, Array.from({ length: 1025 }, () => ['u', O, 'n']).flat()]],
-    ['a number instead of a boolean', [6, 1, []]],
+    ['a hash of 15 bytes', [TYPE.digest, 1, ['a', new Uint8Array(15), new Uint8Array(16)]]],
+    ['a list with a truncated row', [TYPE.digest, 1, ['a', new Uint8Array(16)]]],
+    ['a name that is too long', [TYPE.goodbye, 'x'.repeat(1025), '']],
+    ['too many addresses', [TYPE.peers, Array.from({ length: 1025 }, () => ['u', O, 'n']).flat()]],
+    ['a number instead of a boolean', [TYPE.vectors, 1, []]],
   ])('rejects %s', (_, list) => {
     expect(() => decodeMessage(packList(list))).toThrow(MalformedMessage);
   });
@@ -190,21 +209,21 @@ describe('hostile bytes', () => {
       bytes.set(form, bytes.length - 4);
       expect(() => decodeMessage(bytes)).toThrow('string is not valid UTF-8');
     }
-    const surrogate = [18, 1, 0, 'a', [O], [0, 1, 1, '\ud800', 5]];
+    const surrogate = [TYPE.listing, 1, 0, 'a', [O], [0, 1, 1, '\ud800', 5]];
     expect(() => decodeMessage(packList(surrogate))).toThrow(MalformedMessage);
   });
 
   test('decodes a huge list of claims in linear time', () => {
     const started = performance.now();
-    const gaps = Array.from({ length: 300_000 }, () => 2).fill(0, 1, 2);
-    for (let i = 1; i < gaps.length; i += 2) gaps[i] = 0;
-    const bytes = packList([8, 1, 0, [], [O, gaps], false, true, 0, 0n]);
+    // Pairs of a gap of 2 and a length of 0.
+    const gaps = Array.from({ length: 300_000 }, (_, i) => (i % 2 === 0 ? 2 : 0));
+    const bytes = packList([TYPE.chunk, 1, 0, [], [O, gaps], false, true, 0, 0n]);
     expect(decodeMessage(bytes).type).toBe('chunk');
     expect(performance.now() - started).toBeLessThan(3000);
   });
 });
 
 test.each([2, 99])('names the versions if a hello of protocol %i has other fields', (version) => {
-  const hello = packList([1, [version, version], 'rumeur']);
+  const hello = packList([TYPE.hello, [version, version], 'rumeur']);
   expect(() => decodeMessage(hello)).toThrow(`supports protocol versions ${version} to ${version}`);
 });

@@ -13,10 +13,10 @@ import type { Hello } from '../../../src/protocol/messages.js';
 
 const LOW = 'A'.repeat(21) as PeerId;
 const HIGH = 'B'.repeat(21) as PeerId;
-const NOW = 's'.repeat(21) as PeerSessionId;
-const BEFORE = 'r'.repeat(21) as PeerSessionId;
+const CURRENT_RUN = 's'.repeat(21) as PeerSessionId;
+const PREVIOUS_RUN = 'r'.repeat(21) as PeerSessionId;
 
-function hello(peer: PeerId, session = NOW): Hello {
+function hello(peer: PeerId, session = CURRENT_RUN): Hello {
   return {
     type: 'hello',
     protocol: [1, 1],
@@ -34,8 +34,9 @@ function hello(peer: PeerId, session = NOW): Hello {
 }
 
 let lastLink = 0;
-function linkTo(peer: PeerId, direction: 'in' | 'out', openedAt: number, session = NOW): Link {
-  const link = openLink(++lastLink as LinkId, direction, 'remote', undefined, openedAt);
+function linkTo(peer: PeerId, direction: 'in' | 'out', openedAt: number, session = CURRENT_RUN): Link {
+  const id = ++lastLink as LinkId;
+  const link = openLink(id, direction, 'remote', undefined, openedAt);
   link.hello = hello(peer, session);
   return link;
 }
@@ -60,24 +61,27 @@ describe('two links to one peer', () => {
         age,
         fc.boolean(),
         (lowDialsFirst, isSameDialer, gap, crossed) => {
-          const second = isSameDialer ? lowDialsFirst : !lowDialsFirst;
-          const sides = ([LOW, HIGH] as const).map((self, side) => {
-            const other = self === LOW ? HIGH : LOW;
-            const out = (byLow: boolean): 'in' | 'out' => (byLow === (self === LOW) ? 'out' : 'in');
-            const links = [linkTo(other, out(lowDialsFirst), 1000), linkTo(other, out(second), 1000 + gap)];
-            // If the two links were opened at about the same time, the two peers may complete the handshakes
-            // in opposite orders.
-            const order = crossed && side === 1 && gap < 5_000 ? [...links].reverse() : links;
+          const firstDialer = lowDialsFirst ? LOW : HIGH;
+          const firstListener = lowDialsFirst ? HIGH : LOW;
+          const secondDialer = isSameDialer ? firstDialer : firstListener;
+          // If the two links were opened at about the same time, the two peers may complete the handshakes
+          // in opposite orders.
+          const isOrderOpposite = crossed && gap < 5_000;
+          const findKeptIndexes = (self: PeerId, remote: PeerId): number[] => {
+            const getDirection = (dialer: PeerId) => (dialer === self ? 'out' : 'in');
+            const links = [
+              linkTo(remote, getDirection(firstDialer), 1000),
+              linkTo(remote, getDirection(secondDialer), 1000 + gap),
+            ];
+            const order = isOrderOpposite && self === HIGH ? [...links].reverse() : links;
             return findKeptLinks(self, order).map((link) => links.indexOf(link));
-          });
-          if (!isSameDialer) {
-            expect(sides[0]).toHaveLength(1);
-            expect(sides[0]).toEqual(sides[1]);
-          } else {
-            // If one peer dialled twice, that peer closes one link and the other peer closes none.
-            expect(sides[lowDialsFirst ? 0 : 1]).toHaveLength(1);
-            expect(sides[lowDialsFirst ? 1 : 0]).toHaveLength(2);
-          }
+          };
+          const keptByDialer = findKeptIndexes(firstDialer, firstListener);
+          const keptByListener = findKeptIndexes(firstListener, firstDialer);
+          expect(keptByDialer).toHaveLength(1);
+          // If one peer dialled twice, that peer closes one link and the other peer closes none.
+          if (isSameDialer) expect(keptByListener).toHaveLength(2);
+          else expect(keptByListener).toEqual(keptByDialer);
         },
       ),
     );
@@ -103,7 +107,7 @@ describe('two links to one peer', () => {
       ['in', 'out'],
       ['out', 'out'],
     ] as const) {
-      const old = linkTo(HIGH, a, 0, BEFORE);
+      const old = linkTo(HIGH, a, 0, PREVIOUS_RUN);
       const fresh = linkTo(HIGH, b, 1);
       expect(findKeptLinks(LOW, [old, fresh])).toEqual([fresh]);
     }
@@ -117,7 +121,7 @@ describe('two links to one peer', () => {
 });
 
 describe('checkHello', () => {
-  const self: LocalIdentity = { peer: LOW, session: NOW, cluster: 'c', protocol: [2, 3] };
+  const self: LocalIdentity = { peer: LOW, session: CURRENT_RUN, cluster: 'c', protocol: [2, 3] };
   const check = (change: Partial<Hello>): ReturnType<typeof checkHello> =>
     checkHello({ ...hello(HIGH), protocol: [3, 5], ...change }, self);
 
@@ -137,7 +141,7 @@ describe('checkHello', () => {
   });
 
   test('rejects this peer itself, and another process with the same peer id', () => {
-    expect(check({ peer: LOW, session: NOW })).toMatchObject({ self: true, code: 'PEER_REFUSED' });
-    expect(check({ peer: LOW, session: BEFORE })).toMatchObject({ self: false, code: 'PEER_REFUSED' });
+    expect(check({ peer: LOW, session: CURRENT_RUN })).toMatchObject({ self: true, code: 'PEER_REFUSED' });
+    expect(check({ peer: LOW, session: PREVIOUS_RUN })).toMatchObject({ self: false, code: 'PEER_REFUSED' });
   });
 });

@@ -23,10 +23,10 @@ const stamps = fc.nat(3).map((millis) => createStamp(millis));
  * Generates records of a single member. The records often have the same announcement number but different
  * content.
  */
-const sameMemberRecord = record.chain((one) =>
+const sameMemberRecord = record.chain((generated) =>
   fc
     .record({ number: stamps, evictedUpTo: stamps, downUpTo: stamps, bannedAt: stamps, readmittedAt: stamps })
-    .map((update) => ({ ...one, peer: P, ...update })),
+    .map((update) => ({ ...generated, peer: P, ...update })),
 );
 const base: MemberRecord = {
   peer: P,
@@ -43,9 +43,9 @@ describe('merging records of a member', () => {
     fc.assert(
       fc.property(sameMemberRecord, sameMemberRecord, sameMemberRecord, (a, b, c) => {
         expect(toPlainData(mergeRecord(a, b))).toEqual(toPlainData(mergeRecord(b, a)));
-        expect(toPlainData(mergeRecord(mergeRecord(a, b), c))).toEqual(
-          toPlainData(mergeRecord(a, mergeRecord(b, c))),
-        );
+        const leftFirst = mergeRecord(mergeRecord(a, b), c);
+        const rightFirst = mergeRecord(a, mergeRecord(b, c));
+        expect(toPlainData(leftFirst)).toEqual(toPlainData(rightFirst));
         expect(mergeRecord(a, a)).toBe(a);
         expect(mergeRecord(mergeRecord(a, b), b)).toEqual(mergeRecord(a, b));
       }),
@@ -66,15 +66,16 @@ describe('merging records of a member', () => {
   });
 
   test('returns the first record if the second has nothing new', () => {
-    const known = { ...base, number: createStamp(9), evictedUpTo: createStamp(5), downUpTo: createStamp(5) };
-    for (const old of [base, { ...base, evictedUpTo: createStamp(5) }, { ...known, writerIds: [] }]) {
-      expect(mergeRecord(known, old)).toBe(known);
+    const stored = { ...base, number: createStamp(9), evictedUpTo: createStamp(5), downUpTo: createStamp(5) };
+    for (const old of [base, { ...base, evictedUpTo: createStamp(5) }, { ...stored, writerIds: [] }]) {
+      expect(mergeRecord(stored, old)).toBe(stored);
     }
   });
 
   test('ignores the order of the vectors when the announcement numbers are equal', () => {
+    const writerId = 'o'.repeat(21) as WriterId;
     const row = (name: string, seq: number) =>
-      [name as BucketName, new VersionVector([['o'.repeat(21) as WriterId, [1, seq]]])] as const;
+      [name as BucketName, new VersionVector([[writerId, [1, seq]]])] as const;
     const a = row('a', 1);
     const b = row('b', 2);
     const record = { ...base, vectors: [a, b] };
@@ -133,7 +134,8 @@ describe('a member version', () => {
 
   test('has the documented hash, which changes with each stamp', () => {
     const text = [P, '0000000000020000', ...Array<string>(4).fill('0000000000000000')].join(':');
-    expect(toHex(hashMemberVersion(base))).toBe(createHash('sha256').update(text).digest('hex').slice(0, 32));
+    const sha256 = createHash('sha256').update(text).digest('hex');
+    expect(toHex(hashMemberVersion(base))).toBe(sha256.slice(0, 32));
     const changes = [
       { number: createStamp(3) },
       { evictedUpTo: createStamp(1) },

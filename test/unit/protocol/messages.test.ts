@@ -175,14 +175,16 @@ describe('the wire format', () => {
     'encodes and decodes %s with the expected bytes',
     (_, message, bytes) => {
       expect(toHex(encodeMessage(message))).toBe(bytes);
-      expect(toHex(encodeMessage(decodeMessage(new Uint8Array(Buffer.from(bytes, 'hex')))))).toBe(bytes);
+      const wireBytes = new Uint8Array(Buffer.from(bytes, 'hex'));
+      const decoded = decodeMessage(wireBytes);
+      expect(toHex(encodeMessage(decoded))).toBe(bytes);
     },
   );
 
   test('the examples cover all message types of version 2', () => {
-    const numbers = WIRE.filter(([{ type }]) => type !== 'push').map(
-      ([message]) => encodeMessage(message)[1],
-    );
+    const messages = WIRE.map(([message]) => message).filter(({ type }) => type !== 'push');
+    // The type number follows the one-byte list header.
+    const numbers = messages.map((message) => encodeMessage(message)[1]);
     // Type number 3 is obsolete. It formerly identified the `push` message.
     expect(numbers).toEqual([1, 2, ...Array.from({ length: 18 }, (_, i) => i + 4)]);
   });

@@ -33,11 +33,11 @@ function describe(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(describe);
   if (typeof value === 'bigint') return stampToText(value as never);
   if (typeof value !== 'object' || value === null) return value;
-  const members = Object.entries(value).map(([name, member]: [string, unknown]) => [
-    name,
-    name === 'value' && member instanceof Uint8Array ? Buffer.from(member).toString() : describe(member),
-  ]);
-  return Object.fromEntries(members) as unknown;
+  const properties = Object.entries(value).map(([name, property]: [string, unknown]) => {
+    if (name === 'value' && property instanceof Uint8Array) return [name, Buffer.from(property).toString()];
+    return [name, describe(property)];
+  });
+  return Object.fromEntries(properties) as unknown;
 }
 
 const describeFrame = ({ bucket, writerId, entries }: Frame): Described => ({
@@ -49,10 +49,8 @@ const describeFrame = ({ bucket, writerId, entries }: Frame): Described => ({
 const describeVector = (vector: VersionVector): Described =>
   Object.fromEntries(
     [...vector.entries()].map(([writerId, set]) => {
-      const pairs = Array.from(
-        { length: set.length / 2 },
-        (_, i) => `${set[2 * i] ?? 0}-${set[2 * i + 1] ?? 0}`,
-      );
+      const pairs: string[] = [];
+      for (let i = 0; i < set.length; i += 2) pairs.push(set.slice(i, i + 2).join('-'));
       return [writerId, pairs.join(',')];
     }),
   );
@@ -83,10 +81,15 @@ function revive(name: string, value: unknown): unknown {
   if (HASHES.has(name) && typeof value === 'string') return Buffer.from(value, 'hex');
   if (STAMPS.has(name)) return stampFromText(String(value));
   if (Array.isArray(value)) {
-    return value.map((item) => (isVectorRow(item) ? [item[0], reviveVector(item[1])] : revive('', item)));
+    return value.map((item) => {
+      if (!isVectorRow(item)) return revive('', item);
+      const [bucket, vector] = item;
+      return [bucket, reviveVector(vector)];
+    });
   }
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, member]) => [key, revive(key, member)]));
+  const revived = Object.entries(value).map(([key, property]) => [key, revive(key, property)]);
+  return Object.fromEntries(revived);
 }
 
 /** Returns whether `item` is a `[bucket, vector]` pair, as used in `vectors` and `members` messages. */

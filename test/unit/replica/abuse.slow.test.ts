@@ -86,13 +86,14 @@ test('tolerates occasional violations indefinitely', () => {
 test('ignores responses to an abandoned session, and closes the link if they repeat', () => {
   const subject = new TestReplica({ pingTimeoutMs: 3_600_000 });
   const link = subject.connect('A');
-  const hasViolation = (): boolean =>
-    subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === false;
+  const hasViolation = (): boolean => {
+    const budget = subject.replica.core.links.get(link)?.violationBudget;
+    return budget !== undefined && !budget.isFull(subject.now);
+  };
   subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-5')]] });
   subject.advance(100);
-  const late: PeerMessage[] = [
-    { type: 'repairRequired', request: subject.sent('deltaRequest')[0]?.request ?? 0 },
-  ];
+  const deltaRequest = subject.sent('deltaRequest')[0];
+  const late: PeerMessage[] = [{ type: 'repairRequired', request: deltaRequest?.request ?? 0 }];
   subject.receive(link, ...late);
   subject.advance(20_000);
   const request = subject.sent('compare')[0]?.request ?? 0;
@@ -165,12 +166,13 @@ describe('a GC watermark received during repair', () => {
 });
 
 describe('closes the link and leaves the vector unchanged if claims would make the vector too large to send', () => {
+  // The bounds of the intervals 1-3, 7-9, 13-15 and so on.
   const gaps = Array.from({ length: 20_000 }, (_, i) => 3 * i + 1 - (i % 2));
   const many = Array.from({ length: 70_000 }, (_, i) => String(i).padStart(21, 'x') as WriterId);
 
   test.each([
     ['too many gaps', new VersionVector([[writerId('a'), gaps]])],
-    ['too many writer ids', new VersionVector(many.map((one) => [one, [1, 1]] as const))],
+    ['too many writer ids', new VersionVector(many.map((id) => [id, [1, 1]] as const))],
   ])('%s', (_, claims) => {
     const subject = new TestReplica();
     const link = subject.connect('A');

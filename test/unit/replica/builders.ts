@@ -70,17 +70,18 @@ export function vector(text: string): VersionVector {
 }
 
 /** Formats a vector in the syntax that `vector()` parses, with one letter per writer id. */
-export const formatVector = (v: VersionVector): string =>
-  v
+export function formatVector(covered: VersionVector): string {
+  const rows = covered
     .toText()
     .split(';')
-    .filter((row) => row !== '')
-    .map((row) => `${row[0] as string}${row.slice(21)}`)
-    .join(' ');
+    .filter((row) => row !== '');
+  const idLength = 21;
+  return rows.map((row) => row.charAt(0) + row.slice(idLength)).join(' ');
+}
 
 /** Formats the versions of entries in order, such as `a1 b2`. */
 export const formatDots = (list: readonly { writerId: WriterId; seq: number }[]): string =>
-  list.map((e) => `${e.writerId[0] as string}${e.seq}`).join(' ');
+  list.map((dot) => `${dot.writerId[0] as string}${dot.seq}`).join(' ');
 
 /**
  * Builds a frame. The writes must all have the same writer id, and be in ascending order of sequence number.
@@ -91,7 +92,10 @@ export const push = (...ops: UnsealedEntry[]): Push => ({ type: 'push', hops: 1,
 
 /** Formats the versions in each message, such as `['a1 b2']`. */
 export const formatMessageDots = (messages: readonly (Push | Chunk | AnswerMessage)[]): string[] =>
-  messages.map((m) => formatDots(collectEntries(m.type === 'push' ? listFrames(m) : m.frames)));
+  messages.map((message) => {
+    const frames = message.type === 'push' ? listFrames(message) : message.frames;
+    return formatDots(collectEntries(frames));
+  });
 
 export const request = (overrides: Partial<DeltaRequest> = {}): DeltaRequest => ({
   type: 'deltaRequest',
@@ -201,16 +205,22 @@ export class TestReplica {
     return formatVector(this.bucket.vector);
   }
 
+  /** Returns the replica's estimate of a neighbour's vector, or an empty vector if it has none. */
+  getRemoteVector(link: LinkId): VersionVector {
+    const state = this.replica.core.links.get(link);
+    return state?.vectors.get(BUCKET) ?? new VersionVector();
+  }
+
   handle(input: ReplicaInput): Effects {
     const step = this.replica.handle(input, { mono: this.now, wall: EPOCH + this.now + this.skew });
     if (step.persist) this.storage.commit(step.persist);
-    this.#outbox.push(...step.sends.map(({ link, bytes }) => ({ link, message: decodeMessage(bytes) })));
+    for (const { link, bytes } of step.sends) this.#outbox.push({ link, message: decodeMessage(bytes) });
     this.closes.push(...step.closes.map(({ link }) => link));
     this.dials.push(...step.dials);
-    this.logEvents.push(...step.logEvents.map(({ event }) => event));
-    this.logMessages.push(
-      ...step.logEvents.flatMap(({ level, message }) => (level === 'debug' ? [] : [message])),
-    );
+    for (const { event, level, message } of step.logEvents) {
+      this.logEvents.push(event);
+      if (level !== 'debug') this.logMessages.push(message);
+    }
     this.wakeAt = step.wakeAt;
     if (step.flushMark !== undefined) this.handle({ kind: 'flushed', mark: step.flushMark });
     return step;
@@ -287,15 +297,14 @@ export class TestReplica {
 
   /** Delivers each write in a `push` message from the neighbour. */
   receiveWrites(link: LinkId, ...ops: UnsealedEntry[]): void {
-    for (const one of ops) this.receive(link, push(one));
+    for (const write of ops) this.receive(link, push(write));
   }
 
   /** Removes and returns the sent messages of one type, optionally for one link only. */
   sent<T extends PeerMessage['type']>(type: T, link?: LinkId): Extract<PeerMessage, { type: T }>[] {
-    const wanted = this.#outbox.filter(
-      (m) => m.message.type === type && (link === undefined || m.link === link),
-    );
-    this.#outbox = this.#outbox.filter((m) => !wanted.includes(m));
+    const onLink = this.#outbox.filter((sent) => link === undefined || sent.link === link);
+    const wanted = onLink.filter(({ message }) => message.type === type);
+    this.#outbox = this.#outbox.filter((sent) => !wanted.includes(sent));
     return wanted.map(({ message }) => message as Extract<PeerMessage, { type: T }>);
   }
 
@@ -338,9 +347,9 @@ export function buildDigest(
   covered: string,
   entries: readonly UnsealedEntry[] = [],
 ): Hello['buckets'][number] {
-  const other = new TestReplica();
-  for (const entry of entries) other.bucket.stateHash.add(hashEntry(sealEntry(entry)));
-  const stateHash = other.bucket.stateHash.toBytes();
+  const remote = new TestReplica();
+  for (const entry of entries) remote.bucket.stateHash.add(hashEntry(sealEntry(entry)));
+  const stateHash = remote.bucket.stateHash.toBytes();
   return { bucket: BUCKET, policy: 'lww', vectorHash: vector(covered).hash(), stateHash };
 }
 

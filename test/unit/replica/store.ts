@@ -15,6 +15,8 @@ import { applyChange, buildChange, commitBatch } from '../../../src/storage/log/
 import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
 import { loadStoredState } from '../../../src/storage/load-stored-state.js';
 
+/** The index records a log segment for every write. Without files, one segment number is enough. */
+const SEGMENT = 1;
 const IDS = { peerId: 'M'.repeat(21) as PeerId, writerId: 'm'.repeat(21) as WriterId };
 
 /** The store used by all replica tests. It has the log store's in-memory index and metadata, but no files. */
@@ -49,7 +51,7 @@ export class TestStore implements StoreView {
         after,
       }));
       const { frames, metadata } = buildChange(puts);
-      applyChange(this.#index, 1, frames, metadata);
+      applyChange(this.#index, SEGMENT, frames, metadata);
     }
   }
 
@@ -59,7 +61,7 @@ export class TestStore implements StoreView {
   }
 
   commit(batch: StoreBatch): void {
-    commitBatch(this.#index, this.#state, 1, batch);
+    commitBatch(this.#index, this.#state, SEGMENT, batch);
   }
 
   get(bucket: BucketName, key: string): Cell {

@@ -37,58 +37,70 @@ function cluster(count: number): ClusterStatus {
   return { self: '1', peers, writes: [], writesPerSecond: 0 };
 }
 
-const all =
+const combine =
   (...events: Change[]): Change =>
   (clusterStatus) =>
     events.reduce((now, event) => event(now), clusterStatus);
-const at =
+const changePeers =
   (targets: number[], change: Partial<ClusterPeer>): Change =>
   (clusterStatus) => ({
     ...clusterStatus,
-    peers: clusterStatus.peers.map((peer) => (targets.includes(+peer.id) ? { ...peer, ...change } : peer)),
+    peers: clusterStatus.peers.map((peer) =>
+      targets.includes(Number(peer.id)) ? { ...peer, ...change } : peer,
+    ),
   });
-const each =
+const changeSummaries =
   (change: (status: PeerSummary, n: number) => Partial<PeerSummary>): Change =>
   (clusterStatus) => ({
     ...clusterStatus,
     peers: clusterStatus.peers.map((peer) => ({
       ...peer,
-      status: peer.status && { ...peer.status, ...change(peer.status, +peer.id) },
+      status: peer.status && { ...peer.status, ...change(peer.status, Number(peer.id)) },
     })),
   });
-const carts = (targets: number, change: Partial<BucketSummary>): Change =>
-  each(({ buckets }, n) =>
-    n === targets
-      ? { buckets: { ...buckets, carts: { ...(buckets['carts'] as BucketSummary), ...change } } }
-      : {},
-  );
-
+const carts = (target: number, change: Partial<BucketSummary>): Change =>
+  changeSummaries(({ buckets }, n) => {
+    if (n !== target) return {};
+    const changed = { ...(buckets['carts'] as BucketSummary), ...change };
+    return { buckets: { ...buckets, carts: changed } };
+  });
+/** Removes the links between these peers and the others. */
 const cut = (...side: number[]): Change =>
-  each(({ links }, n) => ({ links: links.filter(({ peer }) => side.includes(+peer) === side.includes(n)) }));
+  changeSummaries(({ links }, n) => {
+    const isOnSameSide = (peer: string) => side.includes(Number(peer)) === side.includes(n);
+    return { links: links.filter(({ peer }) => isOnSameSide(peer)) };
+  });
+/** Keeps only the links between peers with consecutive numbers. */
+const chain = changeSummaries(({ links }, n) => {
+  const isAdjacent = (peer: string) => Math.abs(Number(peer) - n) === 1;
+  return { links: links.filter(({ peer }) => isAdjacent(peer)) };
+});
 const silent = (...targets: number[]): Change =>
-  all(cut(...targets), at(targets, { status: null, unresponsiveMs: 120_400 }));
+  combine(cut(...targets), changePeers(targets, { status: null, unresponsiveMs: 120_400 }));
 const down = (...targets: number[]): Change =>
-  all(silent(...targets), at(targets, { lastError: DIAL_FAILURES.refused }));
-const behind = (targets: number, behindMs = 4_200): Change => at([targets], { lag: { carts: 6 }, behindMs });
-const clock = (targets: number, clockAheadMs: number): Change => at([targets], { clockAheadMs });
-const full = (targets: number): Change =>
-  all(
-    cut(targets),
-    each((_, n) => (n === targets ? { failure: { code: 'DISK_FULL', message: 'full' } } : {})),
+  combine(silent(...targets), changePeers(targets, { lastError: DIAL_FAILURES.refused }));
+const behind = (target: number, behindMs = 4_200): Change =>
+  changePeers([target], { lag: { carts: 6 }, behindMs });
+const clockAhead = (target: number, clockAheadMs: number): Change => changePeers([target], { clockAheadMs });
+const diskFull = (target: number): Change =>
+  combine(
+    cut(target),
+    changeSummaries((_, n) => (n === target ? { failure: { code: 'DISK_FULL', message: 'full' } } : {})),
   );
-const policy = (targets: number): Change =>
-  all(
-    carts(targets, { policy: 'lww', hash: 'b' }),
-    each(({ links }, n) => ({
-      links: links.map((link) =>
-        n === targets || +link.peer === targets ? { ...link, refused: { carts: 'policies' } } : link,
-      ),
+const policyMismatch = (target: number): Change =>
+  combine(
+    carts(target, { policy: 'lww', hash: 'b' }),
+    changeSummaries(({ links }, n) => ({
+      links: links.map((link) => {
+        const touchesTarget = n === target || Number(link.peer) === target;
+        return touchesTarget ? { ...link, refused: { carts: 'policies' } } : link;
+      }),
     })),
   );
 /** Adds a leader bucket. Peers 1 to 3 are the voters, and peer 1 always reports itself as the leader. */
-const withLeaderBucket: Change = each(({ buckets, links }, n) => {
+const withLeaderBucket: Change = changeSummaries(({ buckets, links }, n) => {
   const voters = [1, 2, 3].map((id) => {
-    const linked = id === n || links.some(({ peer }) => +peer === id);
+    const linked = id === n || links.some(({ peer }) => Number(peer) === id);
     return {
       id: String(id) as PeerId,
       name: `peer${id}`,
@@ -97,12 +109,13 @@ const withLeaderBucket: Change = each(({ buckets, links }, n) => {
       state: linked ? 'up' : 'down',
     } as const;
   });
+  const quorum = 2;
   const leadership = {
     role: n === 1 ? 'leader' : 'follower',
     term: 1,
     leader: null,
     voters,
-    failureTolerance: voters.filter(({ linked }) => linked).length - 2,
+    failureTolerance: voters.filter(({ linked }) => linked).length - quorum,
     commitIndex: 1,
     uncommitted: 0,
   } as const;
@@ -110,7 +123,7 @@ const withLeaderBucket: Change = each(({ buckets, links }, n) => {
 });
 
 const pendingTransaction = (peer: number, oldestMs: number): Change =>
-  each(({ buckets }, n) => {
+  changeSummaries(({ buckets }, n) => {
     const seats = buckets['seats'];
     if (n !== peer || !seats?.leadership) return {};
     const leadership = { ...seats.leadership, transactions: { pending: 1, lockedKeys: 2, oldestMs } };
@@ -126,69 +139,66 @@ test.each<[string, Change, ...string[]]>([
   ['three peers down', down(2, 4, 7), '3 of 8 peers are down: peer2, peer4 and peer7'],
   [
     'one peer down and one unreachable',
-    all(down(2), silent(4)),
+    combine(down(2), silent(4)),
     '2 of 8 peers are unreachable: peer2 and peer4',
   ],
   ['a partition into two halves', cut(3, 6, 7, 8), 'The network is partitioned into groups of 4 and 4 peers'],
   [
     'a partition into three groups',
-    all(cut(1), cut(2, 3)),
+    combine(cut(1), cut(2, 3)),
     'The network is partitioned into groups of 5, 2 and 1 peers',
   ],
-  ['an isolated peer, without its resulting lag', all(cut(1), behind(1)), 'peer1 is cut off from the others'],
   [
-    'a chain of peers as healthy',
-    each(({ links }, n) => ({ links: links.filter(({ peer }) => Math.abs(+peer - n) === 1) })),
-    'All 8 peers hold the same data',
+    'an isolated peer, without its resulting lag',
+    combine(cut(1), behind(1)),
+    'peer1 is cut off from the others',
   ],
+  ['a chain of peers as healthy', chain, 'All 8 peers hold the same data'],
   [
     'a missing status in the middle of a chain of peers, without calling it a partition',
-    all(
-      each(({ links }, n) => ({ links: links.filter(({ peer }) => Math.abs(+peer - n) === 1) })),
-      at([4], { status: null }),
-    ),
+    combine(chain, changePeers([4], { status: null })),
     'peer4 is unreachable, for 1 s',
   ],
   [
     'a peer that has just started, without calling it a partition',
-    all(
+    combine(
       cut(2),
-      each(() => ({ uptimeMs: 500 })),
+      changeSummaries(() => ({ uptimeMs: 500 })),
     ),
     'peer2 is starting',
   ],
   [
     'two peers with different data',
-    all(() => cluster(2), carts(2, { hash: 'b' })),
+    combine(() => cluster(2), carts(2, { hash: 'b' })),
     'peer1 and peer2 hold different data in carts',
   ],
   ['one lagging peer', behind(3), 'peer3 is 6 writes behind, for 4 s'],
-  ['two lagging peers', all(behind(3), behind(5, 9_000)), 'peer5 and peer3 are behind, for up to 9 s'],
-  ['a wrong clock', clock(5, -299_990), 'The clock of peer5 is 5 min behind'],
-  ['a full disk', full(6), 'The disk of peer6 is full'],
-  ['low memory', each((_, n) => (n === 2 ? { memory: 'warning' } : {})), 'peer2 is low on memory'],
+  ['two lagging peers', combine(behind(3), behind(5, 9_000)), 'peer5 and peer3 are behind, for up to 9 s'],
+  ['a wrong clock', clockAhead(5, -299_990), 'The clock of peer5 is 5 min behind'],
+  ['a full disk', diskFull(6), 'The disk of peer6 is full'],
+  ['low memory', changeSummaries((_, n) => (n === 2 ? { memory: 'warning' } : {})), 'peer2 is low on memory'],
   [
     'full heaps',
-    each((_, n) => ({ memory: n <= 2 ? 'full' : 'warning' })),
+    changeSummaries((_, n) => ({ memory: n <= 2 ? 'full' : 'warning' })),
     'peer1 and peer2 are out of memory',
   ],
-  ['a policy mismatch', policy(7), 'peer7 has a different policy for the bucket carts'],
+  ['a policy mismatch', policyMismatch(7), 'peer7 has a different policy for the bucket carts'],
   ['different data despite the same writes', carts(2, { hash: 'b' }), 'peer2 holds different data in carts'],
   ['a key with siblings', carts(1, { conflicts: 1 }), 'One key has more than one value'],
   [
     'a voter that is down',
-    all(down(3), withLeaderBucket),
+    combine(down(3), withLeaderBucket),
     'peer3 is down, for 2 min',
     'The bucket seats is missing the voter peer3: no more may fail',
   ],
   [
     'a transaction that is stuck at the leader',
-    all(withLeaderBucket, pendingTransaction(1, 120_000)),
+    combine(withLeaderBucket, pendingTransaction(1, 120_000)),
     'A transaction in the bucket seats has been pending for 2 min',
   ],
   [
     'a recent transaction, and an old one that only a follower stores',
-    all(withLeaderBucket, pendingTransaction(1, 500), pendingTransaction(2, 120_000)),
+    combine(withLeaderBucket, pendingTransaction(1, 500), pendingTransaction(2, 120_000)),
     'All 8 peers hold the same data',
   ],
   [
@@ -198,13 +208,21 @@ test.each<[string, Change, ...string[]]>([
   ],
   [
     'a leader without a majority',
-    all(down(2, 3), withLeaderBucket),
+    combine(down(2, 3), withLeaderBucket),
     '2 of 8 peers are down: peer2 and peer3',
     'The bucket seats has no reachable leader',
   ],
   [
     'several problems, most severe first',
-    all(policy(2), down(4), full(6), cut(7, 8), behind(3), clock(5, 60_000), carts(1, { conflicts: 3 })),
+    combine(
+      policyMismatch(2),
+      down(4),
+      diskFull(6),
+      cut(7, 8),
+      behind(3),
+      clockAhead(5, 60_000),
+      carts(1, { conflicts: 3 }),
+    ),
     'The network is partitioned into groups of 4 and 2 peers',
     'The disk of peer6 is full',
     'peer4 is down, for 2 min',
@@ -214,7 +232,8 @@ test.each<[string, Change, ...string[]]>([
     '3 keys have more than one value',
   ],
 ])('reports %s', (_what, event, ...sentences) => {
-  expect(runHealthChecks(event(cluster(8))).map(({ sentence }) => sentence)).toEqual(sentences);
+  const findings = runHealthChecks(event(cluster(8)));
+  expect(findings.map(({ sentence }) => sentence)).toEqual(sentences);
 });
 
 test('offers to heal links and start peers only in a demo', () => {
@@ -222,10 +241,9 @@ test('offers to heal links and start peers only in a demo', () => {
     peers: [{ name: 'peer3', url: '', state: 'killed' }],
     links: [{ ends: ['peer1', 'peer2'], cut: true, delayMs: 0 }],
   } as const;
-  const clusterStatus = all(silent(3), cut(2))(cluster(4));
+  const damage = combine(silent(3), cut(2));
+  const clusterStatus = damage(cluster(4));
   expect(runHealthChecks(clusterStatus).map(({ remedy }) => remedy?.do)).toEqual(['inspect', 'inspect']);
-  expect(runHealthChecks({ ...clusterStatus, demo }).map(({ remedy }) => remedy)).toEqual([
-    { do: 'heal' },
-    { do: 'start', peer: 'peer3' },
-  ]);
+  const demoFindings = runHealthChecks({ ...clusterStatus, demo });
+  expect(demoFindings.map(({ remedy }) => remedy)).toEqual([{ do: 'heal' }, { do: 'start', peer: 'peer3' }]);
 });

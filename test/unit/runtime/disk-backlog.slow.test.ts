@@ -13,7 +13,8 @@ const WRITER_ID = 'o'.repeat(21) as WriterId;
 
 let seq = 0;
 function createBatch(valueBytes: number): StoreBatch {
-  const key = `k${++seq}`;
+  seq++;
+  const key = `k${seq}`;
   const value = '1'.repeat(valueBytes);
   const entry = sealEntry({ key, writerId: WRITER_ID, seq, stamp: createStamp(seq), value });
   const puts = [{ bucket: DEFAULT_BUCKET, key, before: [], after: [entry] }];
@@ -28,7 +29,8 @@ async function settle(): Promise<void> {
 /** Creates a backlog over a stalled disk, with mocks for its events. */
 async function start() {
   const disk = new StallableDisk();
-  const store = await (await openMemory(nanoid, disk)).begin();
+  const readable = await openMemory(nanoid, disk);
+  const store = await readable.begin();
   disk.hold();
   const events = { drained: jest.fn(), slow: jest.fn(), caughtUp: jest.fn() };
   const backlog = new DiskBacklog(store, events);

@@ -10,7 +10,7 @@ const error = (code: ErrorCode): RumeurError => new RumeurError(code, 'no');
 const full = error('DISK_FULL');
 const failed = error('DISK_FAILED');
 const MIB = 2 ** 20;
-const space = (freeMiB: number, totalMiB = 10_000, isWritable = true): RecoveryOutcome => ({
+const space = (freeMiB: number, { totalMiB = 10_000, isWritable = true } = {}): RecoveryOutcome => ({
   kind: 'measured',
   space: { freeBytes: freeMiB * MIB, totalBytes: totalMiB * MIB, isWritable },
 });
@@ -41,12 +41,13 @@ class RecoveryDriver {
   }
 
   #record(action: RecoveryAction | undefined): void {
-    for (let next = action; next; next = this.recovery.next({ kind: 'waited' }, this.now)) {
-      this.actions.push(next.kind === 'wait' ? next.ms : next.kind);
-      if (next.kind !== 'wait') return;
+    let next = action;
+    while (next?.kind === 'wait') {
+      this.actions.push(next.ms);
       this.now += next.ms;
+      next = this.recovery.next({ kind: 'waited' }, this.now);
     }
-    this.actions.push('open for writes');
+    this.actions.push(next?.kind ?? 'open for writes');
   }
 
   take(): (string | number)[] {
@@ -114,10 +115,10 @@ describe('recovery of a failed store', () => {
   });
 
   test('waits for a read-only file system to become writable', () => {
-    const isReadOnly = space(100, 10_000, false);
+    const readOnly = space(100, { isWritable: false });
     const driver = new RecoveryDriver()
       .fail(failed)
-      .end('closed', 'opened', isReadOnly, isReadOnly, space(100), 'begun');
+      .end('closed', 'opened', readOnly, readOnly, space(100), 'begun');
     const waits = [1000, 'measure', 1000, 'measure'];
     expect(driver.take()).toEqual(['close', 'open', 'measure', ...waits, 'begin', 'open for writes']);
   });
@@ -152,7 +153,9 @@ describe('recovery from a full disk', () => {
   });
 
   test('requires 5% of free space on a small disk', () => {
-    const driver = new RecoveryDriver().fail(full).end('closed', 'opened', space(0.3, 8), space(0.5, 8));
+    const driver = new RecoveryDriver()
+      .fail(full)
+      .end('closed', 'opened', space(0.3, { totalMiB: 8 }), space(0.5, { totalMiB: 8 }));
     expect(driver.take().at(-1)).toBe('begin');
   });
 

@@ -19,7 +19,8 @@ describe('Inbox', () => {
   test('returns inputs in order, and merges consecutive inputs of the same kind', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
     const write = (n: number) => ({ bucket, ops: [{ key: `k${n}`, value: null }] });
-    expect([1, 2].map((n) => inbox.write(write(n), 2))).toEqual([true, false]);
+    expect(inbox.write(write(1), 2)).toBe(true);
+    expect(inbox.write(write(2), 2)).toBe(false);
     for (const link of [FIRST, SECOND, FIRST]) inbox.received({ link, bytes: new Uint8Array(10) });
     inbox.add({ kind: 'wake' });
     expect(inbox.write(write(3), 2)).toBe(true);
@@ -82,7 +83,10 @@ describe('Inbox', () => {
     const flow: string[] = [];
     const inbox = new Inbox({ pause: () => flow.push('pause'), resume: () => flow.push('resume') });
     let kept = 0;
-    for (; kept < 1e6 && flow.length === 0; kept++) inbox.received({ link: FIRST, bytes: new Uint8Array(8) });
+    while (kept < 1e6 && flow.length === 0) {
+      inbox.received({ link: FIRST, bytes: new Uint8Array(8) });
+      kept++;
+    }
     expect(kept).toBeLessThan(100_000);
     const turns = drain(inbox).map((input) => (input.kind === 'received' ? input.messages.length : 0));
     expect(turns.reduce((sum, count) => sum + count)).toBe(kept);
@@ -92,7 +96,11 @@ describe('Inbox', () => {
 
   test('interleaves other links with a flooding link, and reports its closure only after its messages', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
-    for (let i = 0; i < 50_000; i++) inbox.received({ link: FIRST, bytes: Uint8Array.of(i >> 8, i & 255) });
+    for (let i = 0; i < 50_000; i++) {
+      const bytes = Buffer.alloc(2);
+      bytes.writeUInt16BE(i);
+      inbox.received({ link: FIRST, bytes });
+    }
     inbox.add({ kind: 'linkClosed', link: FIRST, reason: 'lost' });
     inbox.received({ link: SECOND, bytes: new Uint8Array(1) });
     inbox.add({ kind: 'linkClosed', link: SECOND, reason: 'lost' });
@@ -103,7 +111,7 @@ describe('Inbox', () => {
     expect(messages.findIndex(({ link }) => link === SECOND)).toBeLessThan(3_000);
     const order = messages
       .filter(({ link }) => link === FIRST)
-      .map(({ bytes: [a = 0, b = 0] }) => a * 256 + b);
+      .map(({ bytes }) => Buffer.from(bytes).readUInt16BE());
     expect(order).toEqual(Array.from({ length: 50_000 }, (_, i) => i));
     expect(inbox.length).toBe(0);
   });

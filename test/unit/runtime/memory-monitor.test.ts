@@ -65,7 +65,8 @@ test('derives the state from the index size, ignores garbage, and applies hyster
     return monitor.state;
   });
   expect(states).toEqual(['ok', 'warning', 'full', 'critical', 'critical', 'full', 'warning', 'ok']);
-  expect(events.join(' ').replaceAll('memory-', '')).toBe('warning full critical full warning ok');
+  const transitions = ['warning', 'full', 'critical', 'full', 'warning', 'ok'];
+  expect(events).toEqual(transitions.map((state) => `memory-${state}`));
 });
 
 test('counts the memory of the application after a garbage collection', () => {
@@ -124,7 +125,8 @@ test('a sharded map keeps its entries when it splits and shrinks', () => {
   expect(map.get('key1')).toBe(-1);
   expect(map.get('key2')).toBeUndefined();
   expect(map.get('key69999')).toBe(69_999);
-  expect([...map].filter(([key, value]) => map.get(key) === value)).toHaveLength(69_999);
+  const consistent = [...map].filter(([key, value]) => map.get(key) === value);
+  expect(consistent).toHaveLength(69_999);
   for (let i = 3; i < 60_000; i++) map.delete(`key${i}`);
   expect(map.size).toBe(10_002);
   expect([...map].length).toBe(10_002);

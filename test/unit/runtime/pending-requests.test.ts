@@ -7,14 +7,15 @@ const result = (): OpResult[] => [{ found: false, cell: [] }];
 
 test('matches a write to its own result when the result of an earlier rejected write arrives late', async () => {
   const requests = new PendingRequests(100);
-  const rejected = requests.write(true, 1, (results) => results);
+  const startsGroup = true;
+  const rejected = requests.write(startsGroup, 1, (results) => results);
   requests.rejectAll(new RumeurError('DISK_FAILED', 'the disk is slow'), 'all');
   await expect(rejected).rejects.toMatchObject({ code: 'DISK_FAILED' });
-  const later = requests.write(true, 1, (results) => results);
+  const later = requests.write(startsGroup, 1, (results) => results);
   const first = result();
   const second = result();
-  for (const one of [first, second]) {
-    const group = requests.recordOutcomes([one]);
+  for (const outcome of [first, second]) {
+    const group = requests.recordOutcomes([outcome]);
     if (group) requests.settle(group);
   }
   expect(await later).toBe(second);

@@ -22,17 +22,32 @@ const loops: ReplicaLoop[] = [];
 
 /** Opens the store on this disk and starts a replica on it, like one run of a peer. */
 async function startIncarnation(disk: StallableDisk) {
-  const store = await (await openMemory(nanoid, disk)).begin();
+  const readable = await openMemory(nanoid, disk);
+  const store = await readable.begin();
   const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const settings = {
     ...gossip,
-    ...{ name: 'a', version: '0', url: null, cluster: cluster.name, buckets, leader, peers: [] },
-    ...{ links: 1, addresses: 1, deltaChunkBytes: 1024, idempotencyBytes: 2 ** 20, durable: true },
+    name: 'a',
+    version: '0',
+    url: null,
+    cluster: cluster.name,
+    buckets,
+    leader,
+    peers: [],
+    links: 1,
+    addresses: 1,
+    deltaChunkBytes: 1024,
+    idempotencyBytes: 2 ** 20,
+    durable: true,
   };
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
   const loop = new ReplicaLoop(replica, store, {
-    ...{ durability: 'fsync', pendingWrites: 100, wallClock: Date.now },
-    ...{ onChange: ignore, onDelivery: ignore, onLog: ignore },
+    durability: 'fsync',
+    pendingWrites: 100,
+    wallClock: Date.now,
+    onChange: ignore,
+    onDelivery: ignore,
+    onLog: ignore,
     onFailure(error) {
       throw error;
     },
@@ -40,10 +55,10 @@ async function startIncarnation(disk: StallableDisk) {
   loops.push(loop);
   const idle = { send: ignore, dial: ignore, close: ignore, pause: ignore, resume: ignore };
   loop.start({ ...idle, stop: () => Promise.resolve() });
-  const readAll = (): Record<string, string> =>
-    Object.fromEntries(
-      [...store.view.cells(DEFAULT_BUCKET, {})].flat().map(({ key, value }) => [key, value ?? '-']),
-    );
+  const readAll = (): Record<string, string> => {
+    const entries = [...store.view.cells(DEFAULT_BUCKET, {})].flat();
+    return Object.fromEntries(entries.map(({ key, value }) => [key, value ?? '-']));
+  };
   const receive = (message: PeerMessage): void =>
     loop.received({ link: LINK, bytes: encodeMessage(message) });
   return { store, replica, loop, readAll, receive, replaySalvage: () => replaySalvage(store, loop) };
@@ -57,11 +72,17 @@ async function createCorruptStore() {
     await former.loop.write(DEFAULT_BUCKET, [{ key, value: `"old ${key}"` }]);
   }
   const writerId = former.store.initial.writerId;
-  const copy = disk.copy((_name, bytes) => {
-    const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('"old b"');
-    if (at >= 0) bytes[at + 1] = 0x58;
-  });
+  const copy = copyWithDamage(disk, 'old b');
   return { disk: copy, writerId };
+}
+
+/** Copies the files, and overwrites the first character of `text` in the copy. */
+function copyWithDamage(disk: StallableDisk, text: string): StallableDisk {
+  return disk.copy((_name, bytes) => {
+    const file = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    const at = file.indexOf(text);
+    if (at >= 0) file.write('X', at);
+  });
 }
 
 afterEach(async () => {
@@ -95,18 +116,17 @@ describe('replaySalvage', () => {
       await loop.write(DEFAULT_BUCKET, ops);
     }
     await loop.write(DEFAULT_BUCKET, [{ key: '0a', value: '2' }]);
-    const copy = disk.copy((_name, bytes) => {
-      const at = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf('damage this');
-      if (at >= 0) bytes[at] = 0x58;
-    });
-    const batches = [...((await (await startIncarnation(copy)).store.salvage())?.listParts() ?? [])];
+    const { store } = await startIncarnation(copyWithDamage(disk, 'damage this'));
+    const salvage = await store.salvage();
+    const batches = [...(salvage?.listParts() ?? [])];
     expect(batches.map(({ entries }) => entries.length)).toEqual([1401, 699]);
     expect(batches[0]?.entries[0]).toMatchObject({ key: '0a', value: '2' });
   });
 
   test('does nothing if the store is intact', async () => {
     const disk = new StallableDisk();
-    await (await startIncarnation(disk)).loop.write(DEFAULT_BUCKET, [{ key: 'a', value: '1' }]);
+    const former = await startIncarnation(disk);
+    await former.loop.write(DEFAULT_BUCKET, [{ key: 'a', value: '1' }]);
     const next = await startIncarnation(disk.copy());
     expect(await next.replaySalvage()).toBeUndefined();
     expect(next.readAll()).toEqual({ a: '1' });
@@ -129,7 +149,9 @@ describe('replaySalvage', () => {
       () => link()?.vectors.get(DEFAULT_BUCKET)?.size === 1,
     );
     let isDone = false;
-    const done = next.replaySalvage().finally(() => (isDone = true));
+    const done = next.replaySalvage().finally(() => {
+      isDone = true;
+    });
     const theirs = ['a', 'b'].map((key, i) => {
       const stamp = createStamp(Date.now(), i);
       return sealEntry({ writerId, seq: i + 1, stamp, key, value: '"theirs"' });

@@ -19,7 +19,8 @@ const rethrow = (error: RumeurError): void => {
 async function start(pendingWrites: number, durability: Durability = 'fsync', onFailure = rethrow) {
   const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const disk = new StallableDisk();
-  const store = await (await openMemory(nanoid, disk)).begin();
+  const readable = await openMemory(nanoid, disk);
+  const store = await readable.begin();
   disk.hold();
   const settings = {
     ...gossip,
@@ -38,7 +39,8 @@ async function start(pendingWrites: number, durability: Durability = 'fsync', on
     durable: true,
   };
   const ignore = (): void => undefined;
-  const loop = new ReplicaLoop(new Replica(settings, store.initial, store.view, [1, 2, 3, 4]), store, {
+  const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
+  const loop = new ReplicaLoop(replica, store, {
     durability,
     pendingWrites,
     wallClock: Date.now,
@@ -67,13 +69,15 @@ test('runs due timers during a flood of messages', async () => {
     stop: () => Promise.resolve(),
   });
   loop.enqueue({ kind: 'linkOpened', link, direction: 'in', remote: 'b' });
-  loop.received({ link, bytes: encodeMessage(RawPeer.buildHello({ cluster: 'rumeur' })) });
+  const hello = RawPeer.buildHello({ cluster: 'rumeur' });
+  loop.received({ link, bytes: encodeMessage(hello) });
   const credit = encodeMessage({ type: 'credit', request: 1, chunks: 1 });
   for (let i = 0; i < 200_000; i++) loop.received({ link, bytes: credit });
   loop.received({ link, bytes: encodeMessage({ type: 'ping', id: 1, clock: 0 }) });
   while (!sent.includes('pong')) await turn();
   await loop.leave();
-  const pings = sent.slice(0, sent.indexOf('pong')).filter((type) => type === 'ping');
+  const beforePong = sent.slice(0, sent.indexOf('pong'));
+  const pings = beforePong.filter((type) => type === 'ping');
   expect(pings.length).toBeGreaterThan(2);
 });
 
@@ -157,7 +161,9 @@ test('leave() waits for a stalled disk without busy-looping', async () => {
   for (let i = 0; i < 30; i++) await turn();
   const scheduled = jest.spyOn(globalThis, 'setImmediate');
   let hasLeft = false;
-  const left = loop.leave().then(() => (hasLeft = true));
+  const left = loop.leave().then(() => {
+    hasLeft = true;
+  });
   for (let i = 0; i < 50; i++) await turn();
   expect(hasLeft).toBe(false);
   expect(scheduled.mock.calls.length).toBe(50);
@@ -177,7 +183,10 @@ describe('writes that do not wait for the disk', () => {
     for (let i = 0; i < 60; i++) await turn();
     // Nine writes complete. The first has been handed to the disk, and the next eight fill the 8 MiB backlog.
     expect(written.length).toBe(9);
-    for (let i = 0; i < 9; i++) writes.push(loop.write(DEFAULT_BUCKET, ops('more', 1)).then(() => undefined));
+    for (let i = 0; i < 9; i++) {
+      const pending = loop.write(DEFAULT_BUCKET, ops('more', 1));
+      writes.push(pending.then(() => undefined));
+    }
     await expect(loop.write(DEFAULT_BUCKET, ops('one too many', 1))).rejects.toMatchObject({
       code: 'OVERLOADED',
     });

@@ -47,7 +47,10 @@ class FakeDisk implements StoreOpener {
       stored: store.stored,
       sizes: () => undefined,
       begin: () => this.#begin(store, files),
-      close: () => Promise.resolve(void this.calls.push('close')),
+      close: () => {
+        this.calls.push('close');
+        return Promise.resolve();
+      },
     };
   };
 
@@ -77,7 +80,8 @@ async function start(disk: FakeDisk) {
   const logEvents: LogEvent[] = [];
   const losses: RumeurError[] = [];
   const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
-  const supervisor = new Supervisor(await openInitialStore(disk, () => Promise.resolve()), {
+  const initial = await openInitialStore(disk, () => Promise.resolve());
+  const supervisor = new Supervisor(initial, {
     config: { ...parseConfig({ port: 0 }), dataDir: '/' },
     ownAddress: { advertisedUrl: null },
     server: http,

@@ -28,8 +28,11 @@ let fingerprint = '';
 let token = '';
 
 /** Loads what a thief gets from a peer's disk. */
-const readKeys = (peer: Peer): TrustStore =>
-  new TrustStore(new KeyPair(peers.read(peer, 'key')), peers.read(peer, 'trustStore').split('\n'));
+function readKeys(peer: Peer): TrustStore {
+  const keyPair = new KeyPair(peers.read(peer, 'key'));
+  const records = peers.read(peer, 'trustStore').split('\n');
+  return new TrustStore(keyPair, records);
+}
 
 function createCertificate(): { key: string; cert: string } {
   const key = generateKey();
@@ -57,10 +60,10 @@ const waitForResult = (
   result: RegExp,
   tls?: ClientTls,
   secret?: string,
-): Promise<unknown> =>
-  eventually(`connecting gives ${result}`, async () => result.test(await tryToConnect(peer, tls, secret)), {
-    everyMs: 250,
-  });
+): Promise<unknown> => {
+  const hasResult = async () => result.test(await tryToConnect(peer, tls, secret));
+  return eventually(`connecting gives ${result}`, hasResult, { everyMs: 250 });
+};
 
 async function listen(server: Server): Promise<{ port: number }> {
   servers.push(server);
@@ -78,7 +81,15 @@ async function startAttacker(
     socket.on('error', () => undefined).on('data', (bytes) => received.push(String(bytes)));
     serve(socket);
   });
-  return { ...(await listen(server)), received };
+  const address = await listen(server);
+  return { ...address, received };
+}
+
+/** Ends the connection once the client has accepted the proof and begins its Engine.IO handshake. */
+function hangUpOnHandshake(socket: TLSSocket): void {
+  socket.on('data', (bytes) => {
+    if (String(bytes).includes('EIO=4')) socket.destroy();
+  });
 }
 
 const respondWith =
@@ -100,7 +111,8 @@ const respondWithPath = (getPath: (attacker: TrustStore) => string[]): ((socket:
 
 async function expectRefused(attacker: { port: number; received: string[] }, tls?: ClientTls): Promise<void> {
   expect(await tryToConnect(attacker, tls)).toMatch(/^PEER_REFUSED: .*nothing was sent/);
-  expect(attacker.received.filter((text) => !text.startsWith('GET /rumeur/membership/'))).toEqual([]);
+  const otherRequests = attacker.received.filter((text) => !text.startsWith('GET /rumeur/membership/'));
+  expect(otherRequests).toEqual([]);
   expect(attacker.received.join()).not.toContain(token);
 }
 
@@ -164,7 +176,8 @@ describe('a cluster fingerprint accepts', () => {
       security: { mode: 'required' },
       log: { level: 'silent' },
     });
-    await peer.join((await a.invite()).invitation);
+    const { invitation } = await a.invite();
+    await peer.join(invitation);
     await waitForResult(address, /^accepted$/);
     await peer.close();
   });
@@ -172,8 +185,9 @@ describe('a cluster fingerprint accepts', () => {
   test("a server that has a member's key, which shows that the attackers below speak the protocol", async () => {
     const stolen = readKeys(b);
     const thief = await startAttacker((socket) => {
-      respondWith((binding) => buildMembershipProof(stolen, readKeys(a).self, binding))(socket);
-      socket.on('data', (bytes) => String(bytes).includes('EIO=4') && socket.destroy());
+      const serve = respondWith((binding) => buildMembershipProof(stolen, readKeys(a).self, binding));
+      serve(socket);
+      hangUpOnHandshake(socket);
     });
     expect(await tryToConnect(thief)).toMatch(/^PEER_UNREACHABLE/);
     expect(thief.received.join()).toContain('EIO=4');
@@ -191,7 +205,8 @@ describe('the client sends no token to', () => {
   test('a man in the middle who relays all traffic to a member', async () => {
     const relay = await startAttacker((socket) => {
       const upstream = connectTls({ host: '127.0.0.1', port: b.port, rejectUnauthorized: false });
-      socket.pipe(upstream.on('error', () => undefined)).pipe(socket);
+      upstream.on('error', () => undefined);
+      socket.pipe(upstream).pipe(socket);
       socket.once('close', () => upstream.destroy());
     });
     await expectRefused(relay);
@@ -222,13 +237,15 @@ describe('the client sends no token to', () => {
       },
     ],
   ])('a self-signed impostor with %s', async (_name, getPath) => {
-    await expectRefused(await startAttacker(respondWithPath(getPath)));
+    const impostor = await startAttacker(respondWithPath(getPath));
+    await expectRefused(impostor);
   });
 
   test.each(['', '{"evictions":[null]}', 'x'.repeat(2 ** 22)])(
     'a server with malformed proof %#',
     async (body) => {
-      await expectRefused(await startAttacker(respondWith(() => body)));
+      const attacker = await startAttacker(respondWith(() => body));
+      await expectRefused(attacker);
     },
   );
 
@@ -272,14 +289,15 @@ describe('the client sends no token to', () => {
     });
     const attacker = await startAttacker((socket) => {
       serve(socket);
-      socket.on('data', (bytes) => String(bytes).includes('EIO=4') && socket.destroy());
+      hangUpOnHandshake(socket);
     });
     await expectRefused(attacker, tls);
   });
 
   test('a server that offers only TLS 1.2', async () => {
     const serve = respondWith((binding) => buildMembershipProof(readKeys(a), readKeys(a).self, binding));
-    await expectRefused(await startAttacker(serve, { maxVersion: 'TLSv1.2' }));
+    const attacker = await startAttacker(serve, { maxVersion: 'TLSv1.2' });
+    await expectRefused(attacker);
   });
 });
 
@@ -295,7 +313,9 @@ test("a peer's fingerprint accepts only that peer, and a malformed fingerprint i
 test('a peer serves one proof per connection', async () => {
   const socket = connectTls({ host: '127.0.0.1', port: a.port, rejectUnauthorized: false });
   socket.write('GET /rumeur/membership/x HTTP/1.1\r\nhost: localhost\r\n\r\n'.repeat(2));
-  expect((await socket.toArray()).join('').match(/HTTP\/1.1 \d+/g)).toEqual(['HTTP/1.1 200', 'HTTP/1.1 400']);
+  const chunks = await socket.toArray();
+  const statusLines = chunks.join('').match(/HTTP\/1.1 \d+/g);
+  expect(statusLines).toEqual(['HTTP/1.1 200', 'HTTP/1.1 400']);
 });
 
 test('after the anchor is evicted, clients accept the other members and refuse its key', async () => {
@@ -303,7 +323,8 @@ test('after the anchor is evicted, clients accept the other members and refuse i
   const running = { agent: new PinningAgent(new MembershipVerifier(stolen.self, [], 100)) };
   const atA = await connect(`127.0.0.1:${a.port}`, { token, tls: running });
   const atC = await connect(`127.0.0.1:${c.port}`, { token, tls: running });
-  const watched = atA.watch({ prefix: 'none' })[Symbol.asyncIterator]().next().catch(toRumeurError);
+  const changes = atA.watch({ prefix: 'none' })[Symbol.asyncIterator]();
+  const watched = changes.next().catch(toRumeurError);
   await atA.has('k');
   await b.removePeer(stolen.self, { evict: true });
 
@@ -322,8 +343,10 @@ test('after the anchor is evicted, clients accept the other members and refuse i
   const anchor = readKeys(b).self;
   for (const keys of [stolen, new TrustStore(accomplice, records)]) {
     const from = (first: string) => respondWith((binding) => buildMembershipProof(keys, first, binding));
-    await expectRefused(await startAttacker(from(stolen.self)), running);
-    await expectRefused(await startAttacker(from(anchor)), trustFingerprint(renewed));
+    const withOldAnchor = await startAttacker(from(stolen.self));
+    await expectRefused(withOldAnchor, running);
+    const withNewAnchor = await startAttacker(from(anchor));
+    await expectRefused(withNewAnchor, trustFingerprint(renewed));
   }
   await waitForResult(c, /^accepted$/, trustFingerprint(renewed));
 });

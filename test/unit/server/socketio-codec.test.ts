@@ -40,12 +40,10 @@ describe('ClientEncoder', () => {
   });
 
   test('encodes deep nesting that overflows the stack of the default parser', () => {
-    expect(() => void new Encoder().encode(packet(['change', JSON.parse(deepText) as unknown]))).toThrow(
-      RangeError,
-    );
-    expect(new ClientEncoder().encode(packet(['change', new JsonText(deepText)]))).toEqual([
-      `2["change",${deepText}]`,
-    ]);
+    const parsed = packet(['change', JSON.parse(deepText) as unknown]);
+    expect(() => void new Encoder().encode(parsed)).toThrow(RangeError);
+    const asText = packet(['change', new JsonText(deepText)]);
+    expect(new ClientEncoder().encode(asText)).toEqual([`2["change",${deepText}]`]);
   });
 
   test('renderJson omits undefined fields and escapes special characters', () => {

@@ -26,15 +26,15 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-let open: (() => Promise<void>)[] = [];
+let cleanups: (() => Promise<void>)[] = [];
 afterEach(async () => {
-  for (const close of open.reverse()) await close();
-  open = [];
+  for (const close of cleanups.reverse()) await close();
+  cleanups = [];
 });
 
 async function start(...options: Parameters<typeof startEvents>): Promise<EventsFixture> {
   const server = await startEvents(...options);
-  open.push(() => server.stop());
+  cleanups.push(() => server.stop());
   return server;
 }
 
@@ -43,7 +43,10 @@ async function client(
   options: Parameters<typeof connect>[1] = WEBSOCKET,
 ): Promise<Socket> {
   const socket = await connect(server.url, options);
-  open.push(() => Promise.resolve(void socket.disconnect()));
+  cleanups.push(() => {
+    socket.disconnect();
+    return Promise.resolve();
+  });
   return socket;
 }
 
@@ -72,7 +75,8 @@ describe('limits', () => {
     expect(server.events.clients).toBe(2);
     first.disconnect();
     await until(() => server.events.clients === 1);
-    expect(await callForValue(await client(server), 'get', 'a')).toBeNull();
+    const newcomer = await client(server);
+    expect(await callForValue(newcomer, 'get', 'a')).toBeNull();
   });
 
   test('evicts an idle client to admit a new one', async () => {
@@ -92,7 +96,7 @@ describe('limits', () => {
       ws.on('error', () => undefined);
       return ws;
     });
-    open.push(() => {
+    cleanups.push(() => {
       for (const ws of silent) ws.terminate();
       return Promise.resolve();
     });
@@ -109,7 +113,8 @@ describe('limits', () => {
     await call(greedy, 'status');
     requests.push(call(modest, 'set', 'm', 1));
     release();
-    const codes = (await Promise.all(requests)).map(({ error }) => error?.code ?? 'OK');
+    const acks = await Promise.all(requests);
+    const codes = acks.map(({ error }) => error?.code ?? 'OK');
     expect(codes).toEqual(['OK', 'OK', 'OK', 'OVERLOADED', 'OVERLOADED', 'OK']);
   });
 
@@ -179,8 +184,9 @@ describe('limits', () => {
     setReading(slow, false);
     const value = 'x'.repeat(MEBIBYTE - 2);
     let writes = 0;
-    for (; server.service.watches.size > 1 && writes < 100; writes++) {
+    while (server.service.watches.size > 1 && writes < 100) {
       await callForValue(writer, 'set', 'a', value);
+      writes++;
     }
     expect(writes).toBeLessThan(100);
     expect(server.service.watches.size).toBe(1);
@@ -204,7 +210,8 @@ describe('limits', () => {
     await callForValue(slow, 'set', 'a', 'x'.repeat(MEBIBYTE - 2));
     setReading(slow, false);
     const responses = Array.from({ length: 100 }, () => call(slow, 'get', 'a'));
-    await callForValue(await client(server), 'status');
+    const bystander = await client(server);
+    await callForValue(bystander, 'status');
     setReading(slow, true);
     const all = await Promise.all(responses);
     const refused = all.filter(({ error }) => error?.code === 'OVERLOADED').length;
@@ -236,11 +243,12 @@ describe('limits', () => {
     const sizes: number[] = [];
     let after: string | undefined;
     do {
-      const page = await call(socket, 'entries', after === undefined ? {} : { after });
+      const options = after === undefined ? {} : { after };
+      const page = await call(socket, 'entries', options);
       const rows = page.value as { key: string }[];
       seen.push(...rows.map(({ key }) => key));
       sizes.push(rows.length);
-      ({ after } = page);
+      after = page.after;
       if (after === undefined) {
         expect(page.more).toBeUndefined();
       } else {
@@ -278,7 +286,8 @@ describe('a connection that ends', () => {
     const socket = await client(server);
     const { engine } = socket.io;
     const closed = new Promise((resolve) => engine.once('close', resolve));
-    engine.write('1');
+    const disconnectPacket = '1';
+    engine.write(disconnectPacket);
     await closed;
   });
 });
@@ -364,9 +373,8 @@ describe('the server', () => {
   test('sends CORS headers only to allowed origins', async () => {
     const headers = { origin: 'https://shop.example' };
     const closed = await start();
-    expect(
-      (await fetch(closed.url + handshake, { headers })).headers.get('access-control-allow-origin'),
-    ).toBeNull();
+    const refused = await fetch(closed.url + handshake, { headers });
+    expect(refused.headers.get('access-control-allow-origin')).toBeNull();
     const opened = await start({}, ['https://shop.example']);
     const allowed = await fetch(opened.url + handshake, { headers });
     expect(allowed.headers.get('access-control-allow-origin')).toBe('https://shop.example');

@@ -40,24 +40,30 @@ test('builds a connected graph with connected halves and the requested number of
     const { peers } = scenario;
     const { links, half } = buildRandomGraph(scenario);
     const withinHalves = links.filter(([a, b]) => b < half || a >= half);
-    expect({
+    const measured = {
       seed,
       links: new Set(links.map(String)).size,
-      parts: [countReachable(0, links), countReachable(0, withinHalves), countReachable(half, withinHalves)],
-    }).toEqual({
+      connected: countReachable(0, links),
+      firstHalf: countReachable(0, withinHalves),
+      secondHalf: countReachable(half, withinHalves),
+    };
+    expect(measured).toEqual({
       seed,
       links: Math.round((peers * scenario.links) / 2),
-      parts: [peers, Math.ceil(peers / 2), Math.floor(peers / 2)],
+      connected: peers,
+      firstHalf: Math.ceil(peers / 2),
+      secondHalf: Math.floor(peers / 2),
     });
   }
 });
 
 test('flooding sends two duplicates over each non-tree link, whereas a tree sends only announcements there', () => {
   const { links, flood, tree } = compareBroadcasts(SMALL);
-  const spare = links.length - 7;
-  expect(flood.needed.length).toBe(7);
+  const treeLinks = SMALL.peers - 1;
+  const spare = links.length - treeLinks;
+  expect(flood.needed.length).toBe(treeLinks);
   expect(flood.duplicates.length).toEqual(2 * spare);
-  expect(tree.needed.length).toBe(7);
+  expect(tree.needed.length).toBe(treeLinks);
   expect(tree.duplicates.length).toBe(0);
   expect(tree.announcements).toBeGreaterThanOrEqual(spare);
   for (const { from, sentMs, hops, isLate } of tree.needed) {
@@ -83,7 +89,8 @@ test.each([1, 2, 3])(
   (seed) => {
     const { flood, tree } = compareBroadcasts({ ...SMALL, cut: 2, seed });
     for (const { needed } of [flood, tree]) {
-      expect(needed.flatMap(({ to, ms }) => (ms < 2000 ? to : [])).sort()).toEqual([1, 2, 3]);
+      const duringPartition = needed.filter(({ ms }) => ms < 2000);
+      expect(duringPartition.map(({ to }) => to).sort()).toEqual([1, 2, 3]);
       expect(needed).toHaveLength(7);
     }
   },

@@ -9,6 +9,16 @@ import { folder, hold, inUseBy, start } from './lock-holders.js';
 
 const onLinux = process.platform === 'linux' ? test : test.skip;
 
+async function lockAndRelease(directory: string): Promise<void> {
+  const lock = await lockDirectory(directory);
+  await lock.release();
+}
+
+async function holdAndKill(): Promise<void> {
+  const child = await hold();
+  await child.kill();
+}
+
 describe('the directory lock', () => {
   test('names its holder in the error, and can be acquired after a release', async () => {
     const child = await hold();
@@ -20,8 +30,8 @@ describe('the directory lock', () => {
   });
 
   test('can be acquired after its holder is killed', async () => {
-    for (let n = 0; n < 3; n++) await (await hold()).kill();
-    await (await lockDirectory(folder())).release();
+    for (let n = 0; n < 3; n++) await holdAndKill();
+    await lockAndRelease(folder());
   });
 
   test('cannot be acquired twice by one process', async () => {
@@ -29,7 +39,7 @@ describe('the directory lock', () => {
     await expect(lockDirectory(folder())).rejects.toMatchObject(inUseBy(`process ${process.pid}`));
     await lock.release();
     await lock.release();
-    await (await lockDirectory(folder())).release();
+    await lockAndRelease(folder());
   });
 
   test('does not keep its process alive', async () => {
@@ -40,7 +50,7 @@ describe('the directory lock', () => {
   });
 
   onLinux('leaves no files behind, including those of rejected and killed processes', async () => {
-    await (await hold()).kill();
+    await holdAndKill();
     await mkdir(join(folder(), 'in-use.killed-while-trying'));
     await writeFile(join(folder(), 'in-use.killed-while-trying', 'socket'), '');
     const lock = await lockDirectory(folder());
@@ -93,26 +103,32 @@ describe('competing processes that are killed at random times', () => {
       const directory = `${folder()}/data`;
       await mkdir(directory);
       await writeFile(journal, '');
-      const readTurns = async (): Promise<string[]> =>
-        (await readFile(journal, 'utf8'))
-          .trimEnd()
-          .split('\n')
-          .filter((entry, at, entries) => entry !== entries[at - 1]);
+      const readTurns = async (): Promise<string[]> => {
+        const text = await readFile(journal, 'utf8');
+        const entries = text.trimEnd().split('\n');
+        // A holder writes its id several times in a row.
+        return entries.filter((entry, at) => entry !== entries[at - 1]);
+      };
       // On a busy machine, many processes are killed before they get the lock. Keep starting processes until
       // the lock has been acquired often enough.
       const runRacers = async (): Promise<void> => {
-        for (let n = 0; n < 4 || (await readTurns()).length <= 5; n++) {
-          await start([mode, directory, journal, `${50 * (n + 1) + Math.random() * 250}`]).ended;
+        for (let started = 1; ; started++) {
+          const lifetimeMs = 50 * started + Math.random() * 250;
+          await start([mode, directory, journal, `${lifetimeMs}`]).ended;
+          if (started < 4) continue;
+          const turnsSoFar = await readTurns();
+          if (turnsSoFar.length > 5) return;
         }
       };
       await Promise.all(Array.from({ length: 4 }, runRacers));
       const turns = await readTurns();
-      expect(turns.filter((turn) => !/^[\da-f-]{36}$/.test(turn))).toEqual([]);
+      const uuid = /^[\da-f-]{36}$/;
+      expect(turns.filter((turn) => !uuid.test(turn))).toEqual([]);
       // If two processes had held the lock at once, their journal entries would interleave, and an id would
       // appear twice in this list.
       expect(new Set(turns).size).toBe(turns.length);
       expect(turns.length).toBeGreaterThan(5);
-      await (await lockDirectory(directory)).release();
+      await lockAndRelease(directory);
     },
   );
 });
@@ -126,7 +142,7 @@ describe('the locked directory', () => {
       inUseBy(`process ${child.process.pid}`, directory),
     );
     await child.kill();
-    await (await lockDirectory(directory)).release();
+    await lockAndRelease(directory);
   });
 
   test('must exist', async () => {

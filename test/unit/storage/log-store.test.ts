@@ -8,7 +8,8 @@ test.each([
   ['ENOSPC', 'DISK_FULL'],
 ])('close() maps a %s error from writing the close marker to %s', async (system, code) => {
   const disk = new StallableDisk();
-  const store = await (await openMemory(nanoid, disk)).begin();
+  const readable = await openMemory(nanoid, disk);
+  const store = await readable.begin();
   disk.fail(system);
   await expect(store.close()).rejects.toMatchObject({ code });
 });

@@ -11,10 +11,11 @@ import {
 import { type MemberRecord, NO_STATUS_STAMPS } from '../../../src/protocol/member-records.js';
 import { BUCKET, peerId } from '../replica/builders.js';
 
-const writers = (from: number, to: number): VersionVector =>
-  new VersionVector(
-    Array.from({ length: to - from }, (_, n) => [String(from + n).padStart(21, 'w') as WriterId, [1, 1]]),
-  );
+function writers(from: number, to: number): VersionVector {
+  const vector = new VersionVector();
+  for (let n = from; n < to; n++) vector.add(String(n).padStart(21, 'w') as WriterId, 1, 1);
+  return vector;
+}
 
 describe('the large vector of a member in the log', () => {
   const own = writers(0, 1000);
@@ -32,7 +33,9 @@ describe('the large vector of a member in the log', () => {
 
   test("is stored as a patch against the bucket's own vector", () => {
     expect(JSON.stringify(metadata).length).toBeLessThan(500);
-    expect(decodeMember(metadata, () => own).vectors[0]?.[1].toText()).toBe(announced.toText());
+    const { vectors } = decodeMember(metadata, () => own);
+    const [, decoded] = vectors[0] ?? [];
+    expect(decoded?.toText()).toBe(announced.toText());
   });
 
   test("is discarded if corruption has changed the bucket's vector, so that the announcement is fetched again", () => {
@@ -54,7 +57,8 @@ describe('a stored sync target', () => {
 
   test('survives a checkpoint', () => {
     const reopened = new StoreMetadata();
-    reopened.reset(JSON.parse(JSON.stringify(storeTarget().toCheckpoint())) as Checkpoint);
+    const json = JSON.stringify(storeTarget().toCheckpoint());
+    reopened.reset(JSON.parse(json) as Checkpoint);
     const { syncTarget } = reopened.bucket(BUCKET);
     expect(syncTarget?.collected.toText()).toBe(target.collected.toText());
     expect(syncTarget?.awaited.toText()).toBe(target.awaited.toText());

@@ -7,14 +7,20 @@ import { verifyStore } from '../../../src/storage/offline-maintenance.js';
 import { openStore } from '../../../src/storage/open-store.js';
 
 let directory: string;
-beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), 'rumeur-offline-'))));
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'rumeur-offline-'));
+});
 afterEach(() => rmSync(directory, { recursive: true }));
 
 test.each(['1.log', '2.log'])('verifyStore reports the missing segment %s', async (name) => {
   for (let run = 0; run < 2; run++) {
-    await (await (await openStore({ directory, newId: nanoid })).begin()).close();
+    const readable = await openStore({ directory, newId: nanoid });
+    const store = await readable.begin();
+    await store.close();
   }
-  expect((await verifyStore(directory, () => undefined)).problems).toEqual([]);
+  const intact = await verifyStore(directory, () => undefined);
+  expect(intact.problems).toEqual([]);
   rmSync(join(directory, name));
-  expect((await verifyStore(directory, () => undefined)).problems).toEqual([{ file: name, at: 0 }]);
+  const damaged = await verifyStore(directory, () => undefined);
+  expect(damaged.problems).toEqual([{ file: name, at: 0 }]);
 });

@@ -38,11 +38,11 @@ describe('formatComparisons', () => {
       version: `o.${i}`,
       where: 'only-there' as const,
     }));
-    const member = { key: 'k\n', member: 'm', version: 'o.1', where: 'replaced-there' } as const;
+    const setDifference = { key: 'k\n', member: 'm', version: 'o.1', where: 'replaced-there' } as const;
     const text = formatComparisons([
       EQUAL,
       { ...EQUAL, result: 'different', differences: 1100, examples },
-      { ...EQUAL, result: 'different', differences: 1, examples: [member], url: null },
+      { ...EQUAL, result: 'different', differences: 1, examples: [setDifference], url: null },
       { ...EQUAL, result: 'lagging', behind: 7, inconclusive: 1 },
       { ...EQUAL, result: 'refused', reason: 'why', behind: null, ahead: null, url: null, name: null },
     ]);
@@ -67,11 +67,11 @@ describe('formatComparisons', () => {
 
   test('does not count failed comparisons as differences', () => {
     const failed = { ...EQUAL, result: 'failed', reason: 'why' } as const;
-    const last = (...comparisons: BucketComparison[]): string | undefined =>
+    const formatLastLine = (...comparisons: BucketComparison[]): string | undefined =>
       formatComparisons(comparisons).trimEnd().split('\n').at(-1);
-    expect(last(EQUAL, EQUAL, failed)).toBe('nothing differs, but 1 of 3 could not be compared');
-    expect(last(failed, { ...failed, result: 'refused' })).toBe('none of 2 could be compared');
-    expect(last(failed)).toBe('none of 1 could be compared');
-    expect(last({ ...EQUAL, result: 'lagging', behind: 1 })).toBe('something differs');
+    expect(formatLastLine(EQUAL, EQUAL, failed)).toBe('nothing differs, but 1 of 3 could not be compared');
+    expect(formatLastLine(failed, { ...failed, result: 'refused' })).toBe('none of 2 could be compared');
+    expect(formatLastLine(failed)).toBe('none of 1 could be compared');
+    expect(formatLastLine({ ...EQUAL, result: 'lagging', behind: 1 })).toBe('something differs');
   });
 });

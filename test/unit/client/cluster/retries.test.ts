@@ -64,43 +64,38 @@ describe('the retry rules', () => {
 
   test('replay an unknown write only with an idempotency key, in a leader bucket, while its record exists', () => {
     const keyed = route('incr', WRITE, { idempotencyKey: 'a' });
-    const cases = [
-      canReplay(keyed, true, 0),
-      canReplay(keyed, false, 0),
-      canReplay(route('incr'), true, 0),
-      canReplay(keyed, true, 600_000),
-    ];
-    expect(cases).toEqual([true, false, false, false]);
+    const mayMeetCondition = true;
+    const expiredAgeMs = 600_000;
+    expect(canReplay(keyed, mayMeetCondition, 0)).toBe(true);
+    expect(canReplay(keyed, !mayMeetCondition, 0)).toBe(false);
+    expect(canReplay(route('incr'), mayMeetCondition, 0)).toBe(false);
+    expect(canReplay(keyed, mayMeetCondition, expiredAgeMs)).toBe(false);
   });
 
   test('keep an outcome unknown unless the replay returns the recorded one', () => {
-    const codes = (['RATE_LIMITED', 'NOT_LEADER', 'PRECONDITION_FAILED'] as const).map(
-      (code) => toUnknownOutcome('set', fail(code)).code,
-    );
-    expect(codes).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'PRECONDITION_FAILED']);
+    const convert = (code: ErrorCode) => toUnknownOutcome('set', fail(code)).code;
+    expect(convert('RATE_LIMITED')).toBe('OUTCOME_UNKNOWN');
+    expect(convert('NOT_LEADER')).toBe('OUTCOME_UNKNOWN');
+    expect(convert('PRECONDITION_FAILED')).toBe('PRECONDITION_FAILED');
   });
 
   test('count no caller error for the circuit breaker', () => {
-    expect(ERROR_CODES.filter((code) => isPeerFailure(fail(code)))).toEqual(['DISK_FAILED', 'INTERNAL']);
+    const counted = ERROR_CODES.filter((code) => isPeerFailure(fail(code)));
+    expect(counted).toEqual(['DISK_FAILED', 'INTERNAL']);
   });
 });
 
 test('a route has the target of its call, and each key once', () => {
-  const calls = [
-    route('get', READ),
-    route('get', READ, { consistency: 'linearizable' }),
-    route('set'),
-    route('lock'),
-    route('set', { ...WRITE, isPinned: true }),
-    route('status', READ),
-    route('recoverQuorum'),
-  ];
-  expect(calls.map(({ target }) => target).join(' ')).toBe(
-    'balanced leader leader leader pinned first-available first',
-  );
-  expect(
-    describeCall('batch', [[{ key: 'a' }, { key: 'a' }, ['b', 1], 5]], { bucket: 'x' }, WRITE).keys,
-  ).toEqual(['x a', 'x b']);
+  expect(route('get', READ).target).toBe('balanced');
+  expect(route('get', READ, { consistency: 'linearizable' }).target).toBe('leader');
+  expect(route('set').target).toBe('leader');
+  expect(route('lock').target).toBe('leader');
+  expect(route('set', { ...WRITE, isPinned: true }).target).toBe('pinned');
+  expect(route('status', READ).target).toBe('first-available');
+  expect(route('recoverQuorum').target).toBe('first');
+  const items = [{ key: 'a' }, { key: 'a' }, ['b', 1], 5];
+  const batch = describeCall('batch', [items], { bucket: 'x' }, WRITE);
+  expect(batch.keys).toEqual(['x a', 'x b']);
 });
 
 test('a transaction goes to the leader of its first bucket, and is ordered with the calls of all its keys', () => {
@@ -130,9 +125,9 @@ describe('the order of calls', () => {
 
   test('holds a call back until all earlier calls have left, even if one stopped waiting', async () => {
     const order = new CallOrder();
-    const [first = [], second = [], third = []] = [['a'], ['a', 'b'], ['a']].map((keys) =>
-      order.enter(keys, 'write'),
-    );
+    const first = order.enter(['a'], 'write');
+    const second = order.enter(['a', 'b'], 'write');
+    const third = order.enter(['a'], 'write');
     const free = order.whenFree(third);
     order.leave(second);
     expect(order.whenFree(third)).toBeDefined();

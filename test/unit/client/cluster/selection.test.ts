@@ -11,13 +11,15 @@ import type { BalanceRule } from '../../../../src/client/cluster/options.js';
 
 describe('balancing', () => {
   function countChoices(rule: BalanceRule, fields: object[], draws: number): number[] {
-    const all = fields.map((given) => ({ weight: 1, rttMs: 1, inFlight: 0, credit: 0, ...given }));
+    const all = fields.map((overrides) => ({ weight: 1, rttMs: 1, inFlight: 0, credit: 0, ...overrides }));
     // Step through all pairs of choices, in place of random numbers.
     const chosen = Array.from({ length: draws }, (_, i) => {
-      const numbers = [(i % 6) / 6, (Math.floor(i / 6) % 2) / 2];
+      const firstDraw = (i % 6) / 6;
+      const secondDraw = (Math.floor(i / 6) % 2) / 2;
+      const numbers = [firstDraw, secondDraw];
       return chooseEndpoint(rule, all, () => numbers.shift() ?? 0);
     });
-    return all.map((endpoint) => chosen.filter((one) => one === endpoint).length);
+    return all.map((endpoint) => chosen.filter((candidate) => candidate === endpoint).length);
   }
   const WEIGHTS = [{ weight: 1 }, { weight: 2 }, { weight: 3 }];
 
@@ -38,8 +40,8 @@ describe('balancing', () => {
   });
 
   test('by latency stays with an endpoint until that one fails, and then does not return', () => {
-    const [a, b] = [1, 2].map((rttMs) => ({ weight: 1, rttMs, inFlight: 0, credit: 0 }));
-    if (!a || !b) throw new Error('two endpoints are needed');
+    const a = { weight: 1, rttMs: 1, inFlight: 0, credit: 0 };
+    const b = { ...a, rttMs: 2 };
     const balancer = new Balancer('latency', () => 0);
     expect(balancer.choose([a, b])).toBe(a);
     expect(balancer.choose([b])).toBe(b);
@@ -62,7 +64,7 @@ describe('health', () => {
     report: { isServing: true, known: 3, reachable: 3, leaders: {}, ...report },
     ...fields,
   });
-  const judge = (...all: ObservedEndpoint[]): string[] => all.map((one) => judgeState(one, all));
+  const judge = (...all: ObservedEndpoint[]): string[] => all.map((candidate) => judgeState(candidate, all));
 
   test('distinguishes healthy, silent, impaired and disconnected endpoints', () => {
     const all = [
@@ -84,7 +86,7 @@ describe('health', () => {
     expect(judge(alone, observe({ isUp: false }))).toEqual(['healthy', 'down']);
   });
 
-  test.each([
+  test.each<[situation: string, silentMs: number, otherEndpoint: object, isFrozen: boolean]>([
     ['another endpoint responds', 2250, {}, true],
     ['the silence is short', 2000, {}, false],
     ['all endpoints are silent', 5000, { silentMs: 4750 }, false],
@@ -111,9 +113,8 @@ describe('health', () => {
 
 describe('discovery', () => {
   const dial = (url: string, needsTls: boolean): string[] => {
-    const peers = ['http://10.0.0.2:1', 'http://127.0.0.1:2', 'http://[::1]:3', 'ftp://x:4', null].map(
-      (one) => ({ id: 'b', url: one }),
-    );
+    const urls = ['http://10.0.0.2:1', 'http://127.0.0.1:2', 'http://[::1]:3', 'ftp://x:4', null];
+    const peers = urls.map((candidate) => ({ id: 'b', url: candidate }));
     return listDialablePeers({ url, report: { peers } }, needsTls).map((peer) => peer.url);
   };
 
@@ -123,11 +124,8 @@ describe('discovery', () => {
   });
 
   test('dials only with TLS if there is a token, even on this machine', () => {
-    expect(dial('http://localhost:1', true).map((url) => url.slice(0, 6))).toEqual([
-      'https:',
-      'https:',
-      'https:',
-    ]);
+    const schemes = dial('http://localhost:1', true).map((url) => url.slice(0, 6));
+    expect(schemes).toEqual(['https:', 'https:', 'https:']);
     expect(dial('https://db:1', false)).toEqual(['https://10.0.0.2:1']);
   });
 });

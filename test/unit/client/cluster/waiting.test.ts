@@ -24,7 +24,9 @@ function openClient() {
   const sent: string[] = [];
   const streams: OpenedStream[] = [];
   let reply = (): void => undefined;
-  const replied = new Promise((resolve) => (reply = () => resolve({ value: {} })));
+  const replied = new Promise((resolve) => {
+    reply = () => resolve({ value: {} });
+  });
   const endpoint = {
     reserveExpiry: () => 0,
     send(name: string, args: unknown[]) {
@@ -33,8 +35,8 @@ function openClient() {
     },
     openStream(_name: string, _args: unknown, options: unknown) {
       let push: (item: StreamItem, bytes: number) => void;
-      const source = new StreamBuffer<StreamItem>((given) => {
-        push = given;
+      const source = new StreamBuffer<StreamItem>((pushToBuffer) => {
+        push = pushToBuffer;
         return () => undefined;
       });
       streams.push({ options, source, push: (item) => push(item, 0) });

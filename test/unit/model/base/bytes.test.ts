@@ -15,7 +15,8 @@ describe('bytes', () => {
   test('compareUtf8 orders strings by their UTF-8 bytes', () => {
     fc.assert(
       fc.property(text, text, (a, b) => {
-        expect(Math.sign(compareUtf8(a, b))).toBe(Math.sign(Buffer.compare(Buffer.from(a), Buffer.from(b))));
+        const byteOrder = Buffer.compare(Buffer.from(a), Buffer.from(b));
+        expect(Math.sign(compareUtf8(a, b))).toBe(Math.sign(byteOrder));
       }),
     );
   });
@@ -29,6 +30,7 @@ describe('bytes', () => {
   });
 
   test('digest128 returns the first 16 bytes of SHA-256', () => {
-    expect(toHex(digest128(utf8('abc')))).toBe('ba7816bf8f01cfea414140de5dae2223');
+    const digest = digest128(utf8('abc'));
+    expect(toHex(digest)).toBe('ba7816bf8f01cfea414140de5dae2223');
   });
 });

@@ -3,7 +3,10 @@ import { FairShare } from '../../../../src/model/base/fair-share.js';
 
 function fill(shares: FairShare, caller: string | undefined): number {
   let count = 0;
-  for (; shares.hasRoom(caller, 1); count++) shares.charge(caller, 1);
+  while (shares.hasRoom(caller, 1)) {
+    shares.charge(caller, 1);
+    count++;
+  }
   return count;
 }
 
@@ -18,7 +21,8 @@ describe('FairShare', () => {
 
   test('makes released usage available again', () => {
     const shares = new FairShare(100);
-    shares.charge('a', -fill(shares, 'a'));
+    const used = fill(shares, 'a');
+    shares.charge('a', -used);
     expect(shares.total).toBe(0);
     expect(shares.getUsage('a')).toBe(0);
     expect(fill(shares, 'b')).toBe(50);

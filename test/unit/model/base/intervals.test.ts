@@ -26,7 +26,9 @@ function expectSame(set: Intervals, model: Iterable<number>): void {
   expect(set).toEqual(intervals.fromAscending(sorted(model)));
   const listed: number[] = [];
   for (let i = 0; i < set.length; i += 2) {
-    for (let n = set[i] as number; n <= (set[i + 1] as number); n++) listed.push(n);
+    const lo = set[i] as number;
+    const hi = set[i + 1] as number;
+    for (let n = lo; n <= hi; n++) listed.push(n);
   }
   expect(listed).toEqual(sorted(model));
 }

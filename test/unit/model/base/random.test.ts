@@ -34,7 +34,8 @@ describe('random', () => {
     const random = Random.fromNumber(3);
     const drawn = new Set(Array.from({ length: 200 }, () => random.integer(-1, 2)));
     expect([...drawn].sort((a, b) => a - b)).toEqual([-1, 0, 1, 2]);
-    expect(new Set(Array.from({ length: 100 }, () => random.pick(['a', 'b'])))).toEqual(new Set(['a', 'b']));
+    const picked = Array.from({ length: 100 }, () => random.pick(['a', 'b']));
+    expect(new Set(picked)).toEqual(new Set(['a', 'b']));
     expect(random.pick<string>([])).toBeUndefined();
   });
 });

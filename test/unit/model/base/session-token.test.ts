@@ -24,16 +24,17 @@ const EMPTY: Session = { cluster: hashText('rumeur'), rows: new Map() };
 const PRUNED = createCoarseRow('*', ['~', 'peer1', 'peer2'], [1, 99]);
 const INVALID = expect.objectContaining({ code: 'SESSION_INVALID' }) as unknown as Error;
 
+const anyWriterId = fc.constantFrom(...['a', '-', '_'].map((letter) => letter.repeat(21) as WriterId));
+const anySeq = fc.oneof(fc.integer({ min: 1, max: 8 }), fc.constant(2 ** 53 - 1));
 const anyRow: fc.Arbitrary<SessionRow> = fc.record({
   bucket: fc.constantFrom('default', 'a-b_c'),
-  writerId: fc.constantFrom(...['a', '-', '_'].map((letter) => letter.repeat(21) as WriterId)),
-  seqs: fc
-    .uniqueArray(fc.oneof(fc.integer({ min: 1, max: 8 }), fc.constant(2 ** 53 - 1)), { minLength: 1 })
-    .map((seqs) => fromAscending(seqs.sort((a, b) => a - b))),
+  writerId: anyWriterId,
+  seqs: fc.uniqueArray(anySeq, { minLength: 1 }).map((seqs) => fromAscending(seqs.sort((a, b) => a - b))),
 });
 const anyRows = fc.array(anyRow, { minLength: 1, maxLength: 6 });
 const anyToken = anyRows.map((rows) => toToken(addRows(EMPTY, rows)));
 
+/** Returns a function that looks up the stable sequence numbers of a row. */
 const findIn = (stable: Session) => (row: SessionRow) =>
   stable.rows.get(`${row.bucket}.${row.writerId}`)?.seqs ?? NO_INTERVALS;
 
@@ -43,6 +44,8 @@ function mergeReply(current: Session, sent: Session, received: Session): Session
   state.mergeReply(sent, received);
   return state;
 }
+
+const roundTrip = (session: Session): Session => parseSession(toToken(session));
 
 const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
 
@@ -87,7 +90,8 @@ describe('a session token', () => {
     fc.assert(
       fc.property(anyToken, fc.nat(), (token, n) => {
         const at = n % token.length;
-        const changed = `${token.slice(0, at)}${token[at] === '1' ? '2' : '1'}${token.slice(at + 1)}`;
+        const replacement = token[at] === '1' ? '2' : '1';
+        const changed = `${token.slice(0, at)}${replacement}${token.slice(at + 1)}`;
         expect(() => parseSession(token.slice(0, at))).toThrow(INVALID);
         expect(() => parseSession(changed)).toThrow(INVALID);
       }),
@@ -113,7 +117,8 @@ describe('a session token', () => {
     expect(encodeURI(token)).toBe(token);
     expect(coarse).toHaveLength(1);
     expect(coarse.flatMap(listWitnesses)).toHaveLength(writers);
-    expect(rows.filter(({ bucket }) => !coarse.some((row) => coversBucket(row, bucket)))).toEqual([]);
+    const uncovered = rows.filter(({ bucket }) => !coarse.some((row) => coversBucket(row, bucket)));
+    expect(uncovered).toEqual([]);
   });
 });
 
@@ -135,12 +140,14 @@ describe('concurrent replies', () => {
           EMPTY,
           calls.flatMap(({ seen }) => seen),
         );
+        const isMarkedPruned = [...last.rows.values()].some(isPruned);
         for (const row of all.rows.values()) {
-          expect(
-            subtract(findUnseen(last, row), [...last.rows.values()].some(isPruned) ? findStable(row) : []),
-          ).toEqual([]);
+          const mayBeLost = isMarkedPruned ? findStable(row) : [];
+          const lost = findUnseen(last, row);
+          expect(subtract(lost, mayBeLost)).toEqual([]);
         }
-        for (const row of last.rows.values()) expect(findUnseen(addRows(all, [PRUNED]), row)).toEqual([]);
+        const allowed = addRows(all, [PRUNED]);
+        for (const row of last.rows.values()) expect(findUnseen(allowed, row)).toEqual([]);
       }),
     );
   });
@@ -149,7 +156,8 @@ describe('concurrent replies', () => {
     fc.assert(
       fc.property(anyRows, (rows) => {
         const sent = addRows(EMPTY, rows);
-        const merged = mergeReply(sent, sent, pruneSession(sent, PRUNED, findIn(sent)));
+        const received = pruneSession(sent, PRUNED, findIn(sent));
+        const merged = mergeReply(sent, sent, received);
         expect([...merged.rows.values()]).toEqual([PRUNED]);
       }),
     );
@@ -171,8 +179,8 @@ test.each(['sequential', 'concurrent'])('pruning bounds a row that every %s repl
 });
 
 test('a coarse token keeps its pruned row and all of its writers, also if it is shortened twice', () => {
-  const first = parseSession(toToken(addRows(EMPTY, [PRUNED, ...listShardRows(1, 4, 300)])));
-  const second = parseSession(toToken(addRows(first, listShardRows(100, 4, 1))));
+  const first = roundTrip(addRows(EMPTY, [PRUNED, ...listShardRows(1, 4, 300)]));
+  const second = roundTrip(addRows(first, listShardRows(100, 4, 1)));
   const [pruned, coarse] = second.rows.values();
   expect(pruned).toEqual(PRUNED);
   expect(listWitnesses(coarse as SessionRow)).toHaveLength(300);
@@ -180,7 +188,7 @@ test('a coarse token keeps its pruned row and all of its writers, also if it is 
 
 test('the writers of many shards do not become witnesses for other buckets', () => {
   const exact = { bucket: 'default', writerId: 'a'.repeat(21) as WriterId, seqs: [1, 1] };
-  const { rows } = parseSession(toToken(addRows(EMPTY, [exact, ...listShardRows(2, 256, 3)])));
+  const { rows } = roundTrip(addRows(EMPTY, [exact, ...listShardRows(2, 256, 3)]));
   const listCovering = (bucket: string) => [...rows.values()].filter((row) => coversBucket(row, bucket));
   expect(listCovering('default')).toEqual([exact]);
   expect(listCovering('b1@id.7').flatMap(listWitnesses)).toHaveLength(3);
@@ -188,10 +196,10 @@ test('the writers of many shards do not become witnesses for other buckets', () 
 
 test('the bucket of a coarse row does not absorb a short id', () => {
   const session = addRows(EMPTY, [createCoarseRow('b@*', ['abcde'], [2 ** 30, 2 ** 30])]);
-  expect(parseSession(toToken(session))).toEqual(session);
+  expect(roundTrip(session)).toEqual(session);
 });
 
 test('a token with too many writers names a witness that never answers', () => {
-  const { rows } = parseSession(toToken(addRows(EMPTY, listShardRows(1, 1, 500))));
+  const { rows } = roundTrip(addRows(EMPTY, listShardRows(1, 1, 500)));
   expect([...rows.values()].flatMap(listWitnesses)).toEqual(['-----']);
 });

@@ -40,16 +40,18 @@ const shuffledTwice = (list: readonly Entry[]): fc.Arbitrary<Entry[]> =>
 
 describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => {
   const policy = getPolicy(name);
-  const isSuperseder = (a: Entry, b: Entry): boolean =>
-    listDots(fold(policy, [b, a])).join() === dotToText(a);
+  const isSuperseder = (a: Entry, b: Entry): boolean => {
+    const survivors = listDots(fold(policy, [b, a]));
+    return survivors.join() === dotToText(a);
+  };
 
   test('is commutative and idempotent', () => {
     fc.assert(
       fc.property(
         entries.chain((list) => fc.tuple(fc.constant(list), shuffledTwice(list))),
-        ([list, other]) => {
+        ([list, shuffled]) => {
           const cell = fold(policy, list);
-          expect(listDots(fold(policy, other))).toEqual(listDots(cell));
+          expect(listDots(fold(policy, shuffled))).toEqual(listDots(cell));
           expect([...cell].sort(compareEntries)).toEqual(cell);
           for (const held of list) expect(policy.admit(cell, held)).toBeUndefined();
         },
@@ -74,7 +76,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
     fc.assert(
       fc.property(entry, entry, (a, b) => {
         fc.pre(dotToText(a) !== dotToText(b) && isSuperseder(a, b));
-        expect(Math.sign(compareWrites(a, b))).toBe(policy.superseder === 'newer' ? 1 : -1);
+        const expectedOrder = policy.superseder === 'newer' ? 1 : -1;
+        expect(Math.sign(compareWrites(a, b))).toBe(expectedOrder);
       }),
       { numRuns: Math.ceil(numRuns / 10) },
     );

@@ -42,12 +42,13 @@ test('sets, deletes, renewals and invalidations converge in any order, even if t
   );
 });
 
-test.each([
+test.each<[name: string, entries: Entry[], winningSeq: number]>([
   ['a renewal replaces its version', [write(1, '1'), write(2, '1', 1)], 2],
   ['a delete wins against a later renewal', [write(1, '1'), write(2, null), write(3, '1', 1)], 2],
   ['a set wins against a later invalidation', [write(1, '1'), write(2, '2'), write(3, null, 1)], 2],
   ['an invalidation wins against a later renewal', [write(1, '1'), write(2, null, 1), write(3, '1', 1)], 2],
   ['a reference to a future version does not block later sets', [write(1, '1', 9), write(2, '2')], 2],
 ])('%s', (_, entries, winner) => {
-  expect(withoutShadowed(admitAll(entries)).map(({ seq }) => seq)).toEqual([winner]);
+  const visible = withoutShadowed(admitAll(entries));
+  expect(visible.map(({ seq }) => seq)).toEqual([winner]);
 });

@@ -91,26 +91,25 @@ function perform(
   { deletes = true, drops = false }: PlayOptions,
 ): void {
   const replica = world.replicas[at];
-  const other = world.replicas[(at + 1 + (by % (REPLICAS - 1))) % REPLICAS];
-  if (!replica || !other) return;
+  const distance = 1 + (by % (REPLICAS - 1));
+  const source = world.replicas[(at + distance) % REPLICAS];
+  if (!replica || !source) return;
   const { name } = world.policy;
   const text = buildKey(name, key);
   if (type === 'read') {
     world.read(replica, text);
   } else if (type === 'take') {
-    const entry = world.log[by % (world.log.length || 1)];
+    const entry = world.log[by % world.log.length];
     if (entry) world.receive(replica, entry);
   } else if (type === 'sync') {
-    world.sync(other, replica, by % 5 === 0 ? Infinity : 1 + (by % 3));
+    const maxWrites = by % 5 === 0 ? Infinity : 1 + (by % 3);
+    world.sync(source, replica, maxWrites);
   } else if (type === 'drop') {
     if (drops) world.dropTombstones(replica);
   } else {
     const readings = world.readings.filter((reading) => reading.key === text);
     const usesContext = type === 'writeSeen' && (name === 'siblings' || name === 'set');
-    world.write(
-      replica,
-      buildOp(name, key, by, deletes),
-      usesContext ? readings[by % (readings.length || 1)] : undefined,
-    );
+    const basedOn = usesContext ? readings[by % readings.length] : undefined;
+    world.write(replica, buildOp(name, key, by, deletes), basedOn);
   }
 }

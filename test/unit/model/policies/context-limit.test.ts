@@ -10,12 +10,10 @@ import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 
 const id = (name: string): WriterId => name.padStart(21, '-') as WriterId;
-const [OURS, HONEST, FORGER, UNKNOWN] = ['ours', 'friend', 'liar', 'stranger'].map(id) as [
-  WriterId,
-  WriterId,
-  WriterId,
-  WriterId,
-];
+const OURS = id('ours');
+const HONEST = id('friend');
+const FORGER = id('liar');
+const UNKNOWN = id('stranger');
 /** Returns `count` intervals that contain only the odd sequence numbers: 1, 3, 5 and so on. */
 const gaps = (count: number): number[] =>
   Array.from({ length: count }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
@@ -66,7 +64,8 @@ const refused = expect.objectContaining({ code: 'INVALID_STATE' }) as object;
 describe('a key with a forged history that exceeds the context limit', () => {
   test('accepts a write, which supersedes everything except the forged entry', () => {
     for (const context of [undefined, buildReadContext([valid, forged])]) {
-      const cell = applyOp([valid, forged], context ? { ...put, context } : put);
+      const op = context ? { ...put, context } : put;
+      const cell = applyOp([valid, forged], op);
       expect(parseValues(cell)).toEqual(['forged', 'new']);
       expect(cell.at(-1)?.context?.covers(forged)).toBe(false);
     }
@@ -94,8 +93,8 @@ describe('a key with a forged history that exceeds the context limit', () => {
 
   test('replaces a value whose context lists many writes that this peer has not received', () => {
     const longHistory = entry(HONEST, 2, '1', forgeContext(756));
-    expect(parseValues(applyOp([longHistory], { ...put, context: buildReadContext([longHistory]) }))).toEqual(
-      ['new'],
-    );
+    const context = buildReadContext([longHistory]);
+    const cell = applyOp([longHistory], { ...put, context });
+    expect(parseValues(cell)).toEqual(['new']);
   });
 });

@@ -38,14 +38,19 @@ describe('the text of a context', () => {
 
   test('is rejected if it is truncated or modified', () => {
     fc.assert(
-      fc.property(context, fc.nat(), fc.constantFrom('', 'A', '_', '=', ' ', 'é'), (written, n, by) => {
-        const text = contextToText(written);
-        const at = n % text.length;
-        const changed = text.slice(0, at) + by + text.slice(at + 1);
-        fc.pre(changed !== text);
-        expect(() => contextFromText(changed)).toThrow(invalid);
-        expect(() => contextFromText(text.slice(0, at))).toThrow(invalid);
-      }),
+      fc.property(
+        context,
+        fc.nat(),
+        fc.constantFrom('', 'A', '_', '=', ' ', 'é'),
+        (written, n, replacement) => {
+          const text = contextToText(written);
+          const at = n % text.length;
+          const changed = text.slice(0, at) + replacement + text.slice(at + 1);
+          fc.pre(changed !== text);
+          expect(() => contextFromText(changed)).toThrow(invalid);
+          expect(() => contextFromText(text.slice(0, at))).toThrow(invalid);
+        },
+      ),
     );
   });
 
@@ -78,10 +83,10 @@ describe('the text of a context', () => {
     const dots = (count: number): VersionVector =>
       new VersionVector(writerIds.slice(0, count).map((writerId) => [writerId, [2 ** 53 - 2, 2 ** 53 - 1]]));
     const stamp = 1n as Stamp;
-    const read = contextFromText(contextToText({ dots: dots(MAX_LISTED_SIBLINGS), stamp }));
+    const longest = contextToText({ dots: dots(MAX_LISTED_SIBLINGS), stamp });
+    const read = contextFromText(longest);
     expect(read.dots.intervalCount()).toBe(MAX_LISTED_SIBLINGS);
-    expect(() => contextFromText(contextToText({ dots: dots(MAX_LISTED_SIBLINGS + 1), stamp }))).toThrow(
-      invalid,
-    );
+    const oversized = { dots: dots(MAX_LISTED_SIBLINGS + 1), stamp };
+    expect(() => contextFromText(contextToText(oversized))).toThrow(invalid);
   });
 });

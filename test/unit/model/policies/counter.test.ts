@@ -17,7 +17,7 @@ import { fold, type ModelReplica, ModelCluster } from './world.js';
 const WRITER_ID = 'o'.repeat(21) as WriterId;
 const OTHER = 'p'.repeat(21) as WriterId;
 const STATE = { writerId: WRITER_ID, firstSeq: 1, vector: new VersionVector(), droppedUpTo: STAMP_ZERO };
-const by = (increment: number): LocalOp => ({ key: 'k', increment });
+const incrementBy = (increment: number): LocalOp => ({ key: 'k', increment });
 const total = (value: string, writerId = WRITER_ID, seq = 1, context?: VersionVector): Entry =>
   sealEntry({
     key: 'k',
@@ -27,6 +27,8 @@ const total = (value: string, writerId = WRITER_ID, seq = 1, context?: VersionVe
     value,
     ...(context ? { context } : {}),
   });
+const readOnAllReplicas = (world: ModelCluster): number[] =>
+  world.replicas.map((replica) => counterValue(world.cell(replica, 'k')));
 const refused = (code: string): object => expect.objectContaining({ code });
 
 describe('a counter', () => {
@@ -38,9 +40,9 @@ describe('a counter', () => {
 
   test('records the amount counted before the store was opened', () => {
     const held = total('[3,1]', WRITER_ID, 5);
-    const inSession = counter.prepare([held], by(2), { ...STATE, firstSeq: 5 });
-    const reopened = counter.prepare([held], by(2), { ...STATE, firstSeq: 6 });
-    expect(parseTotal(inSession?.value ?? '')).toEqual({ total: 5, base: 1, takenOver: [] });
+    const sameRun = counter.prepare([held], incrementBy(2), { ...STATE, firstSeq: 5 });
+    const reopened = counter.prepare([held], incrementBy(2), { ...STATE, firstSeq: 6 });
+    expect(parseTotal(sameRun?.value ?? '')).toEqual({ total: 5, base: 1, takenOver: [] });
     expect(parseTotal(reopened?.value ?? '')).toEqual({ total: 5, base: 3, takenOver: [] });
   });
 
@@ -51,15 +53,16 @@ describe('a counter', () => {
     expect(counterValue(cell)).toBe(7);
     // The rewritten total already includes the earlier total (4) from the old writer id, so 4 is not added
     // again. A newer total (40) from the old writer id replaces that 4.
-    expect(counterValue(fold(counter, [total('[4,0]', WRITER_ID, 6), ...cell]))).toBe(7);
+    const withEarlierTotal = fold(counter, [total('[4,0]', WRITER_ID, 6), ...cell]);
+    expect(counterValue(withEarlierTotal)).toBe(7);
     expect(counterValue([...cell, total('[40,4]', WRITER_ID, 9)])).toBe(43);
   });
 
   test('a delete supersedes the earlier totals of each writer id, even those that have not arrived', () => {
     const world = new ModelCluster(counter, 2);
     const [a, b] = world.replicas as [ModelReplica, ModelReplica];
-    const first = world.write(a, by(1));
-    const second = world.write(a, by(1));
+    const first = world.write(a, incrementBy(1));
+    const second = world.write(a, incrementBy(1));
     if (second) world.receive(b, second);
     const removed = world.write(b, { key: 'k', value: null });
     expect(removed?.context?.toText()).toBe(`${a.writerId}:1-2;`);
@@ -86,17 +89,17 @@ describe('a counter', () => {
   test('a total that is incremented concurrently with a delete survives in full', () => {
     const world = new ModelCluster(counter, 2);
     const [a, b] = world.replicas as [ModelReplica, ModelReplica];
-    world.write(a, by(5));
+    world.write(a, incrementBy(5));
     world.sync(a, b, Infinity);
     world.write(b, { key: 'k', value: null });
-    world.write(a, by(1));
+    world.write(a, incrementBy(1));
     world.heal();
-    expect(world.replicas.map((replica) => counterValue(world.cell(replica, 'k')))).toEqual([6, 6]);
+    expect(readOnAllReplicas(world)).toEqual([6, 6]);
     world.write(a, { key: 'k', value: null });
     expect(world.write(a, { key: 'k', value: null })).toBeUndefined();
-    world.write(a, by(2));
+    world.write(a, incrementBy(2));
     world.heal();
-    expect(world.replicas.map((replica) => counterValue(world.cell(replica, 'k')))).toEqual([2, 2]);
+    expect(readOnAllReplicas(world)).toEqual([2, 2]);
   });
 
   test('rejects values, contexts and unsafe integers', () => {
@@ -108,15 +111,15 @@ describe('a counter', () => {
     expect(() => counter.prepare([largest], { key: 'k', value: null, context }, STATE)).toThrow(
       refused('UNSUPPORTED_BY_POLICY'),
     );
-    expect(() => counter.prepare([largest], by(1), STATE)).toThrow(refused('VALUE_INVALID'));
-    expect(() => counter.prepare([], by(0.5), STATE)).toThrow(refused('VALUE_INVALID'));
-    expect(() => counter.prepare([], by(2 ** 53), STATE)).toThrow(refused('VALUE_INVALID'));
+    expect(() => counter.prepare([largest], incrementBy(1), STATE)).toThrow(refused('VALUE_INVALID'));
+    expect(() => counter.prepare([], incrementBy(0.5), STATE)).toThrow(refused('VALUE_INVALID'));
+    expect(() => counter.prepare([], incrementBy(2 ** 53), STATE)).toThrow(refused('VALUE_INVALID'));
     expect(counterValue([largest, total(`[${Number.MAX_SAFE_INTEGER},0]`)])).toBe(
       2 * Number.MAX_SAFE_INTEGER,
     );
     const low = total(`[${Number.MIN_SAFE_INTEGER},${Number.MAX_SAFE_INTEGER}]`);
-    expect(() => counter.prepare([low], by(1), STATE)).toThrow(refused('VALUE_INVALID'));
-    expect(counter.prepare([largest], by(-1), STATE)).toBeDefined();
+    expect(() => counter.prepare([low], incrementBy(1), STATE)).toThrow(refused('VALUE_INVALID'));
+    expect(counter.prepare([largest], incrementBy(-1), STATE)).toBeDefined();
   });
 
   test('a malformed total is treated as 0 and does not block increments', () => {
@@ -140,7 +143,7 @@ describe('a counter', () => {
     );
     for (const text of hostile) {
       expect(counterValue([total(text)])).toBe(0);
-      expect(counter.prepare([total(text)], by(1), STATE)?.value).toEqual('[1,0]');
+      expect(counter.prepare([total(text)], incrementBy(1), STATE)?.value).toEqual('[1,0]');
     }
     fc.assert(
       fc.property(fc.string(), (text) => {

@@ -24,12 +24,13 @@ function write(ms: number, cell: Cell, op: LocalOp): Entry {
   return sealEntry({ key, writerId, seq: 1, stamp: createStamp(ms), ...content });
 }
 
-const permute = <T>(items: readonly T[]): T[][] =>
-  items.length < 2
-    ? [[...items]]
-    : items.flatMap((item) =>
-        permute(items.filter((other) => other !== item)).map((rest) => [item, ...rest]),
-      );
+function permute<T>(items: readonly T[]): T[][] {
+  if (items.length < 2) return [[...items]];
+  return items.flatMap((first) => {
+    const remaining = items.filter((item) => item !== first);
+    return permute(remaining).map((rest) => [first, ...rest]);
+  });
+}
 
 /** Returns the distinct values that readers see after the entries have arrived, over all orders. */
 function readInEveryOrder(entries: readonly Entry[], liveHosts = ['first', 'second']): unknown[] {
@@ -37,14 +38,15 @@ function readInEveryOrder(entries: readonly Entry[], liveHosts = ['first', 'seco
   const cells = permute(entries).map((order) =>
     order.reduce<Cell>((cell, entry) => lww.admit(cell, entry) ?? cell, []),
   );
-  return [...new Set(cells.map((cell) => filterVisible(cell, now)[0]?.value ?? null))];
+  const values = cells.map((cell) => filterVisible(cell, now)[0]?.value ?? null);
+  return [...new Set(values)];
 }
 
 describe('ephemeral values', () => {
   const original = write(10, [], { key, value: '1', owner: FIRST });
   const release = (ms: number, entry: Entry): Entry =>
     write(ms, [entry], { key, invalidates: getVersion(entry), owner: FIRST });
-  const restore = (ms: number, cell: Cell): Entry =>
+  const recreate = (ms: number, cell: Cell): Entry =>
     write(ms, cell, { key, value: '1', owner: SECOND, restores: toEphemeralRestoreVersion(original, ms) });
 
   test('are visible only while their host is live, even after a touch', () => {
@@ -54,29 +56,31 @@ describe('ephemeral values', () => {
   });
 
   test('a restore beats a release that the former host writes later', () => {
-    expect(readInEveryOrder([original, restore(20, []), release(30, original)], ['second'])).toEqual(['1']);
+    expect(readInEveryOrder([original, recreate(20, []), release(30, original)], ['second'])).toEqual(['1']);
   });
 
   test('a restore can be released and restored again', () => {
-    const restored = restore(20, [original]);
-    const released = release(30, restored);
-    expect(readInEveryOrder([original, restored, released])).toEqual([null]);
-    expect(readInEveryOrder([original, restored, released, restore(40, [released])])).toEqual(['1']);
+    const recreated = recreate(20, [original]);
+    const released = release(30, recreated);
+    expect(readInEveryOrder([original, recreated, released])).toEqual([null]);
+    expect(readInEveryOrder([original, recreated, released, recreate(40, [released])])).toEqual(['1']);
   });
 
   test.each(['2', null])('a restore loses to a write of %s that its peer has not received', (value) => {
     const later = write(15, [original], { key, value });
-    expect(readInEveryOrder([original, later, release(20, original), restore(30, [])])).toEqual([value]);
+    expect(readInEveryOrder([original, later, release(20, original), recreate(30, [])])).toEqual([value]);
   });
 
   test('an invalidation beats a concurrent release and a concurrent restore', () => {
     const invalidated = write(15, [original], { key, invalidates: getVersionToInvalidate(original) });
-    expect(readInEveryOrder([original, invalidated, release(20, original), restore(30, [])])).toEqual([null]);
+    expect(readInEveryOrder([original, invalidated, release(20, original), recreate(30, [])])).toEqual([
+      null,
+    ]);
   });
 
   test('a restore is rejected after an invalidation, and after a delete of the released key', () => {
     const invalidated = write(20, [original], { key, invalidates: original });
     const deleted = write(25, [release(20, original)], { key, value: null });
-    for (const entry of [invalidated, deleted]) expect(() => restore(30, [entry])).toThrow('cannot restore');
+    for (const entry of [invalidated, deleted]) expect(() => recreate(30, [entry])).toThrow('cannot restore');
   });
 });

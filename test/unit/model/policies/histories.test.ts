@@ -28,13 +28,13 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
       fc.property(commands(), picks, (list, order) => {
         const world = play(policy, list);
         for (const index of KEYS) {
-          const some = pickWrites(underKey(world, index), order);
-          const cell = fold(policy, some);
-          const expected = world.unseen(unique(some));
+          const delivered = pickWrites(underKey(world, index), order);
+          const cell = fold(policy, delivered);
+          const expected = world.unseen(unique(delivered));
           // For counters, ignore tombstones. Delete A may supersede delete B without having seen it. This
           // happens if the causal context of A includes the whole causal context of B.
-          const counts = name === 'counter' ? isLive : (): boolean => true;
-          expect(listDots(cell.filter(counts))).toEqual(ascending(expected.filter(counts)));
+          const isCompared = name === 'counter' ? isLive : (): boolean => true;
+          expect(listDots(cell.filter(isCompared))).toEqual(ascending(expected.filter(isCompared)));
         }
       }),
       { numRuns },
@@ -84,9 +84,11 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
         const world = play(policy, list, { drops: true });
         world.heal();
         for (const index of KEYS) {
-          const live = ascending(world.unseen(underKey(world, index)).filter(isLive));
+          const surviving = world.unseen(underKey(world, index));
+          const live = ascending(surviving.filter(isLive));
           for (const replica of world.replicas) {
-            expect(listDots(world.cell(replica, buildKey(name, index)).filter(isLive))).toEqual(live);
+            const cell = world.cell(replica, buildKey(name, index));
+            expect(listDots(cell.filter(isLive))).toEqual(live);
           }
         }
       }),
@@ -103,9 +105,8 @@ describe.each(['siblings', 'set'] as const)('contexts under %s', (name) => {
         for (const entry of world.log) {
           const others = world.log.filter(({ key }) => key === entry.key);
           const named = others.filter((other) => entry.context?.covers(other) === true);
-          expect(listDots(named)).toEqual(
-            listDots(others.filter((other) => world.getSeenBy(entry).has(other))),
-          );
+          const seen = others.filter((other) => world.getSeenBy(entry).has(other));
+          expect(listDots(named)).toEqual(listDots(seen));
         }
       }),
       { numRuns },
@@ -124,7 +125,8 @@ test('without deletes the value of a counter is the sum of all increments', () =
       );
       world.heal();
       for (const replica of world.replicas) {
-        expect(['k', 'l'].map((key) => counterValue(world.cell(replica, key)))).toEqual(sums);
+        const values = ['k', 'l'].map((key) => counterValue(world.cell(replica, key)));
+        expect(values).toEqual(sums);
       }
     }),
     { numRuns },

@@ -32,13 +32,15 @@ function write(policy: Policy, op: PutOp): Cell {
     value: op.value,
     context: content?.context,
   });
-  const [received] = Frame.open(Frame.of(DEFAULT_BUCKET, [entry]).withHops(1)).entries;
+  const bytes = Frame.of(DEFAULT_BUCKET, [entry]).withHops(1);
+  const [received] = Frame.open(bytes).entries;
   return policy.admit(cell, received as Entry) ?? cell;
 }
 
 describe('a key that 10,000 writers have written', () => {
   test('has all its siblings replaced by one write that passes the context from a read', () => {
-    expect(write(siblings, { key: 'k', value: '2', context: buildReadContext(cell) }).length).toBe(1);
+    const remaining = write(siblings, { key: 'k', value: '2', context: buildReadContext(cell) });
+    expect(remaining.length).toBe(1);
   });
 
   test('can be deleted if it is a counter', () => {

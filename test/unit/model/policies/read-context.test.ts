@@ -56,7 +56,8 @@ describe('a forged context', () => {
   });
 
   test('does not move the clock if the peer cannot check its stamp', () => {
-    expect(prepare(cell, { ...withDots(OWN, [3, 3]), stamp: LAST_STAMP })?.above).toBe(honest.stamp);
+    const uncheckable = { ...withDots(OWN, [3, 3]), stamp: LAST_STAMP };
+    expect(prepare(cell, uncheckable)?.above).toBe(honest.stamp);
     expect(prepare(cell, { ...honest, stamp: STAMP_ZERO })?.above).toBe(honest.stamp);
   });
 
@@ -71,7 +72,8 @@ describe('a forged context', () => {
   });
 
   test('cannot add the writes of other keys to the history of this key', () => {
-    expect(prepare(cell, withDots(OWN, [1, 1, 3, 3]))?.context?.toText()).toBe(`${id(1)}:1-5;`);
+    const content = prepare(cell, withDots(OWN, [1, 1, 3, 3]));
+    expect(content?.context?.toText()).toBe(`${id(1)}:1-5;`);
   });
 });
 
@@ -79,13 +81,17 @@ describe('the context of a read', () => {
   test('stays under 2 KB for any history and any number of siblings', () => {
     const history = new VersionVector(concurrent(4000).map(({ writerId }) => [writerId, [1, 1]]));
     const cells = [[entry(5000, 1, history)], concurrent(MAX_LISTED_SIBLINGS, 1e9), concurrent(10_000)];
-    for (const cell of cells) expect(contextToText(buildReadContext(cell)).length).toBeLessThan(2000);
+    for (const cell of cells) {
+      const text = contextToText(buildReadContext(cell));
+      expect(text.length).toBeLessThan(2000);
+    }
   });
 
   test('replaces all of many siblings, but not a write made after the read', () => {
     const cell = concurrent(50);
     const content = prepare(cell, buildReadContext(cell.slice(0, 49)));
-    expect(cell.filter((held) => content?.context?.covers(held) !== true)).toEqual([cell[49]]);
+    const surviving = cell.filter((held) => content?.context?.covers(held) !== true);
+    expect(surviving).toEqual([cell[49]]);
   });
 
   test('is rejected for a key with many siblings if the peer has an extra older sibling or lacks one', () => {

@@ -19,10 +19,11 @@ describe('a set', () => {
     expect(world.write(b, ADD)).toBeDefined();
     expect(hasLive(world.cell(a, KEY))).toBe(false);
     world.heal();
-    expect(world.replicas.map((replica) => hasLive(world.cell(replica, KEY)))).toEqual([true, true]);
+    const readPresence = () => world.replicas.map((replica) => hasLive(world.cell(replica, KEY)));
+    expect(readPresence()).toEqual([true, true]);
     world.write(a, REMOVE);
     world.heal();
-    expect(world.replicas.map((replica) => hasLive(world.cell(replica, KEY)))).toEqual([false, false]);
+    expect(readPresence()).toEqual([false, false]);
     expect(world.write(b, REMOVE)).toBeUndefined();
   });
 

@@ -73,7 +73,8 @@ describe('siblings', () => {
       world.sync(a, b, Infinity);
       world.sync(b, a, Infinity);
     }
-    expect(world.write(a, put('1'))?.context?.intervalCount()).toBe(2);
+    const last = world.write(a, put('1'));
+    expect(last?.context?.intervalCount()).toBe(2);
   });
 
   test('rejects increments', () => {

@@ -69,7 +69,8 @@ export class ModelCluster {
     // Generate the ids in no particular order, so that a timestamp tie is sometimes won by the older writer
     // id and sometimes by the newer one.
     const letter = 'mbxdkfzhyj'[this.#writerIds % 10] ?? 'm';
-    return `${letter}${String(this.#writerIds++).padStart(20, '0')}` as WriterId;
+    const serial = this.#writerIds++;
+    return `${letter}${String(serial).padStart(20, '0')}` as WriterId;
   }
 
   cell(replica: ModelReplica, key: string): Cell {
@@ -95,8 +96,8 @@ export class ModelCluster {
     // A real peer rejects a write if the write's causal context lists earlier writes that the peer has not
     // received yet.
     if (reading && !hasReceived(reading.context, cell, replica.vector)) return undefined;
-    const whole = reading && 'value' in op ? { ...op, context: reading.context } : op;
-    const content = this.policy.prepare(cell, whole, replica);
+    const opWithContext = reading && 'value' in op ? { ...op, context: reading.context } : op;
+    const content = this.policy.prepare(cell, opWithContext, replica);
     if (!content) return undefined;
     const entry = this.issue(replica, op.key, content);
     this.known.set(entry, this.#computeSeen(replica, entry, cell, reading));
@@ -115,7 +116,8 @@ export class ModelCluster {
 
   issue(replica: ModelReplica, key: string, { value, context, above = 0n as Stamp }: WriteContent): Entry {
     const seq = ++replica.written;
-    replica.clock = (replica.clock > above ? replica.clock : above) + 1n;
+    const latest = replica.clock > above ? replica.clock : above;
+    replica.clock = latest + 1n;
     const stamp = replica.clock as Stamp;
     const entry = sealEntry({
       writerId: replica.writerId,
@@ -155,7 +157,8 @@ export class ModelCluster {
     const claims = new VersionVector();
     for (const { writerId, seq } of chunk) claims.addAll(writerId, atLeast(from.vector.get(writerId), seq));
     for (const entry of chunk) this.apply(to, entry);
-    to.vector.merge(missing.length === chunk.length ? from.vector : claims);
+    const isFinalChunk = missing.length === chunk.length;
+    to.vector.merge(isFinalChunk ? from.vector : claims);
   }
 
   /**

@@ -91,12 +91,17 @@ const steps = fc.array(step, { maxLength: 30, size: 'max' });
 type Steps = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
 /** @returns The resulting cluster, and all writes that the steps requested. */
-function play(name: PolicyName, list: Steps, deletes: boolean): { world: ModelCluster; writes: Write[] } {
+function play(
+  name: PolicyName,
+  list: Steps,
+  { deletes }: { deletes: boolean },
+): { world: ModelCluster; writes: Write[] } {
   const world = new ModelCluster(getPolicy(name), 3);
   const writes: Write[] = [];
   const copies: { replica: ModelReplica; copy: Copy }[] = [];
   for (const action of list) {
-    const replica = world.replicas['at' in action ? action.at : 0] as ModelReplica;
+    const index = 'at' in action ? action.at : 0;
+    const replica = world.replicas[index] as ModelReplica;
     if (action.type === 'write') {
       writes.push(action.write);
       world.write(replica, buildOp(name, action.write.key, action.write.by, deletes));
@@ -109,7 +114,7 @@ function play(name: PolicyName, list: Steps, deletes: boolean): { world: ModelCl
     } else if (action.type === 'copy') {
       copies.push({ replica, copy: cloneState(replica) });
     } else {
-      const found = copies[action.copy % (copies.length || 1)];
+      const found = copies[action.copy % copies.length];
       if (!found) continue;
       writes.push(...action.writes);
       reopen(world, found.replica, found.copy, action.writes, deletes);
@@ -130,12 +135,13 @@ describe('a store that is restored from an old copy', () => {
   test('no increment is lost or counted twice', () => {
     fc.assert(
       fc.property(steps, (list) => {
-        const { world, writes } = play('counter', list, false);
+        const { world, writes } = play('counter', list, { deletes: false });
         for (const index of [0, 1]) {
           const changes = writes.filter(({ key }) => key === index).map(({ by }) => toIncrement(by));
           const sum = changes.reduce((a, b) => a + b, 0);
           for (const replica of world.replicas) {
-            expect(counterValue(world.cell(replica, buildKey('counter', index)))).toBe(sum);
+            const cell = world.cell(replica, buildKey('counter', index));
+            expect(counterValue(cell)).toBe(sum);
           }
         }
       }),
@@ -146,13 +152,14 @@ describe('a store that is restored from an old copy', () => {
   test.each(['counter', 'siblings', 'set'] as const)('under %s, all replicas converge', (name) => {
     fc.assert(
       fc.property(steps, (list) => {
-        const { world } = play(name, list, true);
+        const { world } = play(name, list, { deletes: true });
         for (const index of [0, 1]) {
           const cells = world.replicas.map((replica) => listDots(world.cell(replica, buildKey(name, index))));
           expect(cells[1]).toEqual(cells[0]);
           expect(cells[2]).toEqual(cells[0]);
           if (name === 'counter') {
-            expect(liveWriterIds(world, index)).toHaveLength(new Set(liveWriterIds(world, index)).size);
+            const writerIds = liveWriterIds(world, index);
+            expect(writerIds).toHaveLength(new Set(writerIds).size);
           }
         }
       }),
@@ -165,12 +172,13 @@ describe('a store that is restored from an old copy', () => {
     (name) => {
       fc.assert(
         fc.property(steps, (list) => {
-          const { world } = play(name, list, true);
+          const { world } = play(name, list, { deletes: true });
           for (const index of [0, 1]) {
             const key = buildKey(name, index);
             const expected: Entry[] = world.unseen(world.log.filter((entry) => entry.key === key));
             for (const replica of world.replicas) {
-              expect(listDots(world.cell(replica, key))).toEqual(listDots(expected.sort(compareEntries)));
+              const stored = listDots(world.cell(replica, key));
+              expect(stored).toEqual(listDots(expected.sort(compareEntries)));
             }
           }
         }),

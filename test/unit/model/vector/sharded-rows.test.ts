@@ -17,12 +17,15 @@ interface Modelled {
   readonly dots: Set<string>;
 }
 
-const listDots = (vector: VersionVector): string[] =>
-  [...vector.entries()]
-    .flatMap(([writerId]) =>
-      [1, 2].filter((seq) => vector.covers({ writerId, seq })).map((seq) => writerId + seq),
-    )
-    .sort();
+function listDots(vector: VersionVector): string[] {
+  const dots: string[] = [];
+  for (const [writerId] of vector.entries()) {
+    for (const seq of [1, 2]) {
+      if (vector.covers({ writerId, seq })) dots.push(writerId + seq);
+    }
+  }
+  return dots.sort();
+}
 
 const change = fc.record({
   kind: fc.constantFrom('add', 'remove', 'clone', 'merge', 'compare'),
@@ -33,13 +36,15 @@ const change = fc.record({
 });
 
 function compare(a: Modelled, b: Modelled): void {
-  const only = [...a.dots].filter((dot) => !b.dots.has(dot)).sort();
-  const isEqual = only.length === 0 && a.dots.size === b.dots.size;
-  expect(listDots(a.vector.minus(b.vector))).toEqual(only);
-  expect(a.vector.within(b.vector)).toBe(only.length === 0);
+  const onlyInA = [...a.dots].filter((dot) => !b.dots.has(dot)).sort();
+  const isEqual = onlyInA.length === 0 && a.dots.size === b.dots.size;
+  expect(listDots(a.vector.minus(b.vector))).toEqual(onlyInA);
+  expect(a.vector.within(b.vector)).toBe(onlyInA.length === 0);
   expect(a.vector.equals(b.vector)).toBe(isEqual);
-  expect(toHex(a.vector.hash()) === toHex(b.vector.hash())).toBe(isEqual);
-  expect(b.vector.patched(a.vector.diff(b.vector)).toText()).toBe(a.vector.toText());
+  const hasSameHash = toHex(a.vector.hash()) === toHex(b.vector.hash());
+  expect(hasSameHash).toBe(isEqual);
+  const patched = b.vector.patched(a.vector.diff(b.vector));
+  expect(patched.toText()).toBe(a.vector.toText());
 }
 
 describe('large version vectors', () => {
@@ -51,26 +56,27 @@ describe('large version vectors', () => {
           return { vector, dots: new Set(listDots(vector)) };
         });
         for (const { kind, a, b, writerId, seq } of changes) {
-          const one = all[a] as Modelled;
-          const other = all[b] as Modelled;
+          const target = all[a] as Modelled;
+          const source = all[b] as Modelled;
           if (kind === 'clone') {
-            all[a] = { vector: other.vector.clone(), dots: new Set(other.dots) };
+            all[a] = { vector: source.vector.clone(), dots: new Set(source.dots) };
           } else if (kind === 'compare') {
-            compare(one, other);
+            compare(target, source);
           } else if (kind === 'merge') {
-            one.vector.merge(other.vector);
-            for (const dot of other.dots) one.dots.add(dot);
+            target.vector.merge(source.vector);
+            for (const dot of source.dots) target.dots.add(dot);
           } else if (kind === 'add') {
-            one.vector.add(writerId, seq, seq);
-            one.dots.add(writerId + seq);
+            target.vector.add(writerId, seq, seq);
+            target.dots.add(writerId + seq);
           } else {
-            one.vector.removeAll(writerId, [seq, seq]);
-            one.dots.delete(writerId + seq);
+            target.vector.removeAll(writerId, [seq, seq]);
+            target.dots.delete(writerId + seq);
           }
         }
         for (const { vector, dots } of all) {
           expect(listDots(vector)).toEqual([...dots].sort());
-          expect(toHex(vector.hash())).toBe(toHex(new VersionVector([...vector.entries()].reverse()).hash()));
+          const rebuilt = new VersionVector([...vector.entries()].reverse());
+          expect(toHex(vector.hash())).toBe(toHex(rebuilt.hash()));
         }
       }),
       { numRuns: 40 },

@@ -75,11 +75,13 @@ describe('a version vector', () => {
   test('has the same hash regardless of insertion order', () => {
     fc.assert(
       fc.property(dots, fc.integer(), (x, turn) => {
-        const shifted = [...x.slice(turn % (x.length || 1)), ...x.slice(0, turn % (x.length || 1))].reverse();
+        const cut = turn % Math.max(x.length, 1);
+        const shifted = [...x.slice(cut), ...x.slice(0, cut)].reverse();
         const a = buildVector(x);
         const b = buildVector(shifted);
         expect(b.hash()).toEqual(a.hash());
-        expect(new VersionVector([...a.entries()].reverse()).hash()).toEqual(a.hash());
+        const rebuilt = new VersionVector([...a.entries()].reverse());
+        expect(rebuilt.hash()).toEqual(a.hash());
       }),
     );
   });

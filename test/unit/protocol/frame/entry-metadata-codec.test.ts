@@ -8,6 +8,7 @@ import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { forge } from './forge.js';
 
+const METADATA_FLAG = 2;
 const writerId = 'o'.repeat(21) as WriterId;
 
 function frameWith(...metas: (EntryMeta | undefined)[]): Frame {
@@ -27,14 +28,15 @@ function receive(bytes: Uint8Array): Frame {
 function forgeWith(text: string, length = Buffer.byteLength(text)): Buffer {
   const prefix = Buffer.alloc(4);
   prefix.writeUInt32LE(length);
-  return forge({ flags: 2, contexts: Buffer.concat([prefix, Buffer.from(text)]) });
+  return forge({ flags: METADATA_FLAG, contexts: Buffer.concat([prefix, Buffer.from(text)]) });
 }
 
 describe('entry metadata in a frame', () => {
   test('reaches the receiver unchanged', () => {
     const cached = { expiresAt: 5, tags: ['été', 'user:7'] };
     const metas = [undefined, cached, { ...cached }, undefined, undefined, { tags: ['a'] }];
-    expect(receive(frameWith(...metas).bytes).entries.map(({ meta }) => meta)).toEqual(metas);
+    const received = receive(frameWith(...metas).bytes);
+    expect(received.entries.map(({ meta }) => meta)).toEqual(metas);
   });
 
   test('keeps unknown fields when a peer builds a new frame from the entries', () => {
@@ -46,9 +48,11 @@ describe('entry metadata in a frame', () => {
 
   test('costs two bytes for a write that repeats the metadata of the previous one', () => {
     const meta = { expiresAt: 1_700_000_000_000, tags: ['user:7'] };
-    const overhead = (count: number): number =>
-      frameWith(...Array.from({ length: count }, () => meta)).length -
-      frameWith(...Array.from({ length: count }, () => undefined)).length;
+    const overhead = (count: number): number => {
+      const withMeta = frameWith(...Array.from({ length: count }, () => meta));
+      const withoutMeta = frameWith(...Array.from({ length: count }, () => undefined));
+      return withMeta.length - withoutMeta.length;
+    };
     expect(overhead(101) - overhead(1)).toBe(200);
   });
 
@@ -63,7 +67,11 @@ describe('entry metadata in a frame', () => {
     ['that is nested too deeply', forgeWith(`[{"x":${'['.repeat(1e5)}${']'.repeat(1e5)}},0]`), 'invalid'],
     ['that the checksum does not cover', forgeWith('[{"tags":["a"]},null]'), 'a wrong checksum'],
     ['that reaches into the values', forgeWith('[null,null]', 1000), 'an invalid layout'],
-    ['that is announced but missing', forge({ flags: 2, values: [null, null] }), 'an invalid layout'],
+    [
+      'that is announced but missing',
+      forge({ flags: METADATA_FLAG, values: [null, null] }),
+      'an invalid layout',
+    ],
   ])('is rejected for metadata %s', (_, bytes, reason) => {
     expect(() => receive(bytes)).toThrow(reason);
   });

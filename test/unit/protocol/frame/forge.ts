@@ -25,6 +25,11 @@ export interface FrameParts {
   readonly contextsAt: number;
 }
 
+const FIXED_HEADER_BYTES = 63;
+const HEADER_CHECKSUM_AT = 4;
+const CHECKSUMMED_FROM = 8;
+const LISTED = 1;
+
 const VALID = {
   bucket: 'default',
   writerId: 'o'.repeat(21),
@@ -35,6 +40,13 @@ const VALID = {
   keys: '["k","l"]',
   contexts: new Uint8Array(),
 } as const satisfies Partial<FrameParts>;
+
+/** Returns 0 for a tombstone. The checksum of a value has its lowest bit set. */
+function computeChecksum(value: string | Uint8Array | null): number {
+  if (value === null) return 0;
+  const crc = crc32(Buffer.from(value));
+  return crc % 2 === 1 ? crc : crc + 1;
+}
 
 const numbers = (size: 4 | 8, list: readonly (number | bigint)[]): Buffer => {
   const bytes = Buffer.alloc(size * list.length);
@@ -50,27 +62,26 @@ export function forge(change: Partial<FrameParts> = {}): Buffer {
   const { bucket, writerId, first, stamp, listed, keys, contexts, ...parts } = { ...VALID, ...change };
   const values = parts.values.map((value) => Buffer.from(value ?? ''));
   let end = 0;
-  const ends = change.ends ?? values.map(({ length }) => (end += length));
-  const checks =
-    change.checks ??
-    values.map((value, i) =>
-      parts.values[i] === null ? 0 : Number(BigInt.asUintN(32, BigInt(crc32(value)) | 1n)),
-    );
-  const rows = Buffer.concat([
-    numbers(
-      4,
-      ends.flatMap((at, i) => [at, checks[i] ?? 0]),
-    ),
-    ...listed.map(([above, at]) => Buffer.concat([numbers(4, [above]), numbers(8, [at])])),
-  ]);
+  const realEnds = values.map(({ length }) => {
+    end += length;
+    return end;
+  });
+  const ends = change.ends ?? realEnds;
+  const checks = change.checks ?? parts.values.map(computeChecksum);
+  const endsAndChecks = ends.flatMap((at, i) => [at, checks[i] ?? 0]);
+  const listedRows = listed.flatMap(([above, at]) => [numbers(4, [above]), numbers(8, [at])]);
+  const rows = Buffer.concat([numbers(4, endsAndChecks), ...listedRows]);
   const header = [Buffer.from(bucket, 'latin1'), rows, Buffer.from(keys), contexts];
   const sizes = header.map(({ length }) => length);
-  const valuesAt = sizes.reduce((sum, size) => sum + size, 63);
+  const valuesAt = sizes.reduce((sum, size) => sum + size, FIXED_HEADER_BYTES);
   const length = values.reduce((sum, value) => sum + value.length, valuesAt);
   const firstBytes = Buffer.alloc(8);
   firstBytes.writeDoubleLE(first);
+  const defaultFlags = listed.length > 0 ? LISTED : 0;
+  // The frame marker, the hop count, two reserved bytes, and room for the header checksum.
+  const prefix = Buffer.from([1, 1, 0, 0, 0, 0, 0, 0]);
   const bytes = Buffer.concat([
-    Buffer.from([1, 1, 0, 0, 0, 0, 0, 0]),
+    prefix,
     numbers(4, [
       change.length ?? length,
       change.valuesAt ?? valuesAt,
@@ -80,10 +91,11 @@ export function forge(change: Partial<FrameParts> = {}): Buffer {
     firstBytes,
     numbers(8, [stamp]),
     Buffer.from(writerId.padEnd(21).slice(0, 21), 'latin1'),
-    Buffer.from([change.flags ?? (listed.length > 0 ? 1 : 0), bucket.length]),
+    Buffer.from([change.flags ?? defaultFlags, bucket.length]),
     ...header,
     ...values,
   ]);
-  bytes.writeUInt32LE(crc32(bytes.subarray(8, change.valuesAt ?? valuesAt)), 4);
+  const checksummed = bytes.subarray(CHECKSUMMED_FROM, change.valuesAt ?? valuesAt);
+  bytes.writeUInt32LE(crc32(checksummed), HEADER_CHECKSUM_AT);
   return bytes;
 }

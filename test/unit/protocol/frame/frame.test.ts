@@ -14,22 +14,28 @@ import { MAX_CONTEXT_INTERVALS } from '../../../../src/protocol/limits.js';
 import { frame, ops, plainWrite, toPlainData } from '../arbitrary.js';
 import { forge } from './forge.js';
 
+const HEADER_BYTES = 63 + DEFAULT_BUCKET.length;
+const ROW_BYTES = 8;
+const ENCODED_WRITER_ID_BYTES = 22;
 const O = 'o'.repeat(21) as WriterId;
 const P = 'p'.repeat(21) as WriterId;
 
-const tombstone = (seq: number, context?: VersionVector): UnsealedEntry => ({
-  ...{ writerId: O, seq, stamp: createStamp(1, seq), key: 'k', value: null },
-  ...(context === undefined ? {} : { context }),
-});
+const tombstone = (seq: number, context?: VersionVector): UnsealedEntry => {
+  const entry = { writerId: O, seq, stamp: createStamp(1, seq), key: 'k', value: null };
+  return context === undefined ? entry : { ...entry, context };
+};
+const describeWrites = (writes: readonly UnsealedEntry[]): unknown => toPlainData(writes.map(plainWrite));
 const buildFrame = (...writes: UnsealedEntry[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
 
 describe('a frame', () => {
   test('is built from the writes of other frames by copying the bytes of their values', () => {
     fc.assert(
       fc.property(ops, fc.infiniteStream(fc.boolean()), (list, isKept) => {
-        const sources = list.flatMap((_, i) =>
-          i % 3 === 0 ? buildFrames(DEFAULT_BUCKET, list.slice(i, i + 3).map(sealEntry)) : [],
-        );
+        const sources: Frame[] = [];
+        for (let i = 0; i < list.length; i += 3) {
+          const group = list.slice(i, i + 3).map(sealEntry);
+          sources.push(...buildFrames(DEFAULT_BUCKET, group));
+        }
         const kept = collectEntries(sources).filter(() => isKept.next().value === true);
         const expected = buildFrames(DEFAULT_BUCKET, kept.map(plainWrite).map(sealEntry));
         const decode = jest.spyOn(Frame.prototype, 'value');
@@ -50,14 +56,12 @@ describe('a frame', () => {
         const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         const opened = frames.map(({ bytes }) => Frame.open(bytes));
         opened.forEach(validateFrame);
-        for (const each of [frames, opened]) {
-          expect(toPlainData(collectEntries(each).map(plainWrite))).toEqual(
-            toPlainData(list.map(plainWrite)),
-          );
-          expect(collectEntries(each).map(({ check }) => check)).toEqual(
-            list.map((one) => sealEntry(one).check),
-          );
-          expect(each.every((one) => one.verifyChecksums())).toBe(true);
+        for (const variant of [frames, opened]) {
+          const entries = collectEntries(variant);
+          expect(describeWrites(entries)).toEqual(describeWrites(list));
+          const checksums = list.map((write) => sealEntry(write).check);
+          expect(entries.map(({ check }) => check)).toEqual(checksums);
+          expect(variant.every((built) => built.verifyChecksums())).toBe(true);
         }
       }),
     );
@@ -65,21 +69,20 @@ describe('a frame', () => {
 
   test('reads the same writes from its source after it is unloaded', () => {
     fc.assert(
-      fc.property(frame, fc.nat(50), (one, at) => {
-        const file = Buffer.concat([Buffer.alloc(at, 7), one.bytes]);
+      fc.property(frame, fc.nat(50), (built, at) => {
+        const file = Buffer.concat([Buffer.alloc(at, 7), built.bytes]);
         const source: FrameSource = {
           read: (from, length) => file.subarray(from, from + length),
           reportCorruption: (what) => {
             throw new Error(what);
           },
         };
-        const unloaded = Frame.open(one.bytes);
-        const corrupt = Frame.open(one.bytes);
+        const unloaded = Frame.open(built.bytes);
+        const corrupt = Frame.open(built.bytes);
         unloaded.unload(source, at);
-        expect(toPlainData(unloaded.entries.map(plainWrite))).toEqual(
-          toPlainData(one.entries.map(plainWrite)),
-        );
+        expect(describeWrites(unloaded.entries)).toEqual(describeWrites(built.entries));
         corrupt.unload(source, at);
+        // Flip one bit of the last byte.
         file[file.length - 1] = (file[file.length - 1] as number) ^ 1;
         expect(() => corrupt.entries.map(plainWrite)).toThrow(/^the (value of|header of the frame)/);
       }),
@@ -108,14 +111,16 @@ describe('a frame', () => {
   test('takes no bytes for absent contexts, and lists each writer id only once', () => {
     const own = new VersionVector([[O, [1, 5, 9, 9]]]);
     const other = new VersionVector([[P, [1, 5]]]);
-    const bare = 63 + 'default'.length + 8 + '["k"]'.length;
+    const bare = HEADER_BYTES + ROW_BYTES + '["k"]'.length;
     expect(buildFrame(tombstone(1))).toHaveLength(bare);
     // The context adds 10 bytes: five list headers, the writer index 0 and four small numbers.
     expect(buildFrame(tombstone(1, own))).toHaveLength(bare + 10);
     const named = buildFrame(tombstone(1, other));
     const twice = buildFrame(tombstone(1, other), tombstone(2, other));
-    expect(named).toHaveLength(bare + 8 + 22);
-    expect(twice.length - named.length).toBe(8 + ',"k"'.length + 5);
+    const firstContextBytes = 8;
+    const secondContextBytes = 5;
+    expect(named).toHaveLength(bare + firstContextBytes + ENCODED_WRITER_ID_BYTES);
+    expect(twice.length - named.length).toBe(ROW_BYTES + ',"k"'.length + secondContextBytes);
   });
 
   test('takes at most three times the estimated size of its writes, plus fixed overhead', () => {
@@ -128,16 +133,17 @@ describe('a frame', () => {
         const rough = list.reduce((sum, op) => sum + estimateSize(op), 0);
         const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         // A frame stores each writer id only once, however many contexts refer to it.
-        const named = list.flatMap(({ context }) => [...(context?.entries() ?? [])]).length;
-        const once = frames.length * (63 + 'default'.length + 8) + 22 * named;
-        const length = frames.reduce((sum, one) => sum + one.length, 0);
-        expect(length).toBeLessThanOrEqual(3 * rough + escapes + once);
+        const named = list.reduce((sum, { context }) => sum + (context?.size ?? 0), 0);
+        const fixedOverhead = frames.length * (HEADER_BYTES + ROW_BYTES) + ENCODED_WRITER_ID_BYTES * named;
+        const length = frames.reduce((sum, built) => sum + built.length, 0);
+        expect(length).toBeLessThanOrEqual(3 * rough + escapes + fixedOverhead);
       }),
     );
   });
 
   test('distinguishes an empty context from no context, because their checksums differ', () => {
-    const read = Frame.open(buildFrame(tombstone(1), tombstone(2, new VersionVector())).bytes);
+    const written = buildFrame(tombstone(1), tombstone(2, new VersionVector()));
+    const read = Frame.open(written.bytes);
     expect(read.entries.map(({ context }) => context?.size)).toEqual([undefined, 0]);
     expect(new Set(read.entries.map(({ check }) => check)).size).toBe(2);
   });
@@ -147,10 +153,11 @@ describe('a frame', () => {
   });
 
   test('changes only the hop count when it is forwarded', () => {
-    const one = buildFrame(tombstone(1));
-    expect(one.withHops(0)).toBe(one.bytes);
-    const further = one.withHops(3);
-    expect([...further].filter((byte, i) => byte !== one.bytes[i])).toEqual([3]);
+    const built = buildFrame(tombstone(1));
+    expect(built.withHops(0)).toBe(built.bytes);
+    const further = built.withHops(3);
+    const changedBytes = [...further].filter((byte, i) => byte !== built.bytes[i]);
+    expect(changedBytes).toEqual([3]);
   });
 });
 
@@ -176,7 +183,7 @@ describe('buildFrames', () => {
       DEFAULT_BUCKET,
       seqs.map((seq) => sealEntry(tombstone(seq))),
     );
-    expect(frames.map((one) => one.seqs)).toEqual([
+    expect(frames.map((built) => built.seqs)).toEqual([
       [1, 1, 2 ** 32, 2 ** 32],
       [2 ** 32 + 1, 2 ** 32 + 1],
     ]);

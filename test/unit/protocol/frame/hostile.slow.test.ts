@@ -26,6 +26,10 @@ import { forge, type FrameParts } from './forge.js';
 const O = 'o'.repeat(21);
 const P = 'p'.repeat(21);
 
+const CHUNK = 8;
+const ANSWER = 19;
+const packChunk = (frames: unknown[]) => packList([CHUNK, 1, 0, frames, [], false, true, 0, 0n]);
+
 const RECEIVERS: Readonly<Record<string, (frame: Uint8Array) => void>> = {
   push(frame) {
     const message = decodeMessage(frame);
@@ -33,8 +37,8 @@ const RECEIVERS: Readonly<Record<string, (frame: Uint8Array) => void>> = {
     validateFrame(message.frame);
     checkStampsRise(message.frame);
   },
-  chunk: (frame) => void decodeMessage(packList([8, 1, 0, [frame], [], false, true, 0, 0n])),
-  answer: (frame) => void decodeMessage(packList([19, 1, 0, [], [frame], 1])),
+  chunk: (frame) => void decodeMessage(packChunk([frame])),
+  answer: (frame) => void decodeMessage(packList([ANSWER, 1, 0, [], [frame], 1])),
 };
 
 /** Returns `n` intervals of sequence numbers, in ascending order and with gaps between them. */
@@ -165,7 +169,8 @@ describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receiv
       value: null,
       context: largest,
     };
-    expect(() => receive(Frame.of(DEFAULT_BUCKET, [sealEntry(write)]).bytes)).not.toThrow();
+    const { bytes } = Frame.of(DEFAULT_BUCKET, [sealEntry(write)]);
+    expect(() => receive(bytes)).not.toThrow();
   });
 
   test.each(HOSTILE)('is rejected %s', (_what, parts, reason) => {
@@ -187,7 +192,8 @@ describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receiv
   });
 
   test('is rejected before the decoder allocates many times the size of the frame', () => {
-    const bytes = forge({ keys: `[${'{},'.repeat((MAX_MESSAGE_BYTES - 200) / 3)}1]` });
+    const objectCount = (MAX_MESSAGE_BYTES - 200) / 3;
+    const bytes = forge({ keys: `[${'{},'.repeat(objectCount)}1]` });
     const before = process.memoryUsage().heapUsed;
     expect(() => receive(bytes)).toThrow('keys that are too long');
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 2 ** 20);
@@ -197,21 +203,21 @@ describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receiv
 test('rejects a push whose stamps do not ascend', () => {
   const push = RECEIVERS['push'] as (frame: Uint8Array) => void;
   for (const second of [5n, 4n]) {
-    expect(() => push(forge(listed([0, 5n], [2, second])))).toThrow('stamps out of order');
+    const bytes = forge(listed([0, 5n], [2, second]));
+    expect(() => push(bytes)).toThrow('stamps out of order');
   }
 });
 
 describe('frames in one message', () => {
-  const receive = (...frames: Uint8Array[]) =>
-    decodeMessage(packList([8, 1, 0, frames, [], false, true, 0, 0n]));
-  const of = (writerId: string, first: number): Uint8Array => forge({ writerId, first });
+  const receive = (...frames: Uint8Array[]) => decodeMessage(packChunk(frames));
+  const frameOf = (writerId: string, first: number): Uint8Array => forge({ writerId, first });
 
   test('must be in sequence number order for each writer id', () => {
-    expect(receive(of(O, 1), of(P, 1), of(O, 3)).type).toBe('chunk');
+    expect(receive(frameOf(O, 1), frameOf(P, 1), frameOf(O, 3)).type).toBe('chunk');
     for (const wrong of [
-      [of(O, 3), of(O, 1)],
-      [of(O, 1), of(O, 2)],
-      [of(O, 1), of(P, 1), of(O, 1)],
+      [frameOf(O, 3), frameOf(O, 1)],
+      [frameOf(O, 1), frameOf(O, 2)],
+      [frameOf(O, 1), frameOf(P, 1), frameOf(O, 1)],
     ]) {
       expect(() => receive(...wrong)).toThrow('frames are out of order');
     }
@@ -230,8 +236,6 @@ describe('frames in one message', () => {
   });
 
   test('must be byte strings', () => {
-    expect(() => decodeMessage(packList([8, 1, 0, ['frame'], [], false, true, 0, 0n]))).toThrow(
-      'expected bytes',
-    );
+    expect(() => decodeMessage(packChunk(['frame']))).toThrow('expected bytes');
   });
 });

@@ -116,8 +116,8 @@ describe('pulling a delta', () => {
 
   test('closes the link and stores nothing when a frame belongs to another bucket', () => {
     const { subject, link, request } = startPull('a:1-3');
-    const other = Frame.of('other' as typeof BUCKET, [sealEntry(op('a', 3, 9, 'x'))]);
-    const step = subject.receive(link, chunk({ request, frames: [other], claims: vector('a:3-3') }));
+    const foreignFrame = Frame.of('other' as typeof BUCKET, [sealEntry(op('a', 3, 9, 'x'))]);
+    const step = subject.receive(link, chunk({ request, frames: [foreignFrame], claims: vector('a:3-3') }));
     expect(subject.closes).toEqual([link]);
     expect(step.persist?.puts ?? []).toEqual([]);
     expect(subject.covered).toBe('');
@@ -125,8 +125,8 @@ describe('pulling a delta', () => {
 
   test('closes the link and stores nothing more on a duplicate chunk', () => {
     const { subject, link, request } = startPull('a:1-3');
-    const one = chunk({ request, entries: [op('a', 3, 9, 'x')], claims: vector('a:3-3') });
-    subject.receive(link, one, one);
+    const repeated = chunk({ request, entries: [op('a', 3, 9, 'x')], claims: vector('a:3-3') });
+    subject.receive(link, repeated, repeated);
     expect(subject.closes).toEqual([link]);
     expect(subject.covered).toBe('a:3-3');
   });
@@ -319,7 +319,8 @@ describe('writes with future timestamps (rule "deferred writes")', () => {
 });
 
 function findLinkToA(subject: TestReplica): Link {
-  const link = [...subject.replica.core.links.values()].find((l) => l.hello?.peer === peerId('A'));
+  const links = [...subject.replica.core.links.values()];
+  const link = links.find((candidate) => candidate.hello?.peer === peerId('A'));
   if (!link) throw new Error('no link');
   return link;
 }

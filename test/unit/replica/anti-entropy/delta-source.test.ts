@@ -44,8 +44,12 @@ function createSource(...ops: ReturnType<typeof op>[]): { source: TestReplica; l
 }
 
 /** Formats a chunk's entries, `claims` vector and flags as one line. */
-const formatChunk = (c: Chunk): string =>
-  `${formatMessageDots([c]).join()} | ${formatVector(c.claims)}${c.exact ? ' exact' : ''}${c.last ? ' last' : ''}`;
+function formatChunk(chunk: Chunk): string {
+  let line = `${formatMessageDots([chunk]).join()} | ${formatVector(chunk.claims)}`;
+  if (chunk.exact) line += ' exact';
+  if (chunk.last) line += ' last';
+  return line;
+}
 
 function nextChunk(source: TestReplica, link: LinkId): string {
   source.handle({ kind: 'wake' });
@@ -54,7 +58,11 @@ function nextChunk(source: TestReplica, link: LinkId): string {
 
 function readRemainingChunks(source: TestReplica, link: LinkId): string[] {
   const lines: string[] = [];
-  for (let next = nextChunk(source, link); next !== ''; next = nextChunk(source, link)) lines.push(next);
+  let next = nextChunk(source, link);
+  while (next !== '') {
+    lines.push(next);
+    next = nextChunk(source, link);
+  }
   return lines;
 }
 
@@ -72,41 +80,44 @@ describe('serving a delta', () => {
   test("updates its copy of the requester's vector after each chunk, until it includes the whole delta", () => {
     const { source, link } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'), op('a', 3, 3, 'z'));
     const many = Array.from({ length: 2_000 }, (_, i) => String(i).padStart(21, 'x') as WriterId);
-    const remote = new VersionVector(many.map((one) => [one, [1, 1]] as const));
-    const known = (): VersionVector | undefined => source.replica.core.links.get(link)?.vectors.get(BUCKET);
+    const remote = new VersionVector(many.map((id) => [id, [1, 1]] as const));
+
     source.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, new VersionVector()]] });
     source.clear();
     source.receive(link, request({ vector: remote }));
-    expect(remote.within(known() ?? new VersionVector())).toBe(true);
+    expect(remote.within(source.getRemoteVector(link))).toBe(true);
     const merge = jest.spyOn(VersionVector.prototype, 'merge');
     for (const text of ['a3 | a:3-3', 'a2 | a:2-2']) {
       expect(nextChunk(source, link)).toBe(text);
-      expect(known()?.covers({ writerId: many[0] as WriterId, seq: 1 })).toBe(true);
+      expect(source.getRemoteVector(link).covers({ writerId: many[0] as WriterId, seq: 1 })).toBe(true);
     }
     // The source keeps a copy of the requester's version vector. After each chunk, it updates that copy only
     // for the writer of the chunk. The cost of a chunk must not grow with the total number of writers.
-    expect(Math.max(...merge.mock.calls.map(([more]) => more.size))).toBe(1);
+    const mergedSizes = merge.mock.calls.map(([more]) => more.size);
+    expect(Math.max(...mergedSizes)).toBe(1);
     merge.mockRestore();
-    expect(formatVector(known()?.minus(remote) ?? vector(''))).toBe('a:2-3');
+    const formatGained = (): string => formatVector(source.getRemoteVector(link).minus(remote));
+    expect(formatGained()).toBe('a:2-3');
     // An outdated vector arrives late.
     source.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, remote]] });
     expect(nextChunk(source, link)).toBe('a1 | a:1-1 last');
-    expect(formatVector(known()?.minus(remote) ?? vector(''))).toBe('a:1-3');
+    expect(formatGained()).toBe('a:1-3');
   });
 
   test('limits the size of the remote vector when repeated requests keep growing it', () => {
     const { source, link } = createSource(op('a', 1, 1, 'x'));
-    const known = (): VersionVector | undefined => source.replica.core.links.get(link)?.vectors.get(BUCKET);
+
     source.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, new VersionVector()]] });
+    // The bounds of the intervals 1-5, 7-11, 13-17 and so on.
     const gaps = Array.from({ length: 60_000 }, (_, i) => 3 * i + 1 + (i % 2));
     for (let i = 0; i < 5; i++) {
       const writerId = String(i).padStart(21, 'x') as WriterId;
       const remote = new VersionVector([[writerId, gaps]]);
       source.receive(link, request({ request: i, vector: remote }));
       source.handle({ kind: 'wake' });
-      expect(remote.within(known() ?? new VersionVector())).toBe(true);
+      expect(remote.within(source.getRemoteVector(link))).toBe(true);
     }
-    expect(known()?.intervalCount()).toBeLessThan(100_000);
+    expect(source.getRemoteVector(link).intervalCount()).toBeLessThan(100_000);
   });
 
   test('sends the newest write first, and claims a superseded write only after sending its successor', () => {
@@ -184,7 +195,9 @@ describe('serving a delta', () => {
     const { source, link } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'x', null));
     source.receive(link, request());
     source.handle({ kind: 'wake' });
-    expect(source.sent('chunk')[0]?.frames[0]?.entries[0]).toMatchObject({ key: 'x', seq: 2, value: null });
+    const [sent] = source.sent('chunk');
+    const frame = sent?.frames[0];
+    expect(frame?.entries[0]).toMatchObject({ key: 'x', seq: 2, value: null });
   });
 });
 
@@ -210,7 +223,7 @@ describe('first-write-wins buckets (rule "oldest first")', () => {
 
 describe('the GC watermark (rule "watermark check")', () => {
   const raiseWatermark = (source: TestReplica, text: string): void => {
-    for (const [o, set] of vector(text).entries()) source.bucket.gcWatermark.addAll(o, set);
+    for (const [writer, set] of vector(text).entries()) source.bucket.gcWatermark.addAll(writer, set);
   };
 
   test("responds with repairRequired when the requester's vector does not cover the watermark", () => {
@@ -265,7 +278,8 @@ describe('writes whose timestamps are too far in the future for the requester (r
     const settings = { deltaChunkBytes: 100, buckets: { default: { policy: 'fww' } } } as const;
     const source = new TestReplica(settings, storage);
     const other = source.connect('O');
-    source.receiveWrites(other, ...Array.from({ length: 30 }, (_, i) => op('a', i + 1, 50_000 + i, `k${i}`)));
+    const futureWrites = Array.from({ length: 30 }, (_, i) => op('a', i + 1, 50_000 + i, `k${i}`));
+    source.receiveWrites(other, ...futureWrites);
     const link = source.connect('A');
     source.clear();
     source.receive(link, request({ horizon: EPOCH }));

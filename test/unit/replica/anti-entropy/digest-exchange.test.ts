@@ -14,7 +14,7 @@ import {
   vector,
 } from '../builders.js';
 
-const vectors = (text: string, reply = false) =>
+const vectors = (text: string, { reply } = { reply: false }) =>
   ({ type: 'vectors', reply, buckets: [[BUCKET, vector(text)]] }) as const;
 const digest = (round: number, covered: string, entries: ReturnType<typeof op>[] = []) =>
   ({
@@ -42,7 +42,8 @@ describe('a new link', () => {
     subject.connect('A', { hello: { buckets: [buildDigest('a:1-1')] } });
     const [sent] = subject.sent('vectors');
     expect(sent?.reply).toBe(false);
-    expect(sent && formatVector(sent.buckets[0]?.[1] ?? vector(''))).toBe('m:1-1');
+    const sentVectors = sent?.buckets.map(([, covered]) => formatVector(covered));
+    expect(sentVectors?.[0]).toBe('m:1-1');
   });
 
   test('requests missing writes immediately', () => {
@@ -91,11 +92,11 @@ describe('writes that one neighbour withholds', () => {
 describe('an anti-entropy round', () => {
   test('ends with a `same` message if the peers have the same data', () => {
     const subject = new TestReplica();
-    const one = op('a', 1, 1, 'k');
+    const write = op('a', 1, 1, 'k');
     const link = subject.connect('A');
-    subject.receive(link, push(one));
+    subject.receive(link, push(write));
     subject.clear();
-    subject.receive(link, digest(7, 'a:1-1', [one]));
+    subject.receive(link, digest(7, 'a:1-1', [write]));
     expect(subject.sent('same')).toEqual([{ type: 'same', round: 7 }]);
     expect(subject.sent('vectors')).toEqual([]);
     expect(subject.replica.core.counters.divergences).toBe(0);
@@ -124,7 +125,7 @@ describe('an anti-entropy round', () => {
     subject.clear();
     subject.receive(link, digest(7, 'a:1-1'));
     expect(subject.sent('vectors').map(({ reply }) => reply)).toEqual([true]);
-    subject.receive(link, vectors('a:1-1', true));
+    subject.receive(link, vectors('a:1-1', { reply: true }));
     expect(subject.sent('vectors').map(({ reply }) => reply)).toEqual([false]);
   });
 
@@ -149,7 +150,7 @@ describe('an anti-entropy round', () => {
     const link = subject.connect('A');
     let rounds = 0;
     for (let seq = 1; seq <= 60; seq++) {
-      subject.receive(link, vectors(`a:1-${seq}`, true), push(op('a', seq, seq, 'k')));
+      subject.receive(link, vectors(`a:1-${seq}`, { reply: true }), push(op('a', seq, seq, 'k')));
       for (let i = 0; i < 10; i++) {
         subject.advance(100);
         rounds += subject.sent('digest').length;
@@ -210,16 +211,15 @@ describe('an anti-entropy round', () => {
     subject.advance(1100);
     const asked = subject.sent('digest').at(-1);
     subject.receive(link, { type: 'same', round: asked?.round ?? 0 });
-    const known = (): string =>
-      formatVector(subject.replica.core.links.get(link)?.vectors.get(BUCKET) ?? vector(''));
-    expect(known()).toBe('m:1-1');
+    const formatRemoteVector = (): string => formatVector(subject.getRemoteVector(link));
+    expect(formatRemoteVector()).toBe('m:1-1');
     subject.replica.core.links.get(link)?.vectors.clear();
     subject.receive(link, { type: 'same', round: 99 });
-    expect(known()).toBe('');
+    expect(formatRemoteVector()).toBe('');
     subject.write(['l', 'w']);
     subject.replica.core.links.get(link)?.vectors.clear();
     subject.receive(link, { type: 'same', round: asked?.round ?? 0 });
-    expect(known()).toBe('');
+    expect(formatRemoteVector()).toBe('');
   });
 
   test('sends a digest to the other neighbours soon after a delta brings new writes', () => {
@@ -320,7 +320,8 @@ describe('a requested comparison', () => {
     const link = subject.connect('A');
     subject.advance(0);
     const earlier = subject.sent('digest', link);
-    subject.receive(link, ...earlier.map((one) => ({ type: 'same', round: one.round }) as const));
+    const responses = earlier.map((sent) => ({ type: 'same', round: sent.round }) as const);
+    subject.receive(link, ...responses);
     subject.clear();
     subject.handle({ kind: 'compare', request: 5 });
     const round = subject.sent('digest', link)[0]?.round ?? -1;
@@ -338,7 +339,7 @@ describe('a requested comparison', () => {
 
   test('combines requests made in quick succession into one round, without delaying the earlier requests', () => {
     const { subject, link, round, isAnswered } = requestComparison();
-    const answered: number[] = [];
+
     for (let request = 100; request < 200; request++) subject.handle({ kind: 'compare', request });
     expect(subject.sent('digest', link)).toEqual([]);
     subject.advance(20);
@@ -346,7 +347,7 @@ describe('a requested comparison', () => {
     expect(more).toEqual([]);
     expect(isAnswered({ type: 'same', round })).toBe(true);
     const { replies } = subject.receive(link, { type: 'same', round: next?.round ?? 0 });
-    answered.push(...replies.map(({ request }) => request));
+    const answered = replies.map(({ request }) => request);
     expect(answered).toEqual(Array.from({ length: 100 }, (_, i) => 100 + i));
   });
 
@@ -364,7 +365,8 @@ describe('a requested comparison', () => {
     subject.handle({ kind: 'compare', request: 5 });
     expect(subject.sent('digest', link)).toHaveLength(1);
     const response = { type: 'vectors', reply: true, buckets: [] } as const;
-    expect(subject.receive(link, ...earlier.map(() => response)).replies).toEqual([]);
+    const earlierResponses = earlier.map(() => response);
+    expect(subject.receive(link, ...earlierResponses).replies).toEqual([]);
     expect(subject.receive(link, response).replies).toMatchObject([{ request: 5 }]);
   });
 
@@ -393,12 +395,13 @@ test('sends about half of the rounds to the neighbour that differed most recentl
     .split('')
     .map((letter) => subject.connect(letter, { hello: { buckets: [buildDigest('')] } }));
   subject.write(['k', 'v']);
-  const odd = links[3] as LinkId;
-  subject.receive(odd, vectors(''));
+  const differing = links[3] as LinkId;
+  subject.receive(differing, vectors(''));
   subject.clear();
   subject.advance(200_000);
-  const all = subject.sent('digest', odd).length / 200;
-  const others = subject.sent('digest').length / 200;
-  expect(all / (all + others)).toBeGreaterThan(0.4);
-  expect(others).toBeGreaterThan(0.2);
+  // `sent()` removes what it returns, so the second call counts only the other links.
+  const rateToDiffering = subject.sent('digest', differing).length / 200;
+  const rateToOthers = subject.sent('digest').length / 200;
+  expect(rateToDiffering / (rateToDiffering + rateToOthers)).toBeGreaterThan(0.4);
+  expect(rateToOthers).toBeGreaterThan(0.2);
 });

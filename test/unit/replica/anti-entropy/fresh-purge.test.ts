@@ -45,7 +45,8 @@ function serveRepair(subject: TestReplica, link: LinkId): void {
 function adoptWatermark(): TestReplica {
   const subject = new TestReplica();
   const link = subject.connect('A');
-  subject.receive(link, { type: 'repairRequired', request: offer(subject, link, CURRENT) });
+  const request = offer(subject, link, CURRENT);
+  subject.receive(link, { type: 'repairRequired', request });
   serveRepair(subject, link);
   subject.receive(link, { type: 'goodbye', code: 'LEAVING', reason: 'leaving' });
   subject.clear();

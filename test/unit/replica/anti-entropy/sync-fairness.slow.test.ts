@@ -150,7 +150,8 @@ describe('backing off from a neighbour', () => {
     const setPeer = (i: number): void => {
       link.hello = { ...buildHello('A'), peer: `peer ${i}` as ReturnType<typeof buildHello>['peer'] };
     };
-    for (let i = 0; i < 1025; i++) {
+    const rememberedPeers = 1024;
+    for (let i = 0; i <= rememberedPeers; i++) {
       setPeer(i);
       backoff.add(link, 0);
     }

@@ -18,7 +18,8 @@ const buildVectors = (rows: VersionVector): Vectors => ({
 
 /** Sends changed rows to the replica, as a patch of the last vector on the link. */
 function sendPatch(subject: TestReplica, link: LinkId, rows: VersionVector): void {
-  const base = subject.replica.core.links.get(link)?.patches.received.get(BUCKET) ?? vector('');
+  const state = subject.replica.core.links.get(link);
+  const base = state?.patches.received.get(BUCKET) ?? vector('');
   subject.receive(link, { ...buildVectors(rows), patches: [{ index: 0, base: base.hash(), removed: [] }] });
 }
 
@@ -84,14 +85,13 @@ describe('vector exchange in a replica', () => {
   test('replaces its estimate of the remote vector with the next received vector', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
-    const known = (): string =>
-      formatVector(subject.replica.core.links.get(link)?.vectors.get(BUCKET) ?? vector(''));
+    const formatRemoteVector = (): string => formatVector(subject.getRemoteVector(link));
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
     // The replica sends this write in a `push` message, but that message may be lost.
     subject.write(['k', 'v']);
-    expect(known()).toBe('a:1-1 m:1-1');
+    expect(formatRemoteVector()).toBe('a:1-1 m:1-1');
     sendPatch(subject, link, vector('b:1-1'));
-    expect(known()).toBe('a:1-1 b:1-1');
+    expect(formatRemoteVector()).toBe('a:1-1 b:1-1');
   });
 
   test('starts with a full vector on each link', () => {
@@ -138,26 +138,20 @@ describe('vector exchange in a replica', () => {
     const link = subject.connect('A');
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
     sendPatch(subject, link, buildManyRows(0));
-    const known = (): string =>
-      formatVector(
-        new VersionVector([
-          [
-            writerId('a'),
-            subject.replica.core.links.get(link)?.vectors.get(BUCKET)?.get(writerId('a')) ?? [],
-          ],
-        ]),
-      );
+
     let seq = 1;
-    const change = (): boolean => {
-      sendPatch(subject, link, vector(`a:1-${++seq}`));
-      return known() === `a:1-${seq}`;
+    const isNextPatchCompared = (): boolean => {
+      seq++;
+      sendPatch(subject, link, vector(`a:1-${seq}`));
+      const bounds = subject.getRemoteVector(link).get(writerId('a'));
+      return bounds.join('-') === `1-${seq}`;
     };
-    expect(change()).toBe(true);
-    const compared = Array.from({ length: 60 }, change);
+    expect(isNextPatchCompared()).toBe(true);
+    const compared = Array.from({ length: 60 }, isNextPatchCompared);
     expect(compared.filter((isSeen) => isSeen).length).toBeLessThan(55);
     subject.advance(1000);
     // The vector changes that arrived while the neighbour was rate-limited are not lost.
-    expect(change()).toBe(true);
+    expect(isNextPatchCompared()).toBe(true);
     expect(subject.closes).toEqual([]);
   });
 

@@ -74,7 +74,7 @@ describe('eager push', () => {
     const step = subject.receive(a, push(op('a', 1, 5, 'k', 'older')));
     expect(step.changes).toEqual([]);
     expect(subject.data).toEqual({ k: 'newer' });
-    expect(subject.covered).toBe('b:1-1 a:1-1'.split(' ').sort().join(' '));
+    expect(subject.covered).toBe('a:1-1 b:1-1');
     expect(subject.sent('push', b)).toHaveLength(1);
   });
 
@@ -83,8 +83,7 @@ describe('eager push', () => {
     subject.receive(a, push(op('a', 1, 1, 'x'), op('a', 2, 3_600_000, 'y')));
     expect(subject.covered).toBe('a:1-1');
     expect(subject.get('y')).toBeUndefined();
-    const known = getLink(subject, a).vectors.get(BUCKET);
-    expect(known && formatVector(known)).toBe('a:1-1');
+    expect(formatVector(subject.getRemoteVector(a))).toBe('a:1-1');
     expect(formatMessageDots(subject.sent('push', b))).toEqual(['a1']);
   });
 
@@ -114,14 +113,14 @@ describe('eager push', () => {
   test('rejects a push with over 1,000 siblings of one key, and applies nothing', () => {
     const buildSiblings = (count: number): ReturnType<typeof push> =>
       push(...Array.from({ length: count }, (_, i) => op('a', i + 1, i + 1, 'k')));
-    for (const [count, closes] of [
-      [1000, 0],
-      [1001, 1],
-    ] as const) {
+    for (const { count, closes, covered } of [
+      { count: 1000, closes: 0, covered: 'a:1-1000' },
+      { count: 1001, closes: 1, covered: '' },
+    ]) {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy: 'siblings' } } });
       subject.receive(subject.connect('A'), buildSiblings(count));
       expect(subject.closes.length).toEqual(closes);
-      expect(subject.covered).toEqual(closes === 1 ? '' : `a:1-${count}`);
+      expect(subject.covered).toEqual(covered);
     }
   });
 
@@ -157,7 +156,7 @@ describe('flow control', () => {
   test('stops pushing when the window is full, and sends a digest once the neighbour catches up', () => {
     const { subject, a, b } = createHub();
     const value = 'v'.repeat(32 * 2 ** 10);
-    const writes = 1 + PUSH_WINDOW_BYTES / 2 ** 15;
+    const writes = 1 + PUSH_WINDOW_BYTES / value.length;
     for (let i = 0; i < 2 * writes; i++) {
       subject.write([`k${i}`, value]);
       const { sent } = getLink(subject, b).flow;
@@ -195,8 +194,7 @@ describe('flow control', () => {
 test('adds pushed writes to the remote vector', () => {
   const { subject, a } = createHub();
   subject.write(['k', 'v']);
-  const known = getLink(subject, a).vectors.get(BUCKET);
-  expect(known && formatVector(known)).toBe('m:1-1');
+  expect(formatVector(subject.getRemoteVector(a))).toBe('m:1-1');
 });
 
 function getLink(subject: TestReplica, id: LinkId) {

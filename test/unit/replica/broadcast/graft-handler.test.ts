@@ -5,7 +5,7 @@ import { PUSH_WINDOW_BYTES } from '../../../../src/protocol/limits.js';
 import type { Graft } from '../../../../src/protocol/messages.js';
 import { BUCKET, formatMessageDots, op, writerId, TestReplica, vector } from '../builders.js';
 
-const graft = (rows: string, eager = true): Graft => ({
+const graft = (rows: string, { eager } = { eager: true }): Graft => ({
   type: 'graft',
   buckets: [[BUCKET, vector(rows)]],
   eager,
@@ -52,13 +52,13 @@ describe('handling a graft', () => {
   });
 
   test('adds the link back to the broadcast tree only if the graft is eager', () => {
-    for (const [eager, pushes] of [
-      [true, 1],
-      [false, 0],
-    ] as const) {
+    for (const { eager, pushes } of [
+      { eager: true, pushes: 1 },
+      { eager: false, pushes: 0 },
+    ]) {
       const { subject, a, b } = createWithFiveWrites();
       subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
-      subject.receive(b, graft('a:2-2', eager));
+      subject.receive(b, graft('a:2-2', { eager }));
       subject.advance(1);
       subject.clear();
       subject.receiveWrites(a, op('a', 5, 5, 'w'));
@@ -84,7 +84,7 @@ describe('handling a graft', () => {
     subject.clear();
     subject.receive(b, graft('a:1-200'));
     subject.advance(1);
-    const bytes = subject.sent('push', b).reduce((sum, one) => sum + encodeMessage(one).length, 0);
+    const bytes = subject.sent('push', b).reduce((sum, message) => sum + encodeMessage(message).length, 0);
     expect(bytes).toBeGreaterThan(PUSH_WINDOW_BYTES / 2);
     expect(bytes).toBeLessThan(PUSH_WINDOW_BYTES + 100_000);
   });
@@ -101,7 +101,7 @@ describe('handling a graft', () => {
     const before = subject.replica.core.counters.bytesSent;
     const { flow } = subject.replica.core.links.get(b) as { flow: { sent: number } };
     for (let i = 0; i < 10; i++) {
-      subject.receive(b, graft('a:1-100', false), { type: 'ack', bytes: flow.sent });
+      subject.receive(b, graft('a:1-100', { eager: false }), { type: 'ack', bytes: flow.sent });
       for (let n = 0; n < 100; n++) {
         subject.handle({ kind: 'wake' });
         subject.receive(b, { type: 'ack', bytes: flow.sent });
@@ -114,13 +114,8 @@ describe('handling a graft', () => {
     const { subject, b } = createWithFiveWrites();
     const before = subject.replica.core.counters.bytesSent;
     const scattered = Array.from({ length: 128 }, (_, i) => `${2 * i + 1}-${2 * i + 1}`).join(',');
-    const expensive = graft(
-      'abcdefgh'
-        .split('')
-        .map((letter) => `${letter}:${scattered}`)
-        .join(' '),
-      false,
-    );
+    const rows = Array.from('abcdefgh', (letter) => `${letter}:${scattered}`);
+    const expensive = graft(rows.join(' '), { eager: false });
     for (let i = 0; i < 500 && subject.closes.length === 0; i++) subject.receive(b, expensive);
     expect(subject.closes).toEqual([b]);
     expect(subject.replica.core.counters.bytesSent - before).toBeLessThan(100_000);

@@ -4,7 +4,7 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import type { Graft, Have } from '../../../../src/protocol/messages.js';
 import { BUCKET, op, writerId, push, formatVector, TestReplica, vector } from '../builders.js';
 
-const have = (rows: string, onRequest = false): Have => ({
+const have = (rows: string, { onRequest } = { onRequest: false }): Have => ({
   type: 'have',
   buckets: [[BUCKET, vector(rows)]],
   onRequest,
@@ -93,7 +93,7 @@ describe('requesting announced writes', () => {
 
   test('requests a large write immediately from one neighbour, and keeps the link lazy', () => {
     const { subject, a, b } = createHub();
-    for (const link of [b, a]) subject.receive(link, have('a:1-1', true));
+    for (const link of [b, a]) subject.receive(link, have('a:1-1', { onRequest: true }));
     subject.advance(4000);
     expect(subject.sent('graft')).toMatchObject([{ eager: false }]);
     subject.advance(3000);
@@ -102,31 +102,28 @@ describe('requesting announced writes', () => {
 
   test('requests a large write again every few seconds with a lazy graft, even if small writes are missing too', () => {
     const { subject, a, b, c } = createHub();
-    for (const link of [a, b, c]) subject.receive(link, have('a:1-1', true));
+    for (const link of [a, b, c]) subject.receive(link, have('a:1-1', { onRequest: true }));
     subject.receive(b, have('a:1-2'));
-    const requests: string[] = [];
+    const lazyRequests: string[] = [];
     for (let i = 0; i < 160; i++) {
       subject.advance(100);
       for (const { buckets, eager } of subject.sent('graft')) {
-        requests.push(...buckets.map(([, rows]) => `${Math.floor(i / 10)} ${formatVector(rows)} ${eager}`));
+        if (eager) continue;
+        const second = Math.floor(i / 10);
+        for (const [, rows] of buckets) lazyRequests.push(`${formatVector(rows)} at ${second} s`);
       }
     }
     // Neighbour B announced the large write twice. The second announcement must not cause extra requests.
-    expect(requests.filter((line) => line.includes('false'))).toEqual([
-      '0 a:1-1 false',
-      '5 a:1-1 false',
-      '10 a:1-1 false',
-    ]);
+    expect(lazyRequests).toEqual(['a:1-1 at 0 s', 'a:1-1 at 5 s', 'a:1-1 at 10 s']);
   });
 
   test('still requests from one neighbour while another floods it with announcements', () => {
     const { subject, a, b } = createHub();
     const letters = 'bcdefghijklmnopqrstuvwxyz'.split('');
     for (let round = 0; round < 200; round++) {
-      const rows = letters.map((letter, i) => [
-        `${letter}${letters[round % 25] ?? ''}${i}`.padEnd(21, `${round}`),
-        [1, 1],
-      ]);
+      const roundLetter = letters[round % letters.length] ?? '';
+      const madeUpIds = letters.map((letter, i) => `${letter}${roundLetter}${i}`.padEnd(21, `${round}`));
+      const rows = madeUpIds.map((id) => [id, [1, 1]]);
       subject.receive(a, {
         type: 'have',
         buckets: [[BUCKET, new VersionVector(rows as never)]],
@@ -135,7 +132,7 @@ describe('requesting announced writes', () => {
       });
     }
     subject.clear();
-    subject.receive(b, have('a:1-1', true));
+    subject.receive(b, have('a:1-1', { onRequest: true }));
     subject.advance(1);
     expect(formatGrafts(subject.sent('graft', b))).toEqual(['a:1-1']);
   });
@@ -151,11 +148,11 @@ describe('requesting announced writes', () => {
         lossTimeoutMs: 10,
       };
     };
-    const known = (): number => subject.replica.core.links.get(a)?.vectors.get(BUCKET)?.intervalCount() ?? 0;
+
     for (let i = 0; i < 20; i++) {
       subject.receive(a, buildSparseHave(10_000 * i + 1, 2_000));
       subject.advance(200);
-      expect(known()).toBeLessThan(20_000);
+      expect(subject.getRemoteVector(a).intervalCount()).toBeLessThan(20_000);
     }
     expect(subject.sent('graft')).toEqual([]);
     expect(subject.closes).toEqual([]);
@@ -167,10 +164,10 @@ describe('requesting announced writes', () => {
     'requests from the next announcer when the first never delivers (large: %s)',
     (isLarge) => {
       const { subject, a, b } = createHub();
-      subject.receive(a, have('a:1-200', isLarge));
+      subject.receive(a, have('a:1-200', { onRequest: isLarge }));
       subject.advance(1_100);
       subject.clear();
-      subject.receive(b, have('a:7-7', isLarge));
+      subject.receive(b, have('a:7-7', { onRequest: isLarge }));
       subject.advance(200);
       expect(formatGrafts(subject.sent('graft', b))).toEqual(['a:7-7']);
     },
@@ -184,14 +181,16 @@ describe('requesting announced writes', () => {
     subject.advance(500);
     subject.receive(b, have('a:7-7 b:8-8'));
     subject.advance(1_000);
-    expect(formatGrafts(subject.sent('graft', b)).join(' ')).toMatch(/^(?=.*a:7-7)(?=.*b:8-8)/);
+    const requested = formatGrafts(subject.sent('graft', b)).join(' ');
+    expect(requested).toContain('a:7-7');
+    expect(requested).toContain('b:8-8');
   });
 
   test('requests a large write while another write of the same writer id is in flight', () => {
     const { subject, a } = createHub();
-    subject.receive(a, have('a:1-1', true));
+    subject.receive(a, have('a:1-1', { onRequest: true }));
     subject.advance(0);
-    subject.receive(a, have('a:2-2', true));
+    subject.receive(a, have('a:2-2', { onRequest: true }));
     subject.advance(0);
     expect(formatGrafts(subject.sent('graft', a))).toEqual(['a:1-1', 'a:2-2']);
   });
@@ -207,16 +206,9 @@ describe('requesting announced writes', () => {
   test('closes the link on a flood of announcements', () => {
     const { subject, a } = createHub();
     const rows = Array.from({ length: 2000 }, (_, i) => 2 * i + 1);
-    const endless: Have = {
-      type: 'have',
-      buckets: [[BUCKET, vector('')]],
-      onRequest: false,
-      lossTimeoutMs: 10,
-    };
-    endless.buckets[0]?.[1].addAll(
-      writerId('z'),
-      rows.flatMap((n) => [n, n]),
-    );
+    const intervals = rows.flatMap((n) => [n, n]);
+    const sparse = new VersionVector([[writerId('z'), intervals]]);
+    const endless: Have = { ...have(''), buckets: [[BUCKET, sparse]] };
     for (let i = 0; i < 200; i++) subject.receive(a, endless);
     expect(subject.closes).toEqual([a]);
     expect(subject.logEvents).toContain('link-refused');

@@ -53,12 +53,16 @@ describe('announcing writes on lazy links', () => {
     });
     expect(rounds.flat().filter((text) => text !== '')).toEqual(['a:1-5', 'a:1-5']);
     expect(rounds.map(([toA]) => toA)).toEqual(['', '', '']);
-    expect(rounds.every((texts) => texts.filter((text) => text !== '').length <= 1)).toBe(true);
+    for (const texts of rounds) {
+      const announced = texts.filter((text) => text !== '');
+      expect(announced.length).toBeLessThanOrEqual(1);
+    }
   });
 
   test('in a large mesh, announces only to the next few peers in id order, to spread the load evenly', () => {
     const subject = new TestReplica({ activeViewSize: 4, links: 8 });
-    const links = new Map('A B C D N O P'.split(' ').map((letter) => [letter, subject.connect(letter)]));
+    const letters = 'A B C D N O P'.split(' ');
+    const links = new Map(letters.map((letter) => [letter, subject.connect(letter)]));
     subject.bucket.vector.add(writerId('x'), 99, 99);
     for (const link of links.values()) subject.receive(link, { type: 'prune', writerIds: [writerId('x')] });
     subject.advance(60);
@@ -186,12 +190,12 @@ test('announces a large write once to each neighbour, including lazy ones', () =
   subject.receive(a, push(op('a', 1, 1, 'x', 'x'.repeat(EAGER_VALUE_BYTES))));
   subject.write(['large', 'x'.repeat(EAGER_VALUE_BYTES)]);
   subject.advance(1000);
-  const flags = (link: LinkId): string[] =>
+  const takeAnnouncements = (link: LinkId): string[] =>
     subject
       .sent('have', link)
       .flatMap(({ buckets, onRequest }) => buckets.map(([, rows]) => `${formatVector(rows)} ${onRequest}`));
-  expect(flags(a)).toEqual(['m:1-1 true']);
-  for (const link of [b, c]) expect(flags(link)).toEqual(['a:1-1 true', 'm:1-1 true']);
+  expect(takeAnnouncements(a)).toEqual(['m:1-1 true']);
+  for (const link of [b, c]) expect(takeAnnouncements(link)).toEqual(['a:1-1 true', 'm:1-1 true']);
 });
 
 test('does not announce a write to a neighbour that sent a duplicate of it', () => {
@@ -199,7 +203,7 @@ test('does not announce a write to a neighbour that sent a duplicate of it', () 
   const message = push(op('x', 1, 1, 'x'));
   subject.bucket.vector.add(writerId('x'), 99, 99);
   for (const link of [b, c]) {
-    subject.receive(link, { type: 'prune', writerIds: [op('x', 1, 1, 'x').writerId] });
+    subject.receive(link, { type: 'prune', writerIds: [writerId('x')] });
   }
   subject.receive(a, message);
   subject.receive(b, message);

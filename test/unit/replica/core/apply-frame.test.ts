@@ -8,6 +8,7 @@ import type { Cell } from '../../../../src/model/cell.js';
 import type { Entry, UnsealedEntry } from '../../../../src/model/entry.js';
 import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.js';
 import { toVersionRef } from '../../../../src/model/renewals-and-invalidations.js';
+import { stampMillis } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
@@ -23,19 +24,26 @@ const describeEntry = ({ key, writerId, seq, stamp, value, check, meta }: Entry)
   JSON.stringify([key, writerId, seq, `${stamp}`, value, check, meta]);
 const describeCell = (cell: Cell): string[] => cell.map(describeEntry);
 
+function describeOutcome(outcome: NonNullable<Effects['writeOutcomes']>[number]): unknown {
+  if (outcome instanceof Error) return outcome.code;
+  return outcome.map(({ found, entry, cell }) => ({
+    found,
+    entry: entry && describeEntry(entry),
+    cell: describeCell(cell),
+  }));
+}
+
 function describeEffects({ persist, changes, writeOutcomes = [], sends }: Effects): unknown {
   return {
     puts: persist?.puts.map(({ before, after }) => [describeCell(before), describeCell(after)]),
     vectors: persist?.vectors,
-    changes: listChanges(changes).map(({ entry, before, cell, from }) => [
-      [[entry], before, cell].map(describeCell),
+    changes: listChanges(changes).map(({ entry, before, cell, from }) => ({
+      entry: describeEntry(entry),
+      before: describeCell(before),
+      cell: describeCell(cell),
       from,
-    ]),
-    outcomes: writeOutcomes.map((outcome) =>
-      outcome instanceof Error
-        ? outcome.code
-        : outcome.map(({ found, entry, cell }) => [found, entry && describeEntry(entry), describeCell(cell)]),
-    ),
+    })),
+    outcomes: writeOutcomes.map(describeOutcome),
     sends: sends.length > 0,
   };
 }
@@ -77,17 +85,16 @@ type RemoteFrame = typeof remoteFrame extends fc.Arbitrary<infer T> ? T : never;
 function buildWrites(policy: PolicyName, { writer, writes }: RemoteFrame, all: UnsealedEntry[]) {
   return writes.map((write) => {
     const previous = all.findLast(({ writerId }) => writerId.startsWith(writer));
-    const at = Number((previous?.stamp ?? 0n) >> 16n) - (previous ? EPOCH : 0) + write.delay;
-    const other = write.refersTo === null ? undefined : all[write.refersTo % all.length];
-    const meta = {
-      ...(write.expiresAt && write.value && { expiresAt: write.expiresAt }),
-      ...(other && policy === 'lww' && { amends: toVersionRef(other) }),
-    };
-    const entry = {
-      ...op(writer, (previous?.seq ?? 0) + 1, at, other?.key ?? write.key, write.value),
-      ...(Object.keys(meta).length > 0 && { meta }),
-      ...(other && policy !== 'lww' && { context: VersionVector.fromDots([other]) }),
-    };
+    const previousAt = previous ? stampMillis(previous.stamp) - EPOCH : 0;
+    const seq = (previous?.seq ?? 0) + 1;
+    const earlier = write.refersTo === null ? undefined : all[write.refersTo % all.length];
+    let entry = op(writer, seq, previousAt + write.delay, earlier?.key ?? write.key, write.value);
+    if (write.expiresAt && write.value) entry = { ...entry, meta: { expiresAt: write.expiresAt } };
+    if (earlier && policy === 'lww') {
+      entry = { ...entry, meta: { ...entry.meta, amends: toVersionRef(earlier) } };
+    } else if (earlier) {
+      entry = { ...entry, context: VersionVector.fromDots([earlier]) };
+    }
     all.push(entry);
     return entry;
   });
@@ -101,11 +108,10 @@ describe('a received frame', () => {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy } } });
       const link = subject.connect('A');
       const all: UnsealedEntry[] = [];
-      const effects = turns.map((frames) =>
-        describeEffects(
-          subject.receive(link, ...frames.map((one) => push(...buildWrites(policy, one, all)))),
-        ),
-      );
+      const effects = turns.map((frames) => {
+        const pushes = frames.map((frame) => push(...buildWrites(policy, frame, all)));
+        return describeEffects(subject.receive(link, ...pushes));
+      });
       expect(subject.closes).toEqual([]);
       expect(subject.logEvents.includes('component-error')).toBe(false);
       return [effects, describeState(subject)];
@@ -116,7 +122,7 @@ describe('a received frame', () => {
         const spy = jest
           .spyOn(Turn.prototype, 'applyFrame')
           .mockImplementation((_bucket, frame, applyEntry) =>
-            frame.entries.forEach((one) => applyEntry?.(one)),
+            frame.entries.forEach((write) => applyEntry?.(write)),
           );
         const byWrite = run(turns);
         spy.mockRestore();
@@ -172,7 +178,7 @@ describe('blind local writes', () => {
   test('have the same effects as writes that the policy prepares', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 4 }), (steps) => {
-        const run = (hasBlindWrites: boolean): unknown => {
+        const run = ({ hasBlindWrites }: { hasBlindWrites: boolean }): unknown => {
           const subject = new TestReplica();
           Object.assign(subject.bucket, { policy: { ...subject.bucket.policy, hasBlindWrites } });
           const link = subject.connect('A');
@@ -180,13 +186,13 @@ describe('blind local writes', () => {
           const effects = steps.map(({ remote, ops, skew }) => {
             subject.skew = skew;
             if (remote) subject.receive(link, push(...buildWrites('lww', remote, all)));
-            const writes = ops.map((one) => ({ bucket: BUCKET, ops: [one] }));
+            const writes = ops.map((write) => ({ bucket: BUCKET, ops: [write] }));
             return describeEffects(subject.handle({ kind: 'writes', writes }));
           });
           const pushed = subject.sent('push').flatMap(({ frame }) => describeCell(frame.entries));
           return [effects, pushed, describeState(subject)];
         };
-        expect(run(true)).toEqual(run(false));
+        expect(run({ hasBlindWrites: true })).toEqual(run({ hasBlindWrites: false }));
       }),
       { numRuns: scaleRuns(200), examples: [[twiceAfterClockJump]] },
     );

@@ -23,12 +23,12 @@ const broken = (): never => {
 
 /** Checks that the replica still sends local writes and accepts remote writes. */
 function expectReplicating(subject: TestReplica): void {
-  const other = subject.connect('B');
+  const neighbour = subject.connect('B');
   subject.clear();
   expect(subject.write(['here', 'x'])).toMatchObject([{ found: false }]);
   subject.advance(100);
-  expect(subject.sent('push', other)).toHaveLength(1);
-  subject.receive(other, push(op('b', 1, 1, 'there')));
+  expect(subject.sent('push', neighbour)).toHaveLength(1);
+  subject.receive(neighbour, push(op('b', 1, 1, 'there')));
   expect(subject.covered).toContain('b:1-1');
 }
 
@@ -84,14 +84,14 @@ describe('an exception in a component', () => {
 
   test('in a conditional write fails only that write', () => {
     const subject = new TestReplica();
-    const other = subject.connect('A');
+    const neighbour = subject.connect('A');
     subject.clear();
     const admit = jest.spyOn(subject.bucket.policy, 'admit').mockImplementationOnce(broken);
     const writes = [{ bucket: BUCKET, ops: [{ key: 'one', value: '1', ifVersion: null }] }];
     expect(subject.handle({ kind: 'writes', writes }).writeOutcomes).toMatchObject([{ code: 'INTERNAL' }]);
     expect(admit).toHaveBeenCalledTimes(1);
     expect(subject.write(['two', 'x'])).toMatchObject([{ found: false }]);
-    expect(formatMessageDots(subject.sent('push', other))).toEqual(['m2']);
+    expect(formatMessageDots(subject.sent('push', neighbour))).toEqual(['m2']);
   });
 
   test('in an event listener does not affect the other listeners', () => {
@@ -106,7 +106,8 @@ describe('an exception in a component', () => {
       createListener('third'),
     ]);
     const logEvents: string[] = [];
-    host.emit({ log: (_level: string, event: string) => logEvents.push(event) } as never, {
+    const turn = { log: (_level: string, event: string) => logEvents.push(event) };
+    host.emit(turn as never, {
       kind: 'mayFetch',
     });
     expect(notified).toEqual(['first', 'third']);

@@ -15,7 +15,8 @@ describe('HybridClock', () => {
         let last = STAMP_ZERO;
         for (const wall of walls) {
           const next = clock.next(wall, undefined);
-          expect(next > last && next >= createStamp(wall)).toBe(true);
+          expect(next).toBeGreaterThan(last);
+          expect(next).toBeGreaterThanOrEqual(createStamp(wall));
           last = next;
         }
       }),
@@ -40,10 +41,10 @@ describe('HybridClock', () => {
   test('treats a timestamp beyond the drift limit as in the future', () => {
     const clock = new HybridClock(STAMP_ZERO, DRIFT);
     expect(clock.isBeyondHorizon(createStamp(1000 + DRIFT, 0xffff), 1000)).toBe(false);
-    expect(clock.isBeyondHorizon(createStamp(1001 + DRIFT), 1000)).toBe(true);
-    expect(
-      clock.isBeyondHorizon(createStamp(1001 + DRIFT), clock.dueAt(stampMillis(createStamp(1001 + DRIFT)))),
-    ).toBe(false);
+    const future = createStamp(1001 + DRIFT);
+    expect(clock.isBeyondHorizon(future, 1000)).toBe(true);
+    const dueAt = clock.dueAt(stampMillis(future));
+    expect(clock.isBeyondHorizon(future, dueAt)).toBe(false);
   });
 
   test('reports that it ran ahead when its own last timestamp is in the future', () => {
@@ -77,7 +78,8 @@ describe('computeMedianOffset', () => {
       fc.property(fc.array(offset, { minLength: 1, maxLength: 9 }), (neighbours) => {
         const own = computeMedianOffset(neighbours);
         if (own === 0) return;
-        const asFar = neighbours.filter((n) => (own > 0 ? n >= own : n <= own)).length;
+        const isAtLeastAsFar = (reported: number) => (own > 0 ? reported >= own : reported <= own);
+        const asFar = neighbours.filter(isAtLeastAsFar).length;
         expect(asFar).toBeGreaterThanOrEqual(neighbours.length / 2);
       }),
     );

@@ -6,6 +6,8 @@ import type { StoreBatch } from '../../../../src/replica/state/store-interface.j
 import { Turn } from '../../../../src/replica/core/turn.js';
 import { EPOCH, buildFrame, op, writerId, TestReplica } from '../builders.js';
 
+const formatDot = (entry: Entry): string => `${entry.writerId.charAt(0)}${entry.seq}`;
+
 interface TurnAction {
   readonly via: string;
   readonly writes: readonly [key: string, at: number][];
@@ -25,7 +27,7 @@ const turnAction: fc.Arbitrary<TurnAction> = fc.record({
  */
 const applyEntries = (entries: Iterable<Entry>, before: ReadonlyMap<string, string>): Map<string, string> => {
   const after = new Map(before);
-  for (const { key, writerId: from, seq } of entries) after.set(key, `${from[0] as string}${seq}`);
+  for (const entry of entries) after.set(entry.key, formatDot(entry));
   return after;
 };
 
@@ -33,7 +35,7 @@ const applyPuts = ({ puts }: StoreBatch, before: ReadonlyMap<string, string>): M
   const after = new Map(before);
   for (const { key, after: cell } of puts) {
     if (cell.length === 0) after.delete(key);
-    else after.set(key, cell.map((e) => `${e.writerId[0] as string}${e.seq}`).join('+'));
+    else after.set(key, cell.map(formatDot).join('+'));
   }
   return after;
 };
@@ -48,12 +50,13 @@ describe('the store batch of a turn', () => {
       for (const actions of turns) {
         const turn = new Turn({ mono: 0, wall: EPOCH }, subject.storage, subject.replica.core.counters);
         for (const { via, writes } of actions) {
-          const ops = writes.map(([key, at]) => op('a', ++seq, at, key));
-          for (const one of ops) {
+          const ops = writes.map(([key, at], i) => op('a', seq + i + 1, at, key));
+          seq += ops.length;
+          for (const write of ops) {
             if (via !== 'out') {
-              turn.apply(subject.bucket, sealEntry(one));
+              turn.apply(subject.bucket, sealEntry(write));
             } else {
-              for (const old of turn.get(subject.bucket, one.key)) turn.remove(subject.bucket, old);
+              for (const old of turn.get(subject.bucket, write.key)) turn.remove(subject.bucket, old);
             }
           }
           if (via === 'frame') turn.keepFrame(buildFrame(...ops));

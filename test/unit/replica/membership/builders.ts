@@ -1,5 +1,5 @@
 import type { LinkId } from '../../../../src/model/base/ids.js';
-import { createStamp } from '../../../../src/model/timestamp.js';
+import { createStamp, stampMillis } from '../../../../src/model/timestamp.js';
 import {
   isDown,
   isEvicted,
@@ -37,7 +37,7 @@ export const down = (record: MemberRecord): MemberRecord => ({ ...record, downUp
 /**
  * Builds a `roster` message. A full roster lists all members, and `full: false` lists only changed members.
  */
-export const buildRoster = (records: Iterable<MemberRecord>, full = true): RosterMessage => ({
+export const buildRoster = (records: Iterable<MemberRecord>, { full } = { full: true }): RosterMessage => ({
   type: 'roster',
   full,
   members: [...records].map(toMemberVersion),
@@ -56,8 +56,10 @@ export const formatMembers = (subject: TestReplica): string =>
   [...subject.replica.members.all()]
     .map((record) => {
       const { name, number } = record;
-      const seconds = Number(((number >> 16n) - BigInt(EPOCH)) / 1000n);
-      return `${name}@${seconds}${isEvicted(record) ? '!' : ''}${isDown(record) ? '?' : ''}`;
+      const seconds = Math.trunc((stampMillis(number) - EPOCH) / 1000);
+      const evictedMark = isEvicted(record) ? '!' : '';
+      const downMark = isDown(record) ? '?' : '';
+      return `${name}@${seconds}${evictedMark}${downMark}`;
     })
     .sort()
     .join(' ');

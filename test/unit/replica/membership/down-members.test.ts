@@ -14,13 +14,13 @@ const PATIENT = { pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] } as const;
  * Marks member `letter` as down, as the failure detector would. Returns the number of messages sent on each
  * link.
  */
-function markDown(subject: TestReplica, letter: string, links: readonly LinkId[] = []): string[] {
+function markDown(subject: TestReplica, letter: string, links: readonly LinkId[] = []): number[] {
   const { replica, storage, now } = subject;
   const turn = new Turn({ mono: now, wall: EPOCH + now }, storage, replica.core.counters);
   replica.members.markDown(turn, peerId(letter));
   const { sends, persist } = turn.finish(0, undefined);
   if (persist) storage.commit(persist);
-  return links.map((link) => `${sends.filter((sent) => sent.link === link).length}`);
+  return links.map((link) => sends.filter((sent) => sent.link === link).length);
 }
 
 /** Returns this replica's store as the next process would open it. */
@@ -36,16 +36,17 @@ describe('marking a member down', () => {
     const links = [subject.connect('A'), subject.connect('B')];
     receiveMembers(subject, links[0] as LinkId, member('C', 5000, 'a:1-3'));
     expect(subject.replica.members.isDown(peerId('C'))).toBe(false);
-    expect(markDown(subject, 'C', links)).toEqual(['1', '1']);
+    expect(markDown(subject, 'C', links)).toEqual([1, 1]);
     expect(formatMembers(subject)).toBe('C@5?');
     expect(subject.replica.members.isDown(peerId('C'))).toBe(true);
     const announced = [...subject.replica.members.listAnnouncedVectors(BUCKET)].map(([, covered]) =>
       formatVector(covered),
     );
     expect(announced).toEqual(['a:1-3']);
-    expect(formatMembers(new TestReplica({}, reopened(subject)))).toBe('C@5?');
+    const restarted = new TestReplica({}, reopened(subject));
+    expect(formatMembers(restarted)).toBe('C@5?');
     // Nothing is sent for a member that is already down (C), a non-member (D) or this peer itself (M).
-    for (const letter of ['C', 'D', 'M']) expect(markDown(subject, letter, links)).toEqual(['0', '0']);
+    for (const letter of ['C', 'D', 'M']) expect(markDown(subject, letter, links)).toEqual([0, 0]);
     receiveMembers(subject, links[0] as LinkId, member('C', 6000));
     expect(formatMembers(subject)).toBe('C@6');
     expect(subject.logEvents.slice(-1)).toEqual(['member-up']);
@@ -57,7 +58,7 @@ describe('marking a member down', () => {
     const markedLink = subject.connect('C');
     receiveMembers(subject, link);
     receiveMembers(subject, markedLink, member('C', 5000));
-    subject.receive(link, buildRoster([down(member('C', 5000))], false));
+    subject.receive(link, buildRoster([down(member('C', 5000))], { full: false }));
     subject.advance(600);
     subject.clear();
     subject.receive(markedLink, buildRoster([member('C', 5000)]));
@@ -70,7 +71,7 @@ test('a down mark does not postpone the eviction of a silent member', () => {
   const link = subject.connect('A');
   receiveMembers(subject, link, member('C', 1000));
   subject.advance(60_000);
-  subject.receive(link, buildRoster([down(member('C', 1000))], false));
+  subject.receive(link, buildRoster([down(member('C', 1000))], { full: false }));
   expect(formatMembers(subject)).toBe('C@1?');
   subject.advance(40_000);
   expect(formatMembers(subject)).toBe('C@1!?');
@@ -82,7 +83,7 @@ describe('a peer that is marked down', () => {
     const link = subject.connect('A');
     subject.advance(3000);
     subject.clear();
-    subject.receive(link, buildRoster([down(own(subject))], false));
+    subject.receive(link, buildRoster([down(own(subject))], { full: false }));
     expect(formatMembers(subject)).toBe('subject@0?');
     subject.advance(0);
     expect(formatMembers(subject)).toBe('subject@3');
@@ -91,7 +92,7 @@ describe('a peer that is marked down', () => {
       const begin: number = subject.now;
       const times: number[] = [];
       while (subject.now < begin + 20_000) {
-        subject.receive(link, buildRoster([down(own(subject))], false));
+        subject.receive(link, buildRoster([down(own(subject))], { full: false }));
         subject.advance(50);
         if (announcements(subject, link).length > 0) times.push((subject.now - begin) / 1000);
       }
@@ -108,9 +109,10 @@ describe('a peer that is marked down', () => {
     subject.advance(3000);
     const ahead = createStamp(EPOCH + 40_000);
     const { number } = own(subject);
-    subject.receive(link, buildRoster([{ ...own(subject), downUpTo: (ahead << 1n) as Stamp }], false));
+    const farFuture = (ahead * 2n) as Stamp;
+    subject.receive(link, buildRoster([{ ...own(subject), downUpTo: farFuture }], { full: false }));
     expect(formatMembers(subject)).toBe('subject@0');
-    subject.receive(link, buildRoster([{ ...own(subject), downUpTo: ahead }], false));
+    subject.receive(link, buildRoster([{ ...own(subject), downUpTo: ahead }], { full: false }));
     expect(own(subject).downUpTo).toBe(number);
     subject.advance(0);
     expect(formatMembers(subject)).toBe('subject@3');
@@ -118,6 +120,9 @@ describe('a peer that is marked down', () => {
 });
 
 describe('floods of down and eviction marks', () => {
+  /** Alternates between the two messages that can carry a mark. */
+  const buildNthMessage = (n: number, record: MemberRecord): PeerMessage =>
+    n % 2 === 0 ? buildRoster([record], { full: false }) : { type: 'members', records: [record] };
   const countStored = (subject: TestReplica, link: LinkId, message: PeerMessage): number =>
     subject.receive(link, message).persist?.members.length ?? 0;
   /** Builds a record of member C whose eviction timestamp is `at` ms after `EPOCH`. */
@@ -132,12 +137,7 @@ describe('floods of down and eviction marks', () => {
     receiveMembers(subject, link, member('C', 5000));
     const rows = Array.from({ length: 20 }, (_, i) => {
       const received = { ...member('C', 0), downUpTo: createStamp(EPOCH + 6000 + i) };
-      const isRoster = i % 2 === 0;
-      return countStored(
-        subject,
-        link,
-        isRoster ? buildRoster([received], false) : { type: 'members', records: [received] },
-      );
+      return countStored(subject, link, buildNthMessage(i, received));
     });
     // Only the first message changes the store, because the replica limits `downUpTo` to the announcement
     // number of the member's latest record.
@@ -152,18 +152,16 @@ describe('floods of down and eviction marks', () => {
     let rows = 0;
     for (let i = 0; i < 1100; i++) {
       const received = evictedUpTo(i + 1);
-      const isRoster = i % 2 === 0;
-      rows += countStored(
-        subject,
-        link,
-        isRoster ? buildRoster([received], false) : { type: 'members', records: [received] },
-      );
+      rows += countStored(subject, link, buildNthMessage(i, received));
     }
     expect(rows).toBe(1024);
     subject.advance(1000);
-    expect(countStored(subject, link, buildRoster([evictedUpTo(2000)], false))).toBe(1);
+    const laterRoster = buildRoster([evictedUpTo(2000)], { full: false });
+    expect(countStored(subject, link, laterRoster)).toBe(1);
     // The rate limit does not affect other neighbours.
-    expect(countStored(subject, subject.connect('B'), buildRoster([evictedUpTo(2001)], false))).toBe(1);
+    const secondLink = subject.connect('B');
+    const latestRoster = buildRoster([evictedUpTo(2001)], { full: false });
+    expect(countStored(subject, secondLink, latestRoster)).toBe(1);
     // The rate limit does not affect member C's own announcements either.
     receiveMembers(subject, subject.connect('C'), member('C', 9000));
     expect(formatMembers(subject)).toBe('C@9');
@@ -177,11 +175,11 @@ describe('floods of down and eviction marks', () => {
     receiveMembers(left, link, down(member('C', 5000)));
     receiveMembers(right, link, down(member('C', 6000)));
     left.clear();
-    left.receive(link, buildRoster(right.replica.members.all(), false));
+    left.receive(link, buildRoster(right.replica.members.all(), { full: false }));
     expect(left.replica.members.get(peerId('C'))?.downUpTo).toBe(createStamp(EPOCH + 5000));
     receiveMembers(left, link, member('C', 6000));
     expect(formatMembers(left)).toBe('C@6');
-    left.receive(link, buildRoster(right.replica.members.all(), false));
+    left.receive(link, buildRoster(right.replica.members.all(), { full: false }));
     expect(formatMembers(left)).toBe('C@6?');
     expect(left.replica.members.hash()).toEqual(right.replica.members.hash());
   });
@@ -220,7 +218,7 @@ describe('a forged member record', () => {
       expect(announcements(subject, friend)).toMatchObject([
         { name: 'subject', vectors: own(subject).vectors },
       ]);
-      expect(own(subject).number > raised.number).toBe(true);
+      expect(own(subject).number).toBeGreaterThan(raised.number);
       // The honest neighbour has also received the forged record, and relays it.
       receiveMembers(subject, friend, raised);
       expect(subject.closes).toEqual([]);
@@ -251,6 +249,6 @@ describe('member addresses', () => {
     moved.now = 5000;
     moved.advance(1);
     expect(own(moved)).toEqual({ ...own(subject), url: 'http://moved:1', number: own(moved).number });
-    expect(own(moved).number > own(subject).number).toBe(true);
+    expect(own(moved).number).toBeGreaterThan(own(subject).number);
   });
 });

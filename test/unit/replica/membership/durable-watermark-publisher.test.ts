@@ -6,8 +6,10 @@ import { BUCKET, EPOCH, op, writerId, formatVector, TestReplica } from '../build
 import { down, member, buildRoster, receiveMembers } from './builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 
-const covered = (record: MemberRecord | undefined): string =>
-  formatVector(record?.vectors.find(([name]) => name === BUCKET)?.[1] ?? new TestReplica().bucket.vector);
+function covered(record: MemberRecord | undefined): string {
+  const vector = new Map(record?.vectors).get(BUCKET);
+  return vector ? formatVector(vector) : '';
+}
 
 /** Returns the vectors that the replica has announced since the last call. */
 const announced = (subject: TestReplica, link?: LinkId): string[] =>
@@ -18,7 +20,10 @@ describe('announcements', () => {
     const subject = new TestReplica({ durable: true, name: 'paris' });
     const links = [subject.connect('A'), subject.connect('B')];
     subject.advance(0);
-    for (const link of links) expect(subject.sent('members', link).at(-1)?.records[0]?.name).toBe('paris');
+    for (const link of links) {
+      const last = subject.sent('members', link).at(-1);
+      expect(last?.records[0]?.name).toBe('paris');
+    }
     expect(subject.replica.members.own?.writerIds).toEqual([writerId('m')]);
   });
 
@@ -45,7 +50,7 @@ describe('announcements', () => {
     subject.write(['k', 'w']);
     subject.advance(1);
     expect(announced(subject, link)).toEqual(['m:1-3']);
-    expect((subject.replica.members.own as MemberRecord).number > first.number).toBe(true);
+    expect(subject.replica.members.own?.number).toBeGreaterThan(first.number);
     expect(subject.replica.members.own?.writerIds).toEqual([writerId('m')]);
   });
 
@@ -66,14 +71,16 @@ describe('announcements', () => {
     // The interval is about 500 s, which is the time needed to send 1,001 records of about 8 kB at 16 KiB/s.
     // The replica checks every 5 s whether an announcement is due.
     expect(times).toHaveLength(2);
-    expect((times[1] as number) - (times[0] as number)).toBeGreaterThanOrEqual(480_000);
-    expect((times[1] as number) - (times[0] as number)).toBeLessThanOrEqual(510_000);
+    const intervalMs = (times[1] as number) - (times[0] as number);
+    expect(intervalMs).toBeGreaterThanOrEqual(480_000);
+    expect(intervalMs).toBeLessThanOrEqual(510_000);
     // Tombstone GC also runs less often in a large cluster. In this test, only the GC, ping and shuffle
     // timers wake the peer, so a limit of 30 wake-ups per minute is enough.
     subject.write(['k', null]);
     subject.advance(60_000, 30);
     subject.clear();
-    subject.receive(link, buildRoster([down(subject.replica.members.own as MemberRecord)], false));
+    const markedDown = down(subject.replica.members.own as MemberRecord);
+    subject.receive(link, buildRoster([markedDown], { full: false }));
     subject.advance(1000);
     expect(announced(subject, link)).toHaveLength(1);
   });
@@ -96,7 +103,7 @@ describe('announcements', () => {
     subject.skew = -3_600_000;
     subject.advance(5000);
     const late = (subject.replica.members.own as MemberRecord).number;
-    expect(late < ahead).toBe(true);
+    expect(late).toBeLessThan(ahead);
     subject.skew = 0;
     subject.clear();
     subject.advance(5000);
@@ -134,19 +141,21 @@ describe('announcements', () => {
       if (step.persist) storage.commit(step.persist);
       return step;
     };
-    const op1 = { key: 'k', value: '1' };
-    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [op1] }] }, at(0)));
+    const put = { key: 'k', value: '1' };
+    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] }, at(0)));
     const { flushMark } = commit(replica.handle({ kind: 'wake' }, at(0)));
     if (flushMark === undefined) throw new Error('no flush was requested');
-    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [op1] }] }, at(6000)));
-    expect(commit(replica.handle({ kind: 'wake' }, at(12_000))).flushMark).toBeUndefined();
+    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] }, at(6000)));
+    const duringFlush = commit(replica.handle({ kind: 'wake' }, at(12_000)));
+    expect(duringFlush.flushMark).toBeUndefined();
     commit(replica.handle({ kind: 'flushed', mark: flushMark + 1 }, at(12_000)));
     expect(replica.members.own).toBeUndefined();
     const flushed = commit(replica.handle({ kind: 'flushed', mark: flushMark }, at(12_001)));
     expect(covered(replica.members.own)).toBe('m:1-1');
     expect(flushed.persist?.members).toEqual([replica.members.own]);
     commit(replica.handle({ kind: 'flushed', mark: flushMark }, at(12_002)));
-    expect(commit(replica.handle({ kind: 'wake' }, at(17_001))).flushMark).toBe(flushMark + 1);
+    const afterFlush = commit(replica.handle({ kind: 'wake' }, at(17_001)));
+    expect(afterFlush.flushMark).toBe(flushMark + 1);
   });
 
   test('waits for another flush if the vector was rolled back during the flush', () => {

@@ -1,13 +1,15 @@
 import { describe, expect, test } from '@jest/globals';
-import { createStamp } from '../../../../src/model/timestamp.js';
+import { createStamp, stampMillis } from '../../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../../src/protocol/member-records.js';
 import { EPOCH, peerId, TestReplica } from '../builders.js';
 import { evicted, formatMembers, member, receiveMembers } from './builders.js';
 
 const HOUR = 3_600_000;
 const upTo = (at: number): Partial<MemberRecord> => ({ evictedUpTo: createStamp(EPOCH + at) });
-const ownNumber = (subject: TestReplica): number =>
-  Number((subject.replica.members.own?.number ?? 0n) >> 16n) - EPOCH;
+const ownNumber = (subject: TestReplica): number => {
+  const own = subject.replica.members.own as MemberRecord;
+  return stampMillis(own.number) - EPOCH;
+};
 
 describe('eviction of a silent member', () => {
   test("the member announces a number above its eviction stamp, even if the evicting peer's clock is ahead", () => {

@@ -30,6 +30,7 @@ const buildFakeMember = (n: number, at: number): MemberRecord => ({
 
 /** Builds a record of the maximum size. */
 const largest = (letter: string): MemberRecord => {
+  // Every odd sequence number is an interval of its own.
   const gaps = Array.from({ length: 2 ** 16 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
   return member(letter, 5, '', { vectors: [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] });
 };
@@ -42,7 +43,7 @@ function fillTable(
   change = (record: MemberRecord) => record,
 ): void {
   const link = subject.connect('H');
-  const list = Array.from({ length: MAX_KEPT_MEMBERS }, (_, n) => change(buildFakeMember(n, at(n))));
+  const list = Array.from({ length: MAX_KEPT_MEMBERS }, (_, n) => buildFakeMember(n, at(n))).map(change);
   receiveMembers(subject, link, ...list);
 }
 
@@ -62,9 +63,9 @@ describe('MemberTable', () => {
     receiveMembers(subject, link, member('B', 5, 'a:1-3'));
     expect(subject.replica.members.version).toBe(before);
     receiveMembers(subject, link, member('B', 6, 'a:1-2'));
-    expect(formatVector(subject.replica.members.get(peerId('B'))?.vectors[0]?.[1] ?? vector(''))).toBe(
-      'a:1-2',
-    );
+    const record = subject.replica.members.get(peerId('B'));
+    const [, announced] = record?.vectors[0] ?? [];
+    expect(formatVector(announced ?? vector(''))).toBe('a:1-2');
   });
 
   test('persists records in the store', () => {
@@ -117,7 +118,7 @@ describe('MemberTable', () => {
     const turn = new Turn({ mono: 0, wall: EPOCH }, storage, replica.core.counters);
     const merge = (record: MemberRecord): void => replica.members.mergeRecord(turn, link, record);
     merge(member('Z', 1, 'a:1-3'));
-    for (let n = 0; n < 20; n++) merge(largest(String.fromCharCode('b'.charCodeAt(0) + n)));
+    for (const letter of 'bcdefghijklmnopqrstu') merge(largest(letter));
     expect(replica.members.size).toBe(16);
     merge(largest('A'));
     expect(replica.members.get(peerId('A'))).toBeDefined();
@@ -191,20 +192,22 @@ describe('manual eviction', () => {
     receiveMembers(subject, a, member('B', 6000));
     expect(formatMembers(subject)).toBe('B@6!');
 
-    const other = new TestReplica();
-    const link = other.connect('B');
-    other.receive(other.connect('A'), eviction as PeerMessage);
-    expect(other.sent('goodbye', link)).toMatchObject([{ code: 'PEER_REFUSED' }]);
-    expect(other.sent('goodbye', other.connect('B'))).toMatchObject([{ code: 'PEER_REFUSED' }]);
+    const bystander = new TestReplica();
+    const link = bystander.connect('B');
+    bystander.receive(bystander.connect('A'), eviction as PeerMessage);
+    expect(bystander.sent('goodbye', link)).toMatchObject([{ code: 'PEER_REFUSED' }]);
+    const whileBanned = bystander.connect('B');
+    expect(bystander.sent('goodbye', whileBanned)).toMatchObject([{ code: 'PEER_REFUSED' }]);
 
-    for (const link of [b]) subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
+    subject.handle({ kind: 'linkClosed', link: b, reason: 'refused' });
     subject.handle({ kind: 'addPeer', request: 1, url: 'http://b:1' });
     const again = subject.connect('B', { direction: 'out', url: 'http://b:1' });
     expect(subject.sent('goodbye', again)).toEqual([]);
     expect(formatMembers(subject)).toBe('B@6');
     const [readmission] = subject.sent('members', a);
-    other.receive(other.connect('C'), readmission as PeerMessage);
-    expect(other.sent('goodbye', other.connect('B'))).toEqual([]);
+    bystander.receive(bystander.connect('C'), readmission as PeerMessage);
+    const afterReadmission = bystander.connect('B');
+    expect(bystander.sent('goodbye', afterReadmission)).toEqual([]);
   });
 
   test('accepts an address, even of a peer that is not a member', () => {

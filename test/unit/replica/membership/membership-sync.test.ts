@@ -7,6 +7,16 @@ import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { BUCKET, writerId, TestReplica } from '../builders.js';
 import { down, evicted, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
 
+/** The id that each replica of a pair gives to the link between them. */
+const PAIR_LINK = 1 as LinkId;
+
+/** Builds the vectors of a record whose only writer has `count` separate intervals. */
+function buildSparseVectors(count: number) {
+  const gaps = Array.from({ length: count }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
+  const sparse = new VersionVector([[writerId('a'), gaps]]);
+  return [[BUCKET, sparse]] as const;
+}
+
 const takeSentNames = (subject: TestReplica, link?: LinkId): string[] =>
   subject.sent('members', link).map(({ records }) =>
     records
@@ -105,16 +115,17 @@ describe('rosters', () => {
 
   test('two peers converge on the same records', () => {
     const { left, right, exchange } = createPair();
-    receiveMembers(left, 1 as LinkId, member('B', 5000), member('C', 9000), evicted(member('D', 1000)));
+    receiveMembers(left, PAIR_LINK, member('B', 5000), member('C', 9000), evicted(member('D', 1000)));
     receiveMembers(
       right,
-      1 as LinkId,
+      PAIR_LINK,
       member('B', 6000),
       evicted(member('C', 8000)),
       member('D', 1000),
       member('E', 2000),
     );
-    while (exchange() > 0);
+    let isIdle = false;
+    while (!isIdle) isIdle = exchange() === 0;
     expect(formatMembers(left)).toBe('B@6 C@9 D@1! E@2');
     expect(formatMembers(right)).toBe(formatMembers(left));
     expect(left.replica.members.hash()).toEqual(right.replica.members.hash());
@@ -126,14 +137,18 @@ describe('rosters', () => {
     // further ahead than the clock of the `left` replica.
     left.skew = 3_600_000;
     right.skew = 7_200_000;
-    receiveMembers(left, 1 as LinkId, member('B', left.skew));
-    receiveMembers(right, 1 as LinkId, member('C', right.skew));
+    receiveMembers(left, PAIR_LINK, member('B', left.skew));
+    receiveMembers(right, PAIR_LINK, member('C', right.skew));
     right.skew = 0;
     left.now = 1000;
     right.now = 1000;
-    left.receive(1 as LinkId, buildRoster(right.replica.members.all()));
+    left.receive(PAIR_LINK, buildRoster(right.replica.members.all()));
     let messages = 0;
-    for (let more = exchange(); more > 0 && messages < 1000; more = exchange()) messages += more;
+    while (messages < 1000) {
+      const delivered = exchange();
+      if (delivered === 0) break;
+      messages += delivered;
+    }
     expect(messages).toBeLessThan(10);
     expect(formatMembers(left)).toBe('B@3600');
     expect(formatMembers(right)).toBe('C@7200');
@@ -151,61 +166,57 @@ describe('rosters', () => {
       subject.receive(link, differingDigest);
       return subject
         .sent('roster', link)
-        .map(({ full, members }) => `${String(full)} ${formatPeers(members)}`);
+        .map(({ full, members }) => `${full ? 'full' : 'changes'} ${formatPeers(members)}`);
     };
     queried();
     receiveMembers(subject, other, member('C', 5), member('D', 5));
-    expect(queried()).toEqual(['false C D']);
+    expect(queried()).toEqual(['changes C D']);
     receiveMembers(subject, link, member('E', 5));
     receiveMembers(subject, other, member('C', 6));
-    expect(queried()).toEqual(['false E C']);
-    subject.receive(link, buildRoster([member('D', 4)], false));
+    expect(queried()).toEqual(['changes E C']);
+    subject.receive(link, buildRoster([member('D', 4)], { full: false }));
     expect(takeSentNames(subject, link).join()).toContain('D');
-    expect(queried()).toEqual(['false ']);
+    expect(queried()).toEqual(['changes ']);
   });
 
   test('queries one neighbour at a time, and moves on after a response, link loss or timeout', () => {
     const subject = new TestReplica({ links: 8, pingTimeoutMs: 1e9 });
-    const [a, b, c, d] = ['A', 'B', 'C', 'D'].map((letter) => subject.connect(letter)) as [
-      LinkId,
-      ...LinkId[],
-    ];
-    const queried = (): LinkId[] =>
-      [a, b, c, d].filter(
-        (link) => link !== undefined && subject.sent('roster', link).length > 0,
-      ) as LinkId[];
+    const a = subject.connect('A');
+    const b = subject.connect('B');
+    const c = subject.connect('C');
+    const d = subject.connect('D');
+    const queried = (): LinkId[] => [a, b, c, d].filter((link) => subject.sent('roster', link).length > 0);
     expect(queried()).toEqual([a]);
     // These neighbours send their own rosters, which list an unknown member.
-    for (const link of [b, c, d]) subject.receive(link as LinkId, buildRoster([member('X', 5)]));
+    for (const link of [b, c, d]) subject.receive(link, buildRoster([member('X', 5)]));
     expect(queried()).toEqual([]);
-    receiveMembers(subject, b as LinkId, member('B', 5));
+    receiveMembers(subject, b, member('B', 5));
     expect(queried()).toEqual([]);
     receiveMembers(subject, a, member('X', 5));
     expect(queried()).toEqual([b]);
-    subject.handle({ kind: 'linkClosed', link: b as LinkId, reason: 'gone' });
+    subject.handle({ kind: 'linkClosed', link: b, reason: 'gone' });
     expect(queried()).toEqual([c]);
     // Neighbour C never responds.
     subject.advance(1500);
-    subject.receive(d as LinkId, differingDigest);
+    subject.receive(d, differingDigest);
     expect(queried()).toEqual([]);
     subject.advance(1000);
-    subject.receive(d as LinkId, differingDigest);
+    subject.receive(d, differingDigest);
     expect(queried()).toEqual([d]);
   });
 
   test('queries every neighbour in turn, even if one never responds and keeps triggering exchanges', () => {
     const subject = new TestReplica({ links: 8, pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] });
-    const [silent, ...others] = ['A', 'B', 'C'].map((letter) => subject.connect(letter)) as [
-      LinkId,
-      ...LinkId[],
-    ];
+    const silent = subject.connect('A');
+    const others = [subject.connect('B'), subject.connect('C')];
     const queried = new Map<LinkId, number>();
     for (let i = 0; i < 60; i++) {
       subject.clear();
       subject.advance(500);
       // The responsive neighbours send a mismatching digest only in the first iterations. The replica must
       // still query those neighbours later, after their digests have stopped.
-      for (const link of i < 8 ? [silent, ...others] : [silent]) subject.receive(link, differingDigest);
+      const differing = i < 8 ? [silent, ...others] : [silent];
+      for (const link of differing) subject.receive(link, differingDigest);
       for (const link of [silent, ...others]) {
         const count = subject.sent('roster', link).length;
         queried.set(link, (queried.get(link) ?? 0) + count);
@@ -218,7 +229,8 @@ describe('rosters', () => {
 
   test('wakes up to query the next neighbour when the response times out', () => {
     const subject = new TestReplica({ links: 8, pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] });
-    const [, waiting] = ['A', 'B'].map((letter) => subject.connect(letter)) as [LinkId, LinkId];
+    subject.connect('A');
+    const waiting = subject.connect('B');
     subject.advance(1999);
     expect(subject.sent('roster', waiting)).toEqual([]);
     subject.advance(1);
@@ -233,7 +245,7 @@ describe('rosters', () => {
     receiveMembers(subject, other, member('D', 5), member('E', 5));
     subject.receive(link, buildRoster([member('E', 5)]));
     expect(takeSentNames(subject, link)).toEqual(['C D']);
-    subject.receive(link, buildRoster([], false));
+    subject.receive(link, buildRoster([], { full: false }));
     expect(takeSentNames(subject, link)).toEqual(['']);
     // A full roster means that the neighbour has restarted or dropped records, so the replica sends all
     // records again.
@@ -250,7 +262,8 @@ describe('rosters', () => {
       subject.advance(500);
       subject.clear();
       subject.receive(link, differingDigest);
-      if (subject.sent('roster', link)[0]?.full) full.push(second);
+      const [roster] = subject.sent('roster', link);
+      if (roster?.full) full.push(second);
       receiveMembers(subject, link);
     }
     expect(full).toEqual([3, 6]);
@@ -275,8 +288,7 @@ describe('rosters', () => {
   test('splits large records over several messages, and sends none when the window is full', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
-    const gaps = Array.from({ length: 2 ** 14 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
-    const vectors = [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] as const;
+    const vectors = buildSparseVectors(2 ** 14);
     for (const letter of 'bcdefgh') receiveMembers(subject, link, member(letter, 5, '', { vectors }));
     subject.clear();
     subject.receive(link, buildRoster([]));
@@ -292,16 +304,15 @@ describe('rosters', () => {
 
   test('queries the next neighbour only after the last message of a split response', () => {
     const { left, right } = createPair();
-    const gaps = Array.from({ length: 2 ** 14 + 1 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
-    const vectors = [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] as const;
-    for (const letter of 'bc') receiveMembers(right, 1 as LinkId, member(letter, 5, '', { vectors }));
+    const vectors = buildSparseVectors(2 ** 14 + 1);
+    for (const letter of 'bc') receiveMembers(right, PAIR_LINK, member(letter, 5, '', { vectors }));
     right.clear();
-    right.receive(1 as LinkId, buildRoster([]));
+    right.receive(PAIR_LINK, buildRoster([]));
     const answer = right.sent('members');
     const waiting = left.connect('W');
     left.clear();
     const queried = answer.map((message) => {
-      left.receive(1 as LinkId, message);
+      left.receive(PAIR_LINK, message);
       return left.sent('roster', waiting).length;
     });
     expect(queried).toEqual([0, 0, 1]);
@@ -312,8 +323,7 @@ describe('rosters', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
     const other = subject.connect('B');
-    const gaps = Array.from({ length: 2 ** 14 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
-    const vectors = [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] as const;
+    const vectors = buildSparseVectors(2 ** 14);
     for (const letter of 'bc') receiveMembers(subject, link, member(letter, 5, '', { vectors }));
     const { flow } = subject.replica.core.links.get(link) as Link;
     const sendRoster = (): boolean => {

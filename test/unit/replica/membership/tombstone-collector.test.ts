@@ -113,44 +113,49 @@ describe('a write after tombstone collection', () => {
 
 describe('collecting a tombstone (rule "GC consent")', () => {
   test('waits until every member has announced that it has flushed the tombstone', () => {
-    const s = createFixture();
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1'), member('C', 1000, 'a:1-2'));
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'x', null), op('a', 3, 3, 'y'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-x y');
-    receiveMembers(s.subject, s.link, member('B', 2000, 'a:1-2'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('y');
-    expect(s.subject.bucket.tombstones).toBe(0);
-    expect(s.subject.bucket.droppedUpTo).toBe(createStamp(EPOCH + 2));
-    expect(s.subject.replica.core.counters.tombstonesDropped).toBe(1);
-    expect(s.subject.covered).toBe('a:1-3');
+    const fixture = createFixture();
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1'), member('C', 1000, 'a:1-2'));
+    fixture.subject.receiveWrites(
+      fixture.link,
+      op('a', 1, 1, 'x'),
+      op('a', 2, 2, 'x', null),
+      op('a', 3, 3, 'y'),
+    );
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-x y');
+    receiveMembers(fixture.subject, fixture.link, member('B', 2000, 'a:1-2'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('y');
+    expect(fixture.subject.bucket.tombstones).toBe(0);
+    expect(fixture.subject.bucket.droppedUpTo).toBe(createStamp(EPOCH + 2));
+    expect(fixture.subject.replica.core.counters.tombstonesDropped).toBe(1);
+    expect(fixture.subject.covered).toBe('a:1-3');
   });
 
   test('waits until this peer covers every write that any member has announced', () => {
-    const s = createFixture();
+    const fixture = createFixture();
     // Write b.1 is older than the delete and has not arrived yet. If the tombstone were garbage-collected
     // now, b.1 would bring the deleted key back.
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-2 b:1-1'));
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x'), op('a', 2, 5, 'x', null));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-x');
-    s.subject.receiveWrites(s.link, op('b', 1, 3, 'x', 'old'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('');
-    expect(s.subject.replica.core.counters.lateWrites).toBe(0);
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2 b:1-1'));
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x'), op('a', 2, 5, 'x', null));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-x');
+    fixture.subject.receiveWrites(fixture.link, op('b', 1, 3, 'x', 'old'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('');
+    expect(fixture.subject.replica.core.counters.lateWrites).toBe(0);
   });
 
   test('waits for the announcement of this peer if it is a member', () => {
-    const s = createFixture({ durable: true });
-    s.subject.advance(1);
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-2'));
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'x', null));
-    s.subject.advance(3000);
-    expect(formatStore(s)).toBe('-x');
-    s.subject.advance(5000);
-    expect(formatStore(s)).toBe('');
-    expect(gcWatermark(s)).toBe('a:1-2');
+    const fixture = createFixture({ durable: true });
+    fixture.subject.advance(1);
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2'));
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'x', null));
+    fixture.subject.advance(3000);
+    expect(formatStore(fixture)).toBe('-x');
+    fixture.subject.advance(5000);
+    expect(formatStore(fixture)).toBe('');
+    expect(gcWatermark(fixture)).toBe('a:1-2');
   });
 
   test('works on a single peer', () => {
@@ -163,18 +168,18 @@ describe('collecting a tombstone (rule "GC consent")', () => {
   });
 
   test('does not wait for evicted members or members without the bucket', () => {
-    const s = createFixture();
+    const fixture = createFixture();
     const elsewhere = [['other' as BucketName, vector('')]] as const;
     receiveMembers(
-      s.subject,
-      s.link,
+      fixture.subject,
+      fixture.link,
       evicted(member('B', 1000, '')),
       member('C', 1000, '', { vectors: elsewhere }),
     );
-    receiveMembers(s.subject, s.link, member('D', 1000, 'a:1-1'));
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('');
+    receiveMembers(fixture.subject, fixture.link, member('D', 1000, 'a:1-1'));
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x', null));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('');
   });
 
   test('waits until the neighbours have sent their member lists', () => {
@@ -208,104 +213,117 @@ describe('collecting a tombstone (rule "GC consent")', () => {
 
 describe('the GC watermark (rule "watermark update")', () => {
   test('advances to the versions that all members cover, in the same transaction that removes the tombstones', () => {
-    const s = createFixture();
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null), op('b', 4, 2, 'y'), op('c', 1, 3, 'z'));
+    const fixture = createFixture();
+    fixture.subject.receiveWrites(
+      fixture.link,
+      op('a', 1, 1, 'x', null),
+      op('b', 4, 2, 'y'),
+      op('c', 1, 3, 'z'),
+    );
     receiveMembers(
-      s.subject,
-      s.link,
+      fixture.subject,
+      fixture.link,
       member('B', 1000, 'a:1-1 b:4-4 c:1-1'),
       member('C', 1000, 'a:1-1 b:4-4'),
     );
     const steps: Effects[] = [];
-    while (s.subject.bucket.tombstones > 0) {
-      s.subject.now += 100;
-      steps.push(s.subject.handle({ kind: 'wake' }));
+    while (fixture.subject.bucket.tombstones > 0) {
+      fixture.subject.now += 100;
+      steps.push(fixture.subject.handle({ kind: 'wake' }));
     }
     const drop = steps.at(-1)?.persist;
     expect(drop?.puts.map(({ key, after }) => [key, after])).toEqual([['x', []]]);
-    expect(drop?.gcWatermarks.map(({ writerId: from, intervals }) => [from[0], intervals])).toEqual([
+    const watermarks = drop?.gcWatermarks.map(({ writerId: from, intervals }) => [from[0], intervals]);
+    expect(watermarks).toEqual([
       ['a', [1, 1]],
       ['b', [4, 4]],
     ]);
     expect(drop?.dropped).toEqual([{ bucket: BUCKET, upTo: createStamp(EPOCH + 1) }]);
-    expect(gcWatermark(s)).toBe('a:1-1 b:4-4');
+    expect(gcWatermark(fixture)).toBe('a:1-1 b:4-4');
   });
 
   test('does not advance when nothing is collected', () => {
-    const s = createFixture();
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'y', null));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(gcWatermark(s)).toBe('');
+    const fixture = createFixture();
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'y', null));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(gcWatermark(fixture)).toBe('');
   });
 });
 
 describe('scheduling', () => {
   test('collects at most 1,000 tombstones per turn', () => {
-    const s = createFixture();
+    const fixture = createFixture();
     const writes = Array.from({ length: 2500 }, (_, i) => op('a', i + 1, i + 1, `k${i}`, null));
-    s.subject.receive(s.link, push(...writes));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-2400'));
-    s.subject.now += GC_CHECK_MS;
+    fixture.subject.receive(fixture.link, push(...writes));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2400'));
+    fixture.subject.now += GC_CHECK_MS;
     const slices: number[] = [];
-    do slices.push(s.subject.handle({ kind: 'wake' }).persist?.puts.length ?? 0);
-    while (s.subject.wakeAt <= s.subject.now);
+    do {
+      const { persist } = fixture.subject.handle({ kind: 'wake' });
+      slices.push(persist?.puts.length ?? 0);
+    } while (fixture.subject.wakeAt <= fixture.subject.now);
     expect(slices.filter((n) => n > 0)).toEqual([1000, 1000, 400]);
-    expect(s.subject.bucket.tombstones).toBe(100);
-    expect(gcWatermark(s)).toBe('a:1-2400');
+    expect(fixture.subject.bucket.tombstones).toBe(100);
+    expect(gcWatermark(fixture)).toBe('a:1-2400');
   });
 
   test('stops if a new member joins between two batches', () => {
-    const s = createFixture();
+    const fixture = createFixture();
     const writes = Array.from({ length: 1500 }, (_, i) => op('a', i + 1, i + 1, `k${i}`, null));
-    s.subject.receive(s.link, push(...writes));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1500'));
-    s.subject.now += GC_CHECK_MS;
-    s.subject.handle({ kind: 'wake' });
-    expect(s.subject.bucket.tombstones).toBe(500);
-    receiveMembers(s.subject, s.link, member('C', 1000, ''));
-    s.subject.advance(10_000);
-    expect(s.subject.bucket.tombstones).toBe(500);
+    fixture.subject.receive(fixture.link, push(...writes));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1500'));
+    fixture.subject.now += GC_CHECK_MS;
+    fixture.subject.handle({ kind: 'wake' });
+    expect(fixture.subject.bucket.tombstones).toBe(500);
+    receiveMembers(fixture.subject, fixture.link, member('C', 1000, ''));
+    fixture.subject.advance(10_000);
+    expect(fixture.subject.bucket.tombstones).toBe(500);
   });
 
   test('does not scan without changes, and scans no range twice', () => {
-    const s = createFixture();
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x'), op('a', 2, 2, 'y', null), op('b', 1, 3, 'z', null));
-    s.subject.receiveWrites(s.link, op('c', 1, 4, 'c'));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-2 c:1-1'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-z c x');
-    const { scans } = s.storage;
-    s.subject.advance(20_000);
-    expect(s.storage.scans).toBe(scans);
-    s.subject.receiveWrites(s.link, op('a', 3, 4, 'w'));
-    receiveMembers(s.subject, s.link, member('B', 2000, 'a:1-3 c:1-1'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(s.storage.scans).toBe(scans + 1);
+    const fixture = createFixture();
+    fixture.subject.receiveWrites(
+      fixture.link,
+      op('a', 1, 1, 'x'),
+      op('a', 2, 2, 'y', null),
+      op('b', 1, 3, 'z', null),
+    );
+    fixture.subject.receiveWrites(fixture.link, op('c', 1, 4, 'c'));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2 c:1-1'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-z c x');
+    const { scans } = fixture.storage;
+    fixture.subject.advance(20_000);
+    expect(fixture.storage.scans).toBe(scans);
+    fixture.subject.receiveWrites(fixture.link, op('a', 3, 4, 'w'));
+    receiveMembers(fixture.subject, fixture.link, member('B', 2000, 'a:1-3 c:1-1'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(fixture.storage.scans).toBe(scans + 1);
   });
 
   test('does not wake an idle peer that has no tombstones', () => {
-    const s = createFixture({ pingMs: 1e9 });
-    s.subject.receive(s.link, { type: 'pong', id: 1, clock: 0 });
-    s.subject.advance(6_000);
-    expect(s.subject.wakeAt - s.subject.now).toBeGreaterThan(10_000);
+    const fixture = createFixture({ pingMs: 1e9 });
+    fixture.subject.receive(fixture.link, { type: 'pong', id: 1, clock: 0 });
+    fixture.subject.advance(6_000);
+    expect(fixture.subject.wakeAt - fixture.subject.now).toBeGreaterThan(10_000);
   });
 
   test('collects a tombstone again after repair restores it', () => {
-    const s = createFixture();
+    const fixture = createFixture();
     const gone = op('a', 1, 1, 'x', null);
-    s.subject.receiveWrites(s.link, gone, op('b', 1, 2, 'y', null));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-y');
-    const { core } = s.subject.replica;
-    const turn = new Turn({ mono: s.subject.now, wall: EPOCH }, s.storage, core.counters);
-    turn.apply(s.subject.bucket, sealEntry(gone));
+    fixture.subject.receiveWrites(fixture.link, gone, op('b', 1, 2, 'y', null));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-y');
+    const { core } = fixture.subject.replica;
+    const turn = new Turn({ mono: fixture.subject.now, wall: EPOCH }, fixture.storage, core.counters);
+    turn.apply(fixture.subject.bucket, sealEntry(gone));
     const { persist } = turn.finish(0, undefined);
-    if (persist) s.storage.commit(persist);
-    expect(formatStore(s)).toBe('-x -y');
-    s.subject.advance(62_000);
-    expect(formatStore(s)).toBe('-y');
+    if (persist) fixture.storage.commit(persist);
+    expect(formatStore(fixture)).toBe('-x -y');
+    fixture.subject.advance(62_000);
+    expect(formatStore(fixture)).toBe('-y');
   });
 });
 
@@ -313,48 +331,52 @@ describe('tombstones with a causal context', () => {
   const settings = { buckets: { [DEFAULT_BUCKET]: { policy: 'siblings' } } } as const;
 
   test('are kept while a neighbour has a superseded write that this peer lacks', () => {
-    const s = createFixture(settings);
-    s.subject.receiveWrites(s.link, withContext(op('a', 1, 5, 'x', null), 'b:1-1'), op('a', 2, 6, 'y', null));
-    receiveVector(s, 'a:1-2 b:1-1');
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-2'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-x');
-    s.subject.receiveWrites(s.link, op('b', 1, 3, 'x', 'seen by the delete'));
-    expect(formatStore(s)).toBe('-x');
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('');
+    const fixture = createFixture(settings);
+    fixture.subject.receiveWrites(
+      fixture.link,
+      withContext(op('a', 1, 5, 'x', null), 'b:1-1'),
+      op('a', 2, 6, 'y', null),
+    );
+    receiveVector(fixture, 'a:1-2 b:1-1');
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-2'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-x');
+    fixture.subject.receiveWrites(fixture.link, op('b', 1, 3, 'x', 'seen by the delete'));
+    expect(formatStore(fixture)).toBe('-x');
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('');
   });
 
   test('are not kept while waiting for a write that no peer has, because a crash may have lost that write', () => {
-    const s = createFixture(settings);
-    s.subject.receiveWrites(s.link, withContext(op('a', 1, 5, 'x', null), 'b:1-1'));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1'));
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('');
+    const fixture = createFixture(settings);
+    fixture.subject.receiveWrites(fixture.link, withContext(op('a', 1, 5, 'x', null), 'b:1-1'));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1'));
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('');
   });
 
   test('do not block the collection of later tombstones', () => {
-    const s = createFixture(settings);
+    const fixture = createFixture(settings);
     const held = Array.from({ length: 1500 }, (_, i) =>
       withContext(op('a', i + 1, i + 1, `k${i}`, null), 'b:1-1'),
     );
-    s.subject.receive(s.link, push(...held, op('a', 1501, 2000, 'x', null)));
-    receiveVector(s, 'a:1-1501 b:1-1');
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1501'));
-    s.subject.advance(GC_CHECK_MS, 20);
-    expect(s.subject.bucket.tombstones).toBe(1500);
+    fixture.subject.receive(fixture.link, push(...held, op('a', 1501, 2000, 'x', null)));
+    receiveVector(fixture, 'a:1-1501 b:1-1');
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1501'));
+    fixture.subject.advance(GC_CHECK_MS, 20);
+    expect(fixture.subject.bucket.tombstones).toBe(1500);
   });
 
   test('are collected without their siblings', () => {
-    const s = createFixture(settings);
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null), op('b', 1, 2, 'x', 'beside'));
-    receiveMembers(s.subject, s.link, member('B', 1000, 'a:1-1 b:1-1'));
-    expect(formatStore(s)).toBe('-x x');
-    const before = s.subject.bucket.stateHash.toText();
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('x');
-    expect(s.subject.bucket.keys).toBe(1);
-    expect(s.subject.bucket.stateHash.toText()).toBe(before);
+    const fixture = createFixture(settings);
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x', null), op('b', 1, 2, 'x', 'beside'));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, 'a:1-1 b:1-1'));
+    expect(formatStore(fixture)).toBe('-x x');
+    const before = fixture.subject.bucket.stateHash.toText();
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('x');
+    expect(fixture.subject.bucket.keys).toBe(1);
+    expect(fixture.subject.bucket.stateHash.toText()).toBe(before);
   });
 });
 
@@ -362,49 +384,54 @@ describe('a cluster without durable stores', () => {
   const settings = { evictAfterMs: 60_000, pingTimeoutMs: 1e9 };
 
   test('collects tombstones after evictAfterMs, once the neighbours have them', () => {
-    const s = createFixture(settings);
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null), op('a', 2, 30_000, 'y', null));
-    const other = s.subject.connect('B');
-    receiveMembers(s.subject, other);
-    s.subject.advance(58_000);
-    expect(formatStore(s)).toBe('-x -y');
-    s.subject.advance(10_000);
-    expect(formatStore(s)).toBe('-x -y');
-    s.subject.receive(other, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-2')]] });
-    s.subject.advance(GC_CHECK_MS);
-    expect(formatStore(s)).toBe('-y');
-    s.subject.advance(30_000);
-    expect(formatStore(s)).toBe('');
-    expect(gcWatermark(s)).toBe('a:1-2');
+    const fixture = createFixture(settings);
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x', null), op('a', 2, 30_000, 'y', null));
+    const other = fixture.subject.connect('B');
+    receiveMembers(fixture.subject, other);
+    fixture.subject.advance(58_000);
+    expect(formatStore(fixture)).toBe('-x -y');
+    fixture.subject.advance(10_000);
+    expect(formatStore(fixture)).toBe('-x -y');
+    fixture.subject.receive(other, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-2')]] });
+    fixture.subject.advance(GC_CHECK_MS);
+    expect(formatStore(fixture)).toBe('-y');
+    fixture.subject.advance(30_000);
+    expect(formatStore(fixture)).toBe('');
+    expect(gcWatermark(fixture)).toBe('a:1-2');
   });
 });
 
 describe('findGcBlockers', () => {
   test('lists the members that block collection, with their last announcement times', () => {
-    const s = createFixture();
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null), op('a', 2, 2, 'y', null), op('a', 3, 3, 'z'));
+    const fixture = createFixture();
+    fixture.subject.receiveWrites(
+      fixture.link,
+      op('a', 1, 1, 'x', null),
+      op('a', 2, 2, 'y', null),
+      op('a', 3, 3, 'z'),
+    );
     const records = [member('B', 3000, 'a:1-1'), member('C', 2000, ''), member('D', 1000, 'a:1-2')];
-    receiveMembers(s.subject, s.link, ...records, evicted(member('E', 500, '')));
-    expect(getBlockers(s)).toEqual([
+    receiveMembers(fixture.subject, fixture.link, ...records, evicted(member('E', 500, '')));
+    expect(getBlockers(fixture)).toEqual([
       { peer: peerId('C'), name: 'C', since: EPOCH + 2000 },
       { peer: peerId('B'), name: 'B', since: EPOCH + 3000 },
     ]);
   });
 
   test('returns no blockers instead of throwing when the store cannot be read', () => {
-    const s = createFixture();
-    s.subject.receiveWrites(s.link, op('a', 1, 1, 'x', null));
-    receiveMembers(s.subject, s.link, member('B', 1000, ''));
-    expect(getBlockers(s)).toHaveLength(1);
-    s.storage.tombstones = () => {
+    const fixture = createFixture();
+    fixture.subject.receiveWrites(fixture.link, op('a', 1, 1, 'x', null));
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, ''));
+    expect(getBlockers(fixture)).toHaveLength(1);
+    fixture.storage.tombstones = () => {
       throw new RumeurError('DISK_FAILED', 'it is damaged');
     };
-    expect(getBlockers(s)).toEqual([]);
+    expect(getBlockers(fixture)).toEqual([]);
   });
 
   test('returns no blockers when there are no tombstones', () => {
-    const s = createFixture();
-    receiveMembers(s.subject, s.link, member('B', 1000, ''));
-    expect(getBlockers(s)).toEqual([]);
+    const fixture = createFixture();
+    receiveMembers(fixture.subject, fixture.link, member('B', 1000, ''));
+    expect(getBlockers(fixture)).toEqual([]);
   });
 });

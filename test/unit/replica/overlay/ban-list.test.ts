@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { buildHello, peerId, TestReplica } from '../builders.js';
-import { buildAddress, buildFakeAddresses, RARE_PINGS } from './partial-view-builders.js';
+import { buildAddress, buildFakeAddress, RARE_PINGS } from './partial-view-builders.js';
 
 const HOST = '10.0.0.7';
 
@@ -16,13 +16,17 @@ interface RemotePeer {
 }
 
 function connectFrom(subject: TestReplica, { letter = 'A', remote = HOST, number }: RemotePeer = {}): LinkId {
-  const peer =
-    number === undefined ? peerId(letter) : (buildFakeAddresses(number, 1)[0]?.id ?? peerId(letter));
+  const peer = number === undefined ? peerId(letter) : buildFakeAddress(number).id;
   return subject.connect(letter, { remote: `${remote} port ${subject.now}`, hello: { peer } });
 }
 
-const isAdmitted = (subject: TestReplica, link: LinkId): boolean =>
-  subject.replica.core.links.get(link)?.hello !== undefined && !subject.closes.includes(link);
+function isAdmitted(subject: TestReplica, link: LinkId): boolean {
+  if (subject.closes.includes(link)) return false;
+  return subject.replica.core.links.get(link)?.hello !== undefined;
+}
+
+const canConnect = (subject: TestReplica, remotePeer?: RemotePeer): boolean =>
+  isAdmitted(subject, connectFrom(subject, remotePeer));
 
 /** Violates the protocol, so that the replica closes the link. */
 function violateProtocol(subject: TestReplica, link: LinkId): void {
@@ -60,7 +64,7 @@ describe('a peer whose link was closed for abuse', () => {
         reason: 'this peer or its host is temporarily banned for abuse; try again in 1 s',
       },
     ]);
-    expect(isAdmitted(subject, connectFrom(subject, { letter: 'B' }))).toBe(true);
+    expect(canConnect(subject, { letter: 'B' })).toBe(true);
     const pauses = Array.from({ length: 3 }, () => measureBan(subject, {}));
     expect(pauses).toEqual([1_000, 2_000, 4_000]);
   });
@@ -71,20 +75,20 @@ describe('a peer whose link was closed for abuse', () => {
       violateProtocol(subject, connectFrom(subject));
       subject.now += 600_000 - 1;
     }
-    expect(isAdmitted(subject, connectFrom(subject))).toBe(false);
+    expect(canConnect(subject)).toBe(false);
     subject.now += 1;
     violateProtocol(subject, connectFrom(subject));
     subject.now += 20 * 600_000;
     violateProtocol(subject, connectFrom(subject));
     subject.now += 1_000;
-    expect(isAdmitted(subject, connectFrom(subject))).toBe(true);
+    expect(canConnect(subject)).toBe(true);
   });
 
   test('is banned only on the offending host, so that an impostor on another host cannot lock it out', () => {
     const subject = newSubject();
     violateProtocol(subject, connectFrom(subject, { remote: '10.0.0.8' }));
-    expect(isAdmitted(subject, connectFrom(subject, { remote: '10.0.0.8' }))).toBe(false);
-    expect(isAdmitted(subject, connectFrom(subject))).toBe(true);
+    expect(canConnect(subject, { remote: '10.0.0.8' })).toBe(false);
+    expect(canConnect(subject)).toBe(true);
   });
 
   test('is never refused if it was dialled at a configured address', () => {
@@ -94,7 +98,7 @@ describe('a peer whose link was closed for abuse', () => {
       const options = { direction: 'out' as const, url: 'http://a:1', remote: `${HOST} port 1` };
       violateProtocol(subject, subject.connect('A', options));
     }
-    expect(isAdmitted(subject, connectFrom(subject))).toBe(true);
+    expect(canConnect(subject)).toBe(true);
   });
 });
 
@@ -110,16 +114,16 @@ describe('a host with many abusive peers', () => {
 
   test('is refused only briefly, because honest peers may share it', () => {
     const subject = createWithViolations(4);
-    expect(isAdmitted(subject, connectFrom(subject, { number: 100 }))).toBe(true);
-    for (const [violations, pause] of [
-      [5, 1_000],
-      [6, 2_000],
-      [30, 16_000],
-    ] as const) {
+    expect(canConnect(subject, { number: 100 })).toBe(true);
+    for (const { violations, pause } of [
+      { violations: 5, pause: 1_000 },
+      { violations: 6, pause: 2_000 },
+      { violations: 30, pause: 16_000 },
+    ]) {
       expect(measureBan(createWithViolations(violations), { number: 200 })).toBe(pause);
     }
-    const other = createWithViolations(30);
-    expect(isAdmitted(other, connectFrom(other, { number: 300, remote: '10.0.0.8' }))).toBe(true);
+    const abused = createWithViolations(30);
+    expect(canConnect(abused, { number: 300, remote: '10.0.0.8' })).toBe(true);
   });
 
   test.each(['127.0.0.1', '::1', '::ffff:127.0.0.1'])(
@@ -128,7 +132,7 @@ describe('a host with many abusive peers', () => {
       const subject = newSubject();
       for (let i = 0; i < 30; i++) violateProtocol(subject, connectFrom(subject, { number: i, remote }));
       violateProtocol(subject, connectFrom(subject, { remote }));
-      expect(isAdmitted(subject, connectFrom(subject, { remote }))).toBe(false);
+      expect(canConnect(subject, { remote })).toBe(false);
     },
   );
 
@@ -136,11 +140,11 @@ describe('a host with many abusive peers', () => {
     const subject = createWithViolations(30);
     const { url, id, name } = buildAddress('B');
     subject.replica.core.addresses.learn(url, id, name);
-    expect(isAdmitted(subject, connectFrom(subject, { letter: 'B' }))).toBe(false);
+    expect(canConnect(subject, { letter: 'B' })).toBe(false);
     subject.advance(1);
     const found = subject.connect('B', { direction: 'out', url, remote: `${HOST} port 1` });
     expect(isAdmitted(subject, found)).toBe(true);
     subject.handle({ kind: 'linkClosed', link: found, reason: 'broken' });
-    expect(isAdmitted(subject, connectFrom(subject, { letter: 'B' }))).toBe(true);
+    expect(canConnect(subject, { letter: 'B' })).toBe(true);
   });
 });

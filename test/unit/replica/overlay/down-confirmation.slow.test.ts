@@ -21,9 +21,11 @@ class MemberFixture extends Neighbourhood {
   }
 
   get marksSent(): number {
-    return this.others.filter((link) =>
-      this.subject.sent('roster', link).some(({ members }) => members.some(({ downUpTo }) => downUpTo > 0n)),
-    ).length;
+    const notified = this.others.filter((link) => {
+      const listed = this.subject.sent('roster', link).flatMap(({ members }) => members);
+      return listed.some(({ downUpTo }) => downUpTo > 0n);
+    });
+    return notified.length;
   }
 }
 
@@ -71,10 +73,10 @@ describe('indirect probes', () => {
   });
 
   test('announces a peer as down only if a probed neighbour was linked to it', () => {
-    for (const [heardMsAgo, isAnnounced] of [
-      [null, false],
-      [14_000, true],
-    ] as const) {
+    for (const { heardMsAgo, isAnnounced, marksSent } of [
+      { heardMsAgo: null, isAnnounced: false, marksSent: 0 },
+      { heardMsAgo: 14_000, isAnnounced: true, marksSent: 3 },
+    ]) {
       const fixture = new MemberFixture('A', 'B', 'C');
       fixture.disconnectX();
       fixture.advance(20_000, () => heardMsAgo);
@@ -82,7 +84,7 @@ describe('indirect probes', () => {
       expect(fixture.isSuspect).toBe(false);
       expect(fixture.isDown).toBe(true);
       expect(fixture.isAnnounced).toEqual(isAnnounced);
-      expect(fixture.marksSent).toEqual(isAnnounced ? 3 : 0);
+      expect(fixture.marksSent).toEqual(marksSent);
       expect(fixture.subject.logEvents.includes('peer-down')).toBe(isAnnounced);
     }
   });
@@ -142,7 +144,8 @@ describe('logs a down peer exactly once', () => {
     const [a] = fixture.others as [LinkId];
     fixture.disconnectX();
     fixture.advance(14_000, () => 13_000);
-    fixture.subject.receive(a, buildRoster([down(member('X', 0))], false));
+    const markedDown = down(member('X', 0));
+    fixture.subject.receive(a, buildRoster([markedDown], { full: false }));
     fixture.advance(6_000, () => null);
     expect(fixture.isSuspect).toBe(false);
     expect(fixture.isDown).toBe(true);
@@ -172,7 +175,8 @@ describe('a peer that only this replica considers down', () => {
   test('loses its local down state when other peers mark it down', () => {
     const fixture = createUnconfirmed();
     const [a] = fixture.others as [LinkId];
-    fixture.subject.receive(a, buildRoster([down(member('X', 0))], false));
+    const markedDown = down(member('X', 0));
+    fixture.subject.receive(a, buildRoster([markedDown], { full: false }));
     receiveMembers(fixture.subject, a, member('X', 21_000));
     expect(fixture.isDown).toBe(false);
   });
@@ -190,15 +194,17 @@ describe('a peer that only this replica considers down', () => {
     const { subject } = fixture;
     for (let i = 0; i < 1_100; i++) {
       const peer = `p${i}`.padStart(21, 'p') as typeof X;
+      const link = subject.connect('P', { hello: { peer } });
       subject.handle({
         kind: 'linkClosed',
-        link: subject.connect('P', { hello: { peer } }),
+        link,
         reason: 'broken',
       });
     }
     const first = 'p0'.padStart(21, 'p') as typeof X;
     const last = 'p1099'.padStart(21, 'p') as typeof X;
-    expect([first, last].map((peer) => subject.replica.liveness.isSuspect(peer))).toEqual([false, true]);
+    expect(subject.replica.liveness.isSuspect(first)).toBe(false);
+    expect(subject.replica.liveness.isSuspect(last)).toBe(true);
     expect(subject.replica.liveness.isSuspect(peerId('A'))).toBe(false);
   });
 });

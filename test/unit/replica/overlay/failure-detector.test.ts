@@ -146,8 +146,10 @@ describe('responding to a probe', () => {
     const fixture = new Neighbourhood('A');
     const [link] = fixture.others as [LinkId];
     const { subject } = fixture;
-    const hasNoViolation = (): boolean =>
-      subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === true;
+    const hasNoViolation = (): boolean => {
+      const budget = subject.replica.core.links.get(link)?.violationBudget;
+      return budget?.isFull(subject.now) ?? false;
+    };
     fixture.disconnectX();
     subject.advance(0);
     const [probe] = subject.sent('probe', link);

@@ -13,6 +13,7 @@ describe('pings', () => {
     subject.now = 30;
     subject.receive(link, { type: 'pong', id: ping?.id ?? 0, clock: EPOCH + 2_015 });
     expect(getLink(subject, link).rttMs).toBe(30);
+    // The neighbour read its clock halfway through the round trip, after 15 ms.
     expect(getLink(subject, link).clock.lead).toBe(EPOCH + 2_000);
   });
 
@@ -33,7 +34,8 @@ describe('pings', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
     const [ping] = subject.sent('ping');
-    subject.receive(link, { type: 'pong', id: (ping?.id ?? 0) + 1, clock: EPOCH + 1e9 });
+    const unknownId = (ping?.id ?? 0) + 1;
+    subject.receive(link, { type: 'pong', id: unknownId, clock: EPOCH + 1e9 });
     expect(getLink(subject, link).rttMs).toBeNull();
     expect(getLink(subject, link).clock.lead).toBe(EPOCH);
   });

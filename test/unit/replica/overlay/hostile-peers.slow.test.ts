@@ -1,11 +1,12 @@
 import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { activeLinks } from '../../../../src/replica/core/replica-core.js';
-import { takeGoodbyeCodes, peerId, TestReplica } from '../builders.js';
+import { takeGoodbyeCodes, TestReplica } from '../builders.js';
 import {
   buildAddress,
   createPartialView,
   LETTERS,
+  buildFakeAddress,
   buildFakeAddresses,
   listNeighbourNames,
   RARE_PINGS,
@@ -16,7 +17,7 @@ const meshSettings = { links: 64, addresses: 512, fullMeshMaxPeers: 10, ...RARE_
 /** Connects a new peer that reports having no other links. If `url` is null, that peer cannot be dialled. */
 function join(subject: TestReplica, i: number, url: string | null = null): LinkId {
   return subject.connect('Z', {
-    hello: { url, peer: buildFakeAddresses(i, 1)[0]?.id ?? peerId('Z'), name: 'stranger' },
+    hello: { url, peer: buildFakeAddress(i).id, name: 'stranger' },
   });
 }
 
@@ -96,7 +97,8 @@ describe('links to peers that cannot be dialled', () => {
     for (let i = 0; i < 100; i++) join(subject, i);
     expect(listNeighbourNames(subject)).toHaveLength(12);
     expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(['A', 'B', 'C', 'D', 'E', 'F', 'Y']));
-    expect(takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS').length).toBeLessThanOrEqual(17);
+    const displaced = takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS');
+    expect(displaced.length).toBeLessThanOrEqual(17);
   });
 });
 
@@ -108,7 +110,8 @@ test.each([null, 'http://stranger:1'])(
     for (let i = 0; i < 1_000; i++) {
       subject.now += 30;
       subject.handle({ kind: 'wake' });
-      join(subject, i, url === null ? null : `${url}${i % 10}`);
+      const advertised = url === null ? null : `${url}${i % 10}`;
+      join(subject, i, advertised);
     }
     expect(countNeighbours(subject, 'ABCDEFGH')).toBeGreaterThanOrEqual(4);
     expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(['I', 'J']));

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import type { ReplicaInput, LogEvent } from '../../../../src/replica/core/inputs-and-effects.js';
-import { buildHello, TestReplica } from '../builders.js';
+import { TestReplica } from '../builders.js';
 import { buildFakeAddresses, RARE_PINGS } from './partial-view-builders.js';
 
 /** A replica that records its log events above debug level. */
@@ -43,9 +43,8 @@ test('limits the logs when peers connect and disconnect continuously', () => {
   const subject = createReplica();
   for (let i = 0; i < 1_000; i++) {
     subject.now += 10;
-    const link = subject.connect('A', {
-      hello: { peer: buildHello('A').peer.slice(0, 17) + String(1_000 + i) } as never,
-    });
+    const peer = String(1_000 + i).padStart(21, 'A');
+    const link = subject.connect('A', { hello: { peer } as never });
     subject.handle({ kind: 'linkClosed', link, reason: 'gone' });
   }
   expect(subject.count('connected')).toBeGreaterThan(60);

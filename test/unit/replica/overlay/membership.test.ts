@@ -14,6 +14,8 @@ import {
   vector,
 } from '../builders.js';
 
+/** With jitter, the longest backoff of 5 s lasts at least a quarter of that time. */
+const MIN_LONG_BACKOFF_MS = 1_250;
 const A = 'http://a:1';
 const B = 'http://b:1';
 
@@ -44,6 +46,7 @@ describe('the handshake', () => {
       subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
     }
     expect(listNeighbours(subject)).toEqual([]);
+    // After four failures, the backoff is between 800 and 3,200 ms.
     subject.advance(799);
     expect(subject.dials).toHaveLength(1);
     subject.advance(3_200 - 799);
@@ -125,7 +128,7 @@ describe('the handshake', () => {
     subject.handle({ kind: 'received', messages: [{ link, bytes: new Uint8Array([0xc1]) }] });
     expect(takeGoodbyeCodes(subject)).toEqual(['PROTOCOL_MISMATCH']);
     subject.handle({ kind: 'linkClosed', link, reason: 'malformed' });
-    subject.advance(1_249);
+    subject.advance(MIN_LONG_BACKOFF_MS - 1);
     expect(subject.dials).toHaveLength(1);
   });
 });
@@ -140,11 +143,12 @@ describe('duplicate links', () => {
       for (const first of ['out', 'in'] as const) {
         const subject = new TestReplica();
         const links = { out: 0 as LinkId, in: 0 as LinkId };
-        const other = first === 'out' ? 'in' : 'out';
-        for (const direction of [first, other] as const) {
+        const second = first === 'out' ? 'in' : 'out';
+        for (const direction of [first, second] as const) {
           links[direction] = subject.connect(letter, { direction, url: A });
         }
-        expect(subject.closes).toEqual([links[stays === 'out' ? 'in' : 'out']]);
+        const closed = stays === 'out' ? 'in' : 'out';
+        expect(subject.closes).toEqual([links[closed]]);
         expect(takeGoodbyeCodes(subject)).toEqual(['DUPLICATE']);
         expect(listNeighbours(subject)).toEqual([letter]);
         subject.clear();
@@ -267,9 +271,9 @@ describe('dialling', () => {
       const link = subject.connect('A', { direction: 'out', url: A });
       subject.receive(link, { type: 'goodbye', code: 'PEER_REFUSED', reason: 'removed' });
       subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
-      subject.advance(1_249);
+      subject.advance(MIN_LONG_BACKOFF_MS - 1);
       expect(subject.dials).toHaveLength(i);
-      subject.advance(5_000 - 1_249);
+      subject.advance(5_000 - MIN_LONG_BACKOFF_MS + 1);
     }
   });
 
@@ -289,7 +293,11 @@ describe('address gossip', () => {
   const buildPeers = (...letters: string[]) =>
     ({
       type: 'peers',
-      addresses: letters.map((l) => ({ url: `http://${l.toLowerCase()}:1`, id: peerId(l), name: l })),
+      addresses: letters.map((initial) => ({
+        url: `http://${initial.toLowerCase()}:1`,
+        id: peerId(initial),
+        name: initial,
+      })),
     }) as const;
 
   test('sends the known addresses to a new peer, and its address to the neighbours', () => {
@@ -312,8 +320,8 @@ describe('address gossip', () => {
     for (let i = 0; i < 2; i++) {
       const c = subject.connect('C', { direction: 'out', url: 'http://c:1', hello: { url: 'http://c:1' } });
       subject.advance(50);
-      const sent = [a, b].map((link) => subject.sent('peers', link));
-      expect(sent).toEqual(i === 0 ? [[buildPeers('C')], [buildPeers('C')]] : [[], []]);
+      const expected = i === 0 ? [buildPeers('C')] : [];
+      for (const link of [a, b]) expect(subject.sent('peers', link)).toEqual(expected);
       subject.handle({ kind: 'linkClosed', link: c, reason: 'broken' });
     }
     // According to gossip, this address belongs to a different peer, but the dial reaches peer E.
@@ -329,7 +337,8 @@ describe('address gossip', () => {
     const b = subject.connect('B');
     for (let i = 0; i < 520; i++) {
       const hello = { url: `http://h${i}:1`, peer: `x${i}`.padStart(21, 'x') as PeerId };
-      subject.handle({ kind: 'linkClosed', link: subject.connect('Z', { hello }), reason: 'broken' });
+      const link = subject.connect('Z', { hello });
+      subject.handle({ kind: 'linkClosed', link, reason: 'broken' });
     }
     subject.advance(1_000);
     const sent = subject.sent('peers', b).map(({ addresses }) => addresses.length);

@@ -38,13 +38,17 @@ export class Neighbourhood {
     while (subject.now < until) {
       subject.advance(Math.min(100, until - subject.now));
       this.answerPings(this.others);
-      for (const link of heardMsAgo ? this.others : []) {
-        for (const { id, peer } of subject.sent('probe', link)) {
-          subject.receive(link, { type: 'probed', id, peer, heardMsAgo: heardMsAgo?.(link) ?? null });
-        }
-      }
+      if (heardMsAgo) this.#answerProbes(heardMsAgo);
       for (const url of subject.dials.splice(0)) {
         subject.handle({ kind: 'dialFailed', url, reason: 'refused' });
+      }
+    }
+  }
+
+  #answerProbes(heardMsAgo: (link: LinkId) => number | null): void {
+    for (const link of this.others) {
+      for (const { id, peer } of this.subject.sent('probe', link)) {
+        this.subject.receive(link, { type: 'probed', id, peer, heardMsAgo: heardMsAgo(link) });
       }
     }
   }

@@ -13,11 +13,15 @@ export const buildAddress = (name: string): PeerAddress => ({
 
 /** Builds addresses of peers that do not exist. */
 export const buildFakeAddresses = (from: number, count: number): PeerAddress[] =>
-  Array.from({ length: count }, (_, i) => ({
-    url: `http://10.0.${(from + i) >> 8}.${(from + i) & 255}:1`,
-    id: String(from + i).padStart(21, 'x') as PeerId,
+  Array.from({ length: count }, (_, i) => buildFakeAddress(from + i));
+
+export function buildFakeAddress(n: number): PeerAddress {
+  return {
+    url: `http://10.0.${Math.floor(n / 256)}.${n % 256}:1`,
+    id: String(n).padStart(21, 'x') as PeerId,
     name: 'absent',
-  }));
+  };
+}
 
 /** Settings that make pings so rare that a test does not have to answer them. */
 export const RARE_PINGS = { pingMs: 3_600_000, pingTimeoutMs: 3_600_000 };

@@ -9,26 +9,30 @@ import {
   createPartialView,
   listKnownUrls,
   LETTERS,
+  buildFakeAddress,
   buildFakeAddresses,
   listNeighbourNames,
 } from './partial-view-builders.js';
+
+const listLinkIds = (subject: TestReplica) =>
+  activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId, LinkId, ...LinkId[]];
 
 describe('partial-view mode', () => {
   test('starts when most neighbours report a large cluster, but not merely because many addresses are gossiped', () => {
     const subject = new TestReplica({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     subject.connect('A', { direction: 'out', url: 'http://a:1', hello: { partialViewPeers: 100 } });
     expect(subject.replica.core.isPartialView).toBe(true);
-    const other = new TestReplica({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
+    const meshPeer = new TestReplica({ links: 64, addresses: 512, fullMeshMaxPeers: 10 });
     for (const letter of ['A', 'B', 'C']) {
-      other.connect(letter, {
+      meshPeer.connect(letter, {
         direction: 'out',
         url: buildAddress(letter).url,
         hello: { partialViewPeers: letter === 'B' ? 100 : 0 },
       });
     }
-    const [a] = activeLinks(other.replica.core);
-    other.receive(a?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 100) });
-    expect(other.replica.core.isPartialView).toBe(false);
+    const [a] = activeLinks(meshPeer.replica.core);
+    meshPeer.receive(a?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 100) });
+    expect(meshPeer.replica.core.isPartialView).toBe(false);
   });
 
   test('ends only when the cluster shrinks below four fifths of fullMeshMaxPeers', () => {
@@ -59,8 +63,8 @@ describe('partial-view mode', () => {
 describe('the active view', () => {
   test('refills immediately after links are lost, with more dials when dials fail', () => {
     const subject = createPartialView(7);
-    const [link] = activeLinks(subject.replica.core);
-    subject.receive(link?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 18) });
+    const [link] = listLinkIds(subject);
+    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 18) });
     subject.advance(1);
     expect(subject.dials).toEqual([]);
     for (const { id } of activeLinks(subject.replica.core).slice(0, 3)) {
@@ -81,8 +85,8 @@ describe('the active view', () => {
     }
     subject.advance(1_000);
     expect(subject.dials.splice(0)).toHaveLength(3);
-    const [link] = activeLinks(subject.replica.core);
-    subject.receive(link?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
+    const [link] = listLinkIds(subject);
+    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
     subject.advance(0);
     expect(subject.dials).toHaveLength(2);
   });
@@ -94,16 +98,16 @@ describe('the active view', () => {
     }
     subject.advance(1_000);
     expect(subject.dials.splice(0)).toHaveLength(8);
-    const [link] = activeLinks(subject.replica.core);
-    subject.receive(link?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
+    const [link] = listLinkIds(subject);
+    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
     subject.advance(0);
     expect(subject.dials.filter((url) => url.startsWith('http://10.')).length).toBeGreaterThan(4);
   });
 
   test('dials one more address about once a minute, even when full', () => {
     const subject = createPartialView(7);
-    const [link] = activeLinks(subject.replica.core);
-    subject.receive(link?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
+    const [link] = listLinkIds(subject);
+    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
     subject.advance(20_000);
     expect(subject.dials).toEqual([]);
     subject.advance(100_000);
@@ -120,9 +124,9 @@ describe('the active view', () => {
     expect(listNeighbourNames(subject)).toHaveLength(8);
     expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(['A', 'B']));
     expect(new Set(takeGoodbyeCodes(subject))).toEqual(new Set(['SURPLUS']));
-    expect(LETTERS.slice(0, 12).some((letter) => subject.replica.liveness.isSuspect(peerId(letter)))).toBe(
-      false,
-    );
+    const neighbours = LETTERS.slice(0, 12).map(peerId);
+    const suspects = neighbours.filter((peer) => subject.replica.liveness.isSuspect(peer));
+    expect(suspects).toEqual([]);
   });
 
   test('when full, admits only peers that have no other links', () => {
@@ -142,13 +146,12 @@ describe('the active view', () => {
     subject.advance(6_000);
     const before = new Set(listNeighbourNames(subject));
     for (let i = 0; i < 200; i++) {
-      const [address] = buildFakeAddresses(i, 1);
-      subject.connect('Z', {
-        hello: { url: address?.url ?? '', peer: address?.id ?? peerId('Z'), name: 'new' },
-      });
+      const { url, id } = buildFakeAddress(i);
+      subject.connect('Z', { hello: { url, peer: id, name: 'new' } });
     }
     // Some of these links are closed only because the replica has exceeded its target number of links.
-    expect(takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS').length).toBeLessThanOrEqual(24);
+    const displaced = takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS');
+    expect(displaced.length).toBeLessThanOrEqual(24);
     expect(before.size).toBeGreaterThan(0);
   });
 });
@@ -164,7 +167,7 @@ describe('a shuffle', () => {
 
   test('is relayed under a new id, and its response is relayed back', () => {
     const subject = createPartialView(2);
-    const [a, b] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId, LinkId];
+    const [a, b] = listLinkIds(subject);
     subject.receive(a, shuffle(1));
     const [sent] = subject.sent('shuffle', b);
     expect(sent).toMatchObject({ hops: 0, addresses: buildFakeAddresses(500, 8) });
@@ -182,29 +185,28 @@ describe('a shuffle', () => {
 
   test('ends at the last hop, which stores the addresses and replies with the same number of addresses', () => {
     const subject = createPartialView(2);
-    const [a, b] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId, LinkId];
+    const [a, b] = listLinkIds(subject);
     subject.receive(b, { type: 'peers', addresses: buildFakeAddresses(0, 12) });
     subject.clear();
     subject.receive(a, shuffle(0, 4));
     const [answer] = subject.sent('shuffled', a);
     expect(answer?.addresses).toHaveLength(4);
-    expect(listKnownUrls(subject)).toEqual(
-      expect.arrayContaining(buildFakeAddresses(500, 4).map(({ url }) => url)),
-    );
+    const shuffledUrls = buildFakeAddresses(500, 4).map(({ url }) => url);
+    expect(listKnownUrls(subject)).toEqual(expect.arrayContaining(shuffledUrls));
     expect(subject.sent('shuffle')).toEqual([]);
   });
 
   test('is sent about every ten seconds, is under 1 kB, and adds the addresses of the response', () => {
     const subject = createPartialView(5);
-    const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+    const [a] = listLinkIds(subject);
     subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(0, 15) });
     subject.clear();
     subject.advance(15_000);
-    const [link, sent] =
-      activeLinks(subject.replica.core)
-        .map(({ id }) => [id, subject.sent('shuffle', id)[0]] as const)
-        .find(([, message]) => message) ?? [];
-    if (!link || !sent) throw new Error('no shuffle');
+    const [first] = listLinkIds(subject).flatMap((link) =>
+      subject.sent('shuffle', link).map((sent) => ({ link, sent })),
+    );
+    if (!first) throw new Error('no shuffle');
+    const { link, sent } = first;
     expect(encodeMessage(sent).length).toBeLessThan(1_000);
     expect(sent.addresses).toHaveLength(8);
     expect(sent.addresses[0]).toEqual({ url: 'http://subject:1', id: peerId('M'), name: 'subject' });
@@ -219,7 +221,7 @@ describe('a shuffle', () => {
 
   test('closes the link on repeated unsolicited responses', () => {
     const subject = createPartialView(2);
-    const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+    const [a] = listLinkIds(subject);
     const answer: PeerMessage = {
       type: 'shuffled',
       id: 9,
@@ -235,8 +237,8 @@ describe('a shuffle', () => {
 });
 
 describe('message floods', () => {
-  const FLOODS: readonly (readonly [string, (i: number) => PeerMessage, number])[] = [
-    ['probe', (i) => ({ type: 'probe', id: i, peer: buildFakeAddresses(i, 1)[0]?.id ?? peerId('Q') }), 64],
+  const FLOODS: readonly (readonly [type: string, build: (i: number) => PeerMessage, limit: number])[] = [
+    ['probe', (i) => ({ type: 'probe', id: i, peer: buildFakeAddress(i).id }), 64],
     [
       'shuffle',
       (i) => ({
@@ -255,10 +257,14 @@ describe('message floods', () => {
     'ignores %s messages above the limit, then closes the link with a reason',
     (type, message, limit) => {
       const subject = createPartialView(4, { peers: ['http://config:1'] });
-      const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+      const [a] = listLinkIds(subject);
       let i = 0;
-      for (; i < 1_000 && subject.closes.length === 0; i++) subject.receive(a, message(i));
-      expect(i).toBe(limit + 100);
+      while (i < 1_000 && subject.closes.length === 0) {
+        subject.receive(a, message(i));
+        i++;
+      }
+      const violationsUntilClose = 100;
+      expect(i).toBe(limit + violationsUntilClose);
       expect(subject.closes).toEqual([a]);
       expect(subject.sent('goodbye', a)).toMatchObject([
         { code: 'PROTOCOL_MISMATCH', reason: `repeated abuse: too many ${type} messages` },
@@ -276,7 +282,7 @@ describe('message floods', () => {
 describe('the passive view', () => {
   test('keeps verified addresses during a flood of fake ones', () => {
     const subject = createPartialView(4);
-    const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+    const [a] = listLinkIds(subject);
     const good = LETTERS.slice(10, 20).map(buildAddress);
     subject.receive(a, { type: 'peers', addresses: good });
     for (const { url, id, name } of good) subject.replica.core.addresses.dialSucceeded(url, id, name);
@@ -289,17 +295,19 @@ describe('the passive view', () => {
 
   test('keeps a random sample of both early and late addresses', () => {
     const subject = createPartialView(2);
-    const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+    const [a] = listLinkIds(subject);
     for (let i = 0; i < 30; i++) subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(i, 1) });
     const kept = buildFakeAddresses(0, 30).filter(({ url }) => listKnownUrls(subject).includes(url));
     expect(kept).toHaveLength(18);
     expect(kept.some(({ url }) => url === 'http://10.0.0.29:1')).toBe(true);
-    expect(kept.filter(({ url }) => Number(url.split('.')[3]?.split(':')[0]) < 18).length).toBeGreaterThan(4);
+    const earlyUrls = buildFakeAddresses(0, 18).map(({ url }) => url);
+    const keptEarly = kept.filter(({ url }) => earlyUrls.includes(url));
+    expect(keptEarly.length).toBeGreaterThan(4);
   });
 
   test('drops a gossiped address after a failed dial, but never a configured one', () => {
     const subject = createPartialView(2, { peers: ['http://config:1'] });
-    const [a] = activeLinks(subject.replica.core).map(({ id }) => id) as [LinkId];
+    const [a] = listLinkIds(subject);
     subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(0, 12) });
     for (let i = 0; i < 20; i++) {
       subject.advance(2_000);

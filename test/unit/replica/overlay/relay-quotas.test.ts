@@ -39,7 +39,8 @@ class RelayFixture {
 
   /** The closed links between the replica and its neighbour, regardless of which side closed them. */
   get closedLinks(): readonly LinkId[] {
-    return [...this.#neighbour.closes, ...this.subject.closes.filter((link) => link === this.#toNeighbour)];
+    const closedBySubject = this.subject.closes.filter((link) => link === this.#toNeighbour);
+    return [...this.#neighbour.closes, ...closedBySubject];
   }
 }
 

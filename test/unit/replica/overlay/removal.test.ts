@@ -45,7 +45,8 @@ describe('removing a peer', () => {
     sendRequest(subject, 'removePeer', peerId('A'));
     expect(subject.closes).toEqual([link]);
     subject.handle({ kind: 'linkClosed', link, reason: 'removed' });
-    expect(takeGoodbyeCodes(subject, subject.connect('A'))).toContain('PEER_REFUSED');
+    const again = subject.connect('A');
+    expect(takeGoodbyeCodes(subject, again)).toContain('PEER_REFUSED');
   });
 
   test('refuses a peer whose dial is in progress, and then remembers its id', () => {
@@ -59,7 +60,8 @@ describe('removing a peer', () => {
     expect(subject.closes).toEqual([opened]);
     subject.handle({ kind: 'linkClosed', link: opened, reason: 'refused' });
     subject.clear();
-    expect(takeGoodbyeCodes(subject, subject.connect('A'))).toEqual(['PEER_REFUSED']);
+    const again = subject.connect('A');
+    expect(takeGoodbyeCodes(subject, again)).toEqual(['PEER_REFUSED']);
     subject.advance(60_000);
     expect(subject.dials).toEqual([A]);
   });

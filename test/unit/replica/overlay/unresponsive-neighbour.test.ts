@@ -13,8 +13,10 @@ describe('the result of a requested comparison', () => {
     subject.handle({ kind: 'compare', request: 5 });
     return { subject, a, b };
   }
-  const answer = (subject: TestReplica, link: LinkId) =>
-    subject.receive(link, { type: 'same', round: subject.sent('digest', link)[0]?.round ?? -1 });
+  const answer = (subject: TestReplica, link: LinkId) => {
+    const [digest] = subject.sent('digest', link);
+    return subject.receive(link, { type: 'same', round: digest?.round ?? -1 });
+  };
 
   test('counts the neighbours that timed out', () => {
     const { subject, a } = requestComparison();
@@ -37,7 +39,8 @@ describe('the result of a requested comparison', () => {
     subject.write(['k', '1']);
     subject.handle({ kind: 'compare', request: 5 });
     const reply = { type: 'vectors', reply: true, buckets: [[BUCKET, new VersionVector()]] } as const;
-    const { replies } = subject.receive(link, ...subject.sent('digest', link).map(() => reply));
+    const responses = subject.sent('digest', link).map(() => reply);
+    const { replies } = subject.receive(link, ...responses);
     expect(replies).toEqual([{ request: 5, outcome: { kind: 'done', isUnconfirmed: true } }]);
   });
 

@@ -5,6 +5,7 @@ import type { PastWritersMessage } from '../../../../src/protocol/messages.js';
 import { BUCKET, writerId, request, TestReplica } from '../builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 
+const RECENT_WRITERS = 8;
 const WRITERS = Array.from({ length: 1000 }, (_, n) => String(n).padStart(21, 'w') as WriterId);
 const OTHER_HASH = new Uint8Array(16);
 const except = (...writerIds: WriterId[]): PastWritersMessage => ({
@@ -28,7 +29,7 @@ function createLinked(): { subject: TestReplica; link: LinkId } {
   const former = new TestStore();
   former.commit({
     ...EMPTY_BATCH,
-    vectors: WRITERS.map((one) => ({ bucket: BUCKET, writerId: one, intervals: [1, 1] })),
+    vectors: WRITERS.map((pastWriter) => ({ bucket: BUCKET, writerId: pastWriter, intervals: [1, 1] })),
   });
   const subject = new TestReplica({}, new TestStore(undefined, former));
   const buckets = [{ bucket: BUCKET, policy: 'lww', vectorHash: OTHER_HASH, stateHash: null }];
@@ -38,12 +39,15 @@ function createLinked(): { subject: TestReplica; link: LinkId } {
 describe('negotiating past writers', () => {
   test('delays the first vector, and then sends only the rows of recent writers', () => {
     const { subject, link } = createLinked();
-    expect(subject.sent('pastWriters')).toMatchObject([{ except: WRITERS.slice(-8).reverse() }]);
+    expect(subject.sent('pastWriters')).toMatchObject([{ except: WRITERS.slice(-RECENT_WRITERS).reverse() }]);
     subject.receive(link, except(writerId('x')));
     expect(subject.sent('vectors')).toEqual([]);
-    subject.receive(link, hashed(new VersionVector(WRITERS.slice(0, -8).map((one) => [one, [1, 1]])).hash()));
+    const pastWriters = WRITERS.slice(0, -RECENT_WRITERS);
+    const pastRows = new VersionVector(pastWriters.map((pastWriter) => [pastWriter, [1, 1]]));
+    subject.receive(link, hashed(pastRows.hash()));
     const [vectors] = subject.sent('vectors');
-    expect(vectors?.buckets[0]?.[1].size).toBe(8);
+    const [, rows] = vectors?.buckets[0] ?? [];
+    expect(rows?.size).toBe(RECENT_WRITERS);
     expect(vectors?.patches?.length).toBe(1);
   });
 
@@ -51,7 +55,8 @@ describe('negotiating past writers', () => {
     const { subject, link } = createLinked();
     for (let round = 0; round < 5; round++) subject.receive(link, except(), hashed(OTHER_HASH));
     const [vectors] = subject.sent('vectors');
-    expect(vectors?.buckets[0]?.[1].size).toBe(1000);
+    const [, rows] = vectors?.buckets[0] ?? [];
+    expect(rows?.size).toBe(WRITERS.length);
     expect(vectors?.patches).toBeUndefined();
   });
 

@@ -61,23 +61,22 @@ class Writer {
     if (!content) return;
     const { above, ...rest } = content;
     const stamp = createStamp(EPOCH + at);
-    expect(above === undefined || above < stamp).toBe(true);
-    this.apply(
-      name,
-      sealEntry({ key: storeKey, writerId: writerId(letter), seq: ++this.#seq, stamp, ...rest }),
-    );
+    if (above !== undefined) expect(above).toBeLessThan(stamp);
+    const seq = ++this.#seq;
+    this.apply(name, sealEntry({ key: storeKey, writerId: writerId(letter), seq, stamp, ...rest }));
   }
 }
 
 /** Returns all writes of a history, oldest first. */
 function runHistory(name: PolicyName, events: readonly WriterStep[]): Entry[] {
   const writers = WRITERS.map(() => new Writer());
-  events.forEach((one, at) => {
-    const writer = writers[one.writer] as Writer;
-    if (one.kind !== 'sync') {
-      writer.write(name, WRITERS[one.writer] as string, one, at);
+  events.forEach((step, at) => {
+    const writer = writers[step.writer] as Writer;
+    if (step.kind !== 'sync') {
+      writer.write(name, WRITERS[step.writer] as string, step, at);
     } else {
-      for (const entry of writers[one.from]?.known.values() ?? []) writer.apply(name, entry);
+      const source = writers[step.from] as Writer;
+      for (const entry of source.known.values()) writer.apply(name, entry);
     }
   });
   const all = new Map(writers.flatMap(({ known }) => [...known]));
@@ -96,7 +95,7 @@ function createSide(
 ): RepairPeer {
   const side = new RepairPeer(name, policy);
   side.applyWrites(...writes.filter((_, i) => has(i)));
-  for (const { writerId: o, seq } of writes) side.cover(new VersionVector([[o, [seq, seq]]]));
+  for (const { writerId: id, seq } of writes) side.cover(new VersionVector([[id, [seq, seq]]]));
   return side;
 }
 
@@ -111,7 +110,8 @@ describe.each(POLICIES)('%s', (policy) => {
           const writes = runHistory(policy, events);
           const a = createSide('A', policy, writes, (i) => missedByA[i] !== 0);
           const b = createSide('B', policy, writes, (i) => missedByB[i] !== 0);
-          const common = new Set(listEntries(a).filter((text) => listEntries(b).includes(text)));
+          const storedByB = listEntries(b);
+          const common = new Set(listEntries(a).filter((text) => storedByB.includes(text)));
           for (let round = 0; round < 3 && a.live !== b.live; round++) repairBoth(a, b);
           expect(a.live).toBe(b.live);
           expect(a.bucket.stateHash.toText()).toBe(b.bucket.stateHash.toText());

@@ -54,40 +54,40 @@ const SUPERSEDING: Record<string, { policy: PolicyName; loser: Op; winner: Op }>
 describe.each(Object.values(SUPERSEDING))(
   'a divergence under the $policy policy',
   ({ policy, loser, winner }) => {
-    const text = ({ writerId, seq }: Op): string => `k=${writerId[0] ?? ''}${seq}`;
-    const other = policy === 'counter' ? total(op('z', 1, 9, 'm'), 5) : op('z', 1, 9, 'm');
+    const formatStored = ({ writerId, seq }: Op): string => `k=${writerId[0] ?? ''}${seq}`;
+    const unrelated = policy === 'counter' ? total(op('z', 1, 9, 'm'), 5) : op('z', 1, 9, 'm');
 
     test('removes an entry that the other side has lost', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
+      const { a, b } = createPair(policy, loser, winner, unrelated);
       a.loseEntry('m', 'z1');
-      expectEqualAfterRepair(a, b, text(winner));
+      expectEqualAfterRepair(a, b, formatStored(winner));
       expect(a.lastReport.dropped).toBe(0);
       expect(b.lastReport.dropped).toBe(1);
     });
 
     test('replaces an entry that should have been superseded', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
+      const { a, b } = createPair(policy, loser, winner, unrelated);
       a.forceEntries('k', loser);
-      expectEqualAfterRepair(a, b, `${text(winner)} m=z1`);
+      expectEqualAfterRepair(a, b, `${formatStored(winner)} m=z1`);
       expect(a.lastReport.repaired).toBe(1);
       expect(a.lastReport.examples[0]).toMatchObject({ key: 'k', seq: loser.seq, kind: 'superseded' });
     });
 
     test('replaces a superseded entry even if only the stale side starts a repair', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
+      const { a, b } = createPair(policy, loser, winner, unrelated);
       a.forceEntries('k', loser);
       a.start('repair');
       runUntilIdle(a, b);
-      expect(a.live).toBe(`${text(winner)} m=z1`);
+      expect(a.live).toBe(`${formatStored(winner)} m=z1`);
       expect(b.live).toBe(a.live);
     });
 
     test('keeps the greater value when the two sides store different values under one version', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
-      const twin = policy === 'counter' ? total(other, 6) : op('z', 1, 9, 'm', 'other');
+      const { a, b } = createPair(policy, loser, winner, unrelated);
+      const twin = policy === 'counter' ? total(unrelated, 6) : op('z', 1, 9, 'm', 'other');
       b.forceEntries('m', twin);
-      expectEqualAfterRepair(a, b, `${text(winner)} m=z1`);
-      const greater = [sealEntry(other), sealEntry(twin)].sort(compareEntries)[1] as Entry;
+      expectEqualAfterRepair(a, b, `${formatStored(winner)} m=z1`);
+      const greater = [sealEntry(unrelated), sealEntry(twin)].sort(compareEntries)[1] as Entry;
       for (const side of [a, b]) {
         const cell = side.storage.get(side.bucket.name, 'm');
         expect(cell.map((entry) => compareEntries(entry, greater))).toEqual([0]);
@@ -96,16 +96,16 @@ describe.each(Object.values(SUPERSEDING))(
     });
 
     test('keeps only one of the keys when the two sides store one version under different keys', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
+      const { a, b } = createPair(policy, loser, winner, unrelated);
       b.loseEntry('m', 'z1');
-      const twin = { ...other, key: 'n' };
+      const twin = { ...unrelated, key: 'n' };
       b.forceEntries('n', twin);
-      const [, greater] = [sealEntry(other), sealEntry(twin)].sort(compareEntries);
-      expectEqualAfterRepair(a, b, `${text(winner)} ${greater?.key ?? ''}=z1`);
+      const [, greater] = [sealEntry(unrelated), sealEntry(twin)].sort(compareEntries);
+      expectEqualAfterRepair(a, b, `${formatStored(winner)} ${greater?.key ?? ''}=z1`);
     });
 
     test('keeps only the common entries when each side has lost a different one', () => {
-      const { a, b } = createPair(policy, loser, winner, other);
+      const { a, b } = createPair(policy, loser, winner, unrelated);
       a.loseEntry('m', 'z1');
       b.loseEntry('k', `${winner.writerId[0] ?? ''}${winner.seq}`);
       expectEqualAfterRepair(a, b, '');

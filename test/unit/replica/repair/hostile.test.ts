@@ -45,14 +45,14 @@ function sendRequest(side: RepairPeer, query: PeerMessage): PeerMessage[] {
 }
 
 /** Starts a repair on a new peer, and returns the peer and its first request. */
-function startRepair(...ops: ReturnType<typeof op>[]): { a: RepairPeer; question: CompareMessage } {
+function startRepair(...ops: ReturnType<typeof op>[]): { a: RepairPeer; query: CompareMessage } {
   const a = new RepairPeer('A');
   a.applyWrites(...ops);
   a.start('repair');
   a.wake();
   const [query] = a.takeSent();
   if (query?.type !== 'compare') throw new Error('no request was sent');
-  return { a, question: query };
+  return { a, query };
 }
 
 const start = { vector: vector('x:1-9'), gcWatermark: vector('') };
@@ -65,13 +65,13 @@ function buildDiffer(
 }
 
 /** Starts a repair and runs it until the peer sends a `listing` message. */
-function runUntilListing(...ops: ReturnType<typeof op>[]): { a: RepairPeer; question: ListingMessage } {
-  const { a, question: query } = startRepair(...ops);
+function runUntilListing(...ops: ReturnType<typeof op>[]): { a: RepairPeer; query: ListingMessage } {
+  const { a, query } = startRepair(...ops);
   a.receive(buildDiffer(query, { blocks: [0] }));
   for (;;) {
     a.wake();
     const [next] = a.takeSent();
-    if (next?.type === 'listing') return { a, question: next };
+    if (next?.type === 'listing') return { a, query: next };
     if (next?.type !== 'compare') throw new Error('no request was sent');
     a.receive(buildDiffer(next, { blocks: [0] }));
   }
@@ -200,7 +200,7 @@ describe('RepairInitiator', () => {
   });
 
   test('resets `turn.source` after a malformed response', () => {
-    const { a, question: query } = runUntilListing(op('x', 1, 1, 'k'));
+    const { a, query } = runUntilListing(op('x', 1, 1, 'k'));
     a.turn((turn) => {
       const bad = answer(query, { drop: [1] });
       expect(() => a.initiator.onAnswer(turn, a.link, bad, 1)).toThrow(MalformedMessage);
@@ -209,7 +209,7 @@ describe('RepairInitiator', () => {
   });
 
   test('ignores responses to sessions that have ended', () => {
-    const { a, question: query } = startRepair(op('x', 1, 1, 'k'));
+    const { a, query } = startRepair(op('x', 1, 1, 'k'));
     a.receive({ type: 'cancel', request: query.request, reason: 'busy' });
     expect(a.lastReport).toMatchObject({ outcome: 'cancelled', reason: 'busy' });
     a.receive(buildDiffer(query));
@@ -247,18 +247,17 @@ describe('RepairInitiator', () => {
     ['no initial vector and GC watermark', { start: null }],
     ['the wrong request number', { n: 1 }],
   ])('rejects a response with %s', (_, change) => {
-    const { a, question: query } = startRepair(op('x', 1, 1, 'k'));
+    const { a, query } = startRepair(op('x', 1, 1, 'k'));
     expect(() => a.receive(buildDiffer(query, change))).toThrow(MalformedMessage);
   });
 
   test('rejects a response of the wrong type, and a duplicate response', () => {
-    const { a, question: query } = startRepair(op('x', 1, 1, 'k'));
-    expect(() => a.receive(answer({ ...listing(), ...query, type: 'listing', items: [] }, {}))).toThrow(
-      MalformedMessage,
-    );
-    const other = startRepair(op('x', 1, 1, 'k'));
-    other.a.receive(buildDiffer(other.question));
-    expect(() => other.a.receive(buildDiffer(other.question))).toThrow(MalformedMessage);
+    const { a, query } = startRepair(op('x', 1, 1, 'k'));
+    const wrongType = answer({ ...listing(), request: query.request, n: query.n }, {});
+    expect(() => a.receive(wrongType)).toThrow(MalformedMessage);
+    const second = startRepair(op('x', 1, 1, 'k'));
+    second.a.receive(buildDiffer(second.query));
+    expect(() => second.a.receive(buildDiffer(second.query))).toThrow(MalformedMessage);
   });
 
   test('rejects a response that sends unrequested entries or asks to drop unlisted entries', () => {
@@ -268,14 +267,14 @@ describe('RepairInitiator', () => {
       { frames: [Frame.of('other' as BucketName, [sealEntry(op('y', 1, 9, 'k'))])] },
       { drop: [1] },
     ]) {
-      const { a, question: query } = runUntilListing(op('x', 1, 1, 'k'));
+      const { a, query } = runUntilListing(op('x', 1, 1, 'k'));
       expect(() => a.receive(answer(query, change))).toThrow(MalformedMessage);
       expect(a.live).toBe('k=x1');
     }
   });
 
   test('drops an entry only if the other side covered it at the start of the session', () => {
-    const { a, question: query } = runUntilListing(op('x', 10, 1, 'k'));
+    const { a, query } = runUntilListing(op('x', 10, 1, 'k'));
     a.receive(answer(query, { drop: [0] }));
     expect(a.live).toBe('k=x10');
   });

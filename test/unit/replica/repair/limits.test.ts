@@ -112,8 +112,8 @@ describe('the work of responding to a listing', () => {
 
   test('always handles at least the first entry', () => {
     const b = new RepairPeer('B', 'siblings');
-    const other = 'w'.repeat(8 * 2 ** 20 - 100);
-    b.applyWrites(op('x', 1, 1, 'k', LARGE), op('y', 1, 2, 'k', other), op('x', 2, 3, 'l'));
+    const hugeValue = 'w'.repeat(8 * 2 ** 20 - 100);
+    b.applyWrites(op('x', 1, 1, 'k', LARGE), op('y', 1, 2, 'k', hugeValue), op('x', 2, 3, 'l'));
     b.receive(listing([item('x', 1, 1, 'k', LARGE), item('x', 2, 3, 'l')]));
     b.wake();
     expect(b.takeSent()).toMatchObject([{ type: 'answer', answered: 1 }]);
@@ -131,7 +131,8 @@ test('ends an outgoing listing at the read limit, counting the siblings that wer
   a.start('repair');
   runUntilIdle(a, b, (_from, message) => {
     if (message.type !== 'listing') return;
-    listed.push(message.items.filter(({ writerId: from }) => from === writerId('x')).length);
+    const ofWriterX = message.items.filter(({ writerId: from }) => from === writerId('x'));
+    listed.push(ofWriterX.length);
   });
   expect(a.lastReport.outcome).toBe('done');
   expect(Math.max(...listed)).toBe(2);
@@ -141,11 +142,13 @@ describe('the work budget of a peer', () => {
   test('is not reset by reconnecting', () => {
     const b = new RepairPeer('B');
     b.applyWrites(op('x', 1, 1, 'k'));
-    while (countResponses(b, b.link, COSTLY) > 0);
+    let hasBudget = true;
+    while (hasBudget) hasBudget = countResponses(b, b.link, COSTLY) > 0;
     b.reconnect();
     const again = addLink(b, 2, 'O');
     expect(countResponses(b, again, COMPARE)).toBe(0);
-    expect(countResponses(b, addLink(b, 3, 'P'), COMPARE)).toBe(1);
+    const toOtherPeer = addLink(b, 3, 'P');
+    expect(countResponses(b, toOtherPeer, COMPARE)).toBe(1);
     b.now = b.wakeAt;
     expect(b.now).toBeGreaterThan(0);
     expect(b.wake().sends).toHaveLength(1);
@@ -206,7 +209,9 @@ test('shrinks listings after partial responses, and grows them after complete on
     } else if (asked?.type === 'listing') {
       const { request, n, items } = asked;
       sizes.push(items.length);
-      a.receive(answer({ request, n, answered: sizes.length < 4 ? 1 : items.length }));
+      // The first three responses are partial.
+      const answered = sizes.length < 4 ? 1 : items.length;
+      a.receive(answer({ request, n, answered }));
     }
   }
   expect(sizes).toEqual([1024, 2, 2, 2, 4, 8, 16, 32]);
@@ -216,10 +221,11 @@ test('verify compares at most about 16,000 empty blocks, however many versions t
   const side = new RepairPeer('A');
   side.applyWrites(op('x', 1, 1, 'k'));
   side.cover(vector(`x:1-${Number.MAX_SAFE_INTEGER}`));
-  const walk = new HashTreeWalk(side.storage, side.bucket, true);
+  const isThorough = true;
+  const walk = new HashTreeWalk(side.storage, side.bucket, isThorough);
   let blocks = 0;
   for (let next = walk.next(); next; next = walk.next()) {
-    blocks += next.kind === 'compare' ? next.blocks.length : 0;
+    if (next.kind === 'compare') blocks += next.blocks.length;
   }
   expect(blocks).toBeGreaterThan(16_000);
   expect(blocks).toBeLessThanOrEqual(2 ** 14 + 1);

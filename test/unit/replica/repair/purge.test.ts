@@ -2,9 +2,11 @@ import { describe, expect, test } from '@jest/globals';
 import type { UnsealedEntry } from '../../../../src/model/entry.js';
 import { fromAscending } from '../../../../src/model/base/intervals.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { BUCKET, op, formatVector, vector } from '../builders.js';
 import { RepairPeer, runUntilIdle } from './sides.js';
 
+const startsPass = (message: PeerMessage): boolean => message.type === 'differ' && message.start !== null;
 const bySeq = (a: UnsealedEntry, b: UnsealedEntry): number => a.seq - b.seq;
 
 /**
@@ -106,7 +108,7 @@ describe('a peer below the GC watermark of another peer', () => {
     b.applyWrites(createWrite());
     a.start('purge');
     runUntilIdle(a, b, (from, message) => {
-      if (from !== b || message.type !== 'differ' || !message.start) return;
+      if (from !== b || !startsPass(message)) return;
       a.applyWrites(createWrite());
       seq++;
       b.applyWrites(createWrite());
@@ -121,10 +123,9 @@ describe('a peer below the GC watermark of another peer', () => {
     b.applyWrites(...late);
     a.start('purge');
     runUntilIdle(a, b, (from, message) => {
-      const next = late[0];
-      if (from !== b || message.type !== 'differ' || !message.start || !next) return;
-      late.shift();
-      a.applyWrites(next);
+      if (from !== b || !startsPass(message)) return;
+      const next = late.shift();
+      if (next) a.applyWrites(next);
     });
     expect(a.lastReport).toMatchObject({ outcome: 'concurrentWrites', passes: 3 });
     // Peer a still adds the purged write x.1 to its own GC watermark. Otherwise another peer could sync from
@@ -213,7 +214,9 @@ test('an interrupted session is harmless, and the next session completes the pur
   a.start('purge');
   let answers = 0;
   runUntilIdle(a, b, (from, message) => {
-    if (from === b && message.type === 'answer' && ++answers === 1) a.reconnect();
+    if (from !== b || message.type !== 'answer') return;
+    answers++;
+    if (answers === 1) a.reconnect();
   });
   expect(a.lastReport.outcome).toBe('linkDown');
   expect(a.bucket.gcWatermark.size).toBe(0);
@@ -237,12 +240,13 @@ test('an interrupted session adds the purged writes to the watermark, even if th
   a.start('purge');
   let answers = 0;
   runUntilIdle(a, b, (from, message) => {
-    if (from === b && message.type === 'answer' && ++answers === 2) a.reconnect();
+    if (from !== b || message.type !== 'answer') return;
+    answers++;
+    if (answers === 2) a.reconnect();
   });
   expect(a.lastReport).toMatchObject({ outcome: 'linkDown', dropped: 1024 });
-  const dropped = a.bucket.vector.minus(
-    VersionVector.fromDots([...a.storage.cells(BUCKET, {})].flat().sort(bySeq)),
-  );
+  const remaining = [...a.storage.cells(BUCKET, {})].flat().sort(bySeq);
+  const dropped = a.bucket.vector.minus(VersionVector.fromDots(remaining));
   expect(dropped.count()).toBe(1024);
   expect(dropped.within(a.bucket.gcWatermark)).toBe(true);
 });

@@ -1,6 +1,5 @@
 import type { LinkId, WriterId, PeerId } from '../../../../src/model/base/ids.js';
 import { type Cell, isLive } from '../../../../src/model/cell.js';
-import { dotToText } from '../../../../src/model/vector/dot.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { SetHash } from '../../../../src/model/state-hash.js';
 import { hashEntry } from '../../../tools/hash-entry.js';
@@ -17,7 +16,7 @@ import { STALL_MS } from '../../../../src/replica/repair/limits.js';
 import type { RepairMode, RepairReport } from '../../../../src/replica/core/repair-result.js';
 import type { Effects } from '../../../../src/replica/core/inputs-and-effects.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, EPOCH, buildHello, TestReplica } from '../builders.js';
+import { BUCKET, EPOCH, formatDots, buildHello, TestReplica } from '../builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 
 const LINK = 1 as LinkId;
@@ -85,9 +84,7 @@ export class RepairPeer {
   loseEntry(key: string, dot: string): void {
     this.turn((turn) => {
       for (const entry of turn.get(this.bucket, key)) {
-        if (dotToText(entry).startsWith(dot[0] as string) && entry.seq === Number(dot.slice(1))) {
-          turn.remove(this.bucket, entry);
-        }
+        if (formatDots([entry]) === dot) turn.remove(this.bucket, entry);
       }
     });
   }
@@ -128,7 +125,9 @@ export class RepairPeer {
 
   start(mode: RepairMode): boolean {
     let started = false;
-    this.turn((turn) => (started = this.initiator.start(turn, this.link, this.bucket, mode)));
+    this.turn((turn) => {
+      started = this.initiator.start(turn, this.link, this.bucket, mode);
+    });
     return started;
   }
 
@@ -205,10 +204,13 @@ export class RepairPeer {
   }
 }
 
-const formatCell = (cell: Cell): string =>
-  `${cell[0]?.key ?? ''}=${cell
-    .map((entry) => `${isLive(entry) ? '' : '-'}${entry.writerId[0] ?? ''}${entry.seq}`)
-    .join('+')}`;
+function formatCell(cell: Cell): string {
+  const dots = cell.map((entry) => {
+    const dot = formatDots([entry]);
+    return isLive(entry) ? dot : `-${dot}`;
+  });
+  return `${cell[0]?.key ?? ''}=${dots.join('+')}`;
+}
 
 export type OnMessage = (from: RepairPeer, message: PeerMessage) => void;
 
@@ -217,7 +219,8 @@ export type OnMessage = (from: RepairPeer, message: PeerMessage) => void;
  * `onMessage` before each delivery.
  */
 export function runUntilIdle(a: RepairPeer, b: RepairPeer, onMessage: OnMessage = () => undefined): void {
-  for (let idle = false; !idle;) {
+  let idle = false;
+  while (!idle) {
     idle = true;
     for (const [from, to] of [
       [a, b],

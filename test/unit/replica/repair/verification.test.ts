@@ -40,6 +40,12 @@ class RecordingReplica extends TestReplica {
     this.storage.commit({ ...EMPTY_BATCH, puts: [{ bucket: BUCKET, key, before, after: [] }] });
   }
 
+  /** Delivers the bytes that this replica has sent since the last delivery. */
+  deliverTo(receiver: TestReplica): void {
+    const messages = this.sentBytes.splice(0).map((bytes) => ({ link: LINK, bytes }));
+    if (messages.length > 0) receiver.handle({ kind: 'received', messages });
+  }
+
   verify(scope: { target?: string; bucket?: typeof BUCKET } = {}): void {
     this.handle({ kind: 'verify', request: VERIFY_REQUEST, ...scope });
   }
@@ -66,14 +72,10 @@ class RecordingReplica extends TestReplica {
 function runUntilIdle(a: RecordingReplica, b: RecordingReplica): void {
   for (const side of [a, b]) side.advance(0);
   while (a.sentBytes.length + b.sentBytes.length > 0) {
-    for (const [from, to] of [
-      [a, b],
-      [b, a],
-    ] as const) {
-      const messages = from.sentBytes.splice(0).map((bytes) => ({ link: LINK, bytes }));
-      if (messages.length > 0) to.handle({ kind: 'received', messages });
-      for (const side of [a, b]) side.advance(0);
-    }
+    a.deliverTo(b);
+    for (const side of [a, b]) side.advance(0);
+    b.deliverTo(a);
+    for (const side of [a, b]) side.advance(0);
   }
 }
 
@@ -115,7 +117,7 @@ describe('verify', () => {
     runUntilIdle(a, b);
     b.verify();
     runUntilIdle(a, b);
-    const getExamples = ({ comparisons: [one] }: RecordingReplica): unknown => one?.report?.examples;
+    const getExamples = ({ comparisons }: RecordingReplica): unknown => comparisons[0]?.report?.examples;
     expect(getExamples(a)).toEqual([{ writerId: writerId('a'), seq: 1, key: 'City', kind: 'absent' }]);
     expect(getExamples(b)).toEqual([{ writerId: writerId('a'), seq: 1, key: 'City', kind: 'missing' }]);
     expect(a.data).toEqual(before.a);
@@ -172,7 +174,7 @@ describe('verify', () => {
   test('reports "refused" for different policies, and skips a bucket that the neighbour does not hold', () => {
     const mine = 'mine' as typeof BUCKET;
     const theirs = 'theirs' as typeof BUCKET;
-    if (!mine || !theirs) throw new Error('no names');
+
     const a = new RecordingReplica('A', {
       buckets: { [mine]: { policy: 'lww' }, [theirs]: { policy: 'fww' } },
     });
@@ -180,8 +182,8 @@ describe('verify', () => {
     const link = a.open();
     a.receive(link, buildHello('B', { buckets: [{ bucket: theirs, policy: 'lww', ...hashes }] }));
     a.verify();
-    const found = a.comparisons.map(({ bucket, outcome, report }) => [bucket, outcome, report]);
-    expect(found).toEqual([[theirs, 'refused', undefined]]);
+    const found = a.comparisons.map(({ bucket, outcome, report }) => ({ bucket, outcome, report }));
+    expect(found).toEqual([{ bucket: theirs, outcome: 'refused', report: undefined }]);
   });
 
   test('waits for a repair of the bucket to end', () => {
@@ -190,7 +192,7 @@ describe('verify', () => {
     // Peer b sends a digest that reveals the divergence, so peer a starts a repair. The repair requests are
     // not delivered yet.
     b.handle({ kind: 'compare', request: 1 });
-    a.handle({ kind: 'received', messages: b.sentBytes.splice(0).map((bytes) => ({ link: LINK, bytes })) });
+    b.deliverTo(a);
     a.advance(0);
     a.verify();
     a.advance(0);
@@ -210,7 +212,7 @@ describe('verify', () => {
     const delayed = a.sentBytes.splice(0);
     // Peer b sends a digest that reveals the divergence, so peer a starts a repair.
     b.handle({ kind: 'compare', request: 1 });
-    a.handle({ kind: 'received', messages: b.sentBytes.splice(0).map((bytes) => ({ link: LINK, bytes })) });
+    b.deliverTo(a);
     a.sentBytes.push(...delayed);
     runUntilIdle(a, b);
     expect(a.data['City']).toBeUndefined();
@@ -228,7 +230,8 @@ describe('verify', () => {
     const interrupt = (seq: number): void => {
       a.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector(`b:1-${seq}`)]] });
       a.advance(100);
-      a.receive(link, { type: 'repairRequired', request: a.sent('deltaRequest').at(-1)?.request ?? 0 });
+      const deltaRequest = a.sent('deltaRequest').at(-1);
+      a.receive(link, { type: 'repairRequired', request: deltaRequest?.request ?? 0 });
     };
     for (let seq = 1; seq <= 3; seq++) {
       interrupt(seq);

@@ -31,13 +31,13 @@ describe('RangeHashTree', () => {
   test('hashes exactly the current entries, in total and in every block of every level', () => {
     const steps = fc.array(dot, { maxLength: 40 });
     fc.assert(
-      fc.property(steps, dot, dot, (dots, [, one], [, other]) => {
+      fc.property(steps, dot, dot, (dots, [, firstBound], [, secondBound]) => {
         const sums = new RangeHashTree();
         const held = new Map<string, Entry>();
         // If a version is generated a second time, remove its entry instead of adding it.
-        for (const [o, at] of dots) {
-          const name = `${o}${at}`;
-          const entry = sealEntry(op(o, at, 1, `k${at}`));
+        for (const [letter, at] of dots) {
+          const name = `${letter}${at}`;
+          const entry = sealEntry(op(letter, at, 1, `k${at}`));
           if (held.delete(name)) {
             sums.update(-1, entry.writerId, at, hashEntry(entry));
           } else {
@@ -47,23 +47,24 @@ describe('RangeHashTree', () => {
         }
         const all = [...held.values()];
         expect(sums.total.toBytes()).toEqual(hashEntries(all));
-        const low = Math.min(one, other);
-        const high = Math.max(one, other);
+        const low = Math.min(firstBound, secondBound);
+        const high = Math.max(firstBound, secondBound);
         for (const level of LEVELS) {
-          for (const o of ['a', 'b', 'c']) {
+          for (const letter of ['a', 'b', 'c']) {
             for (const [from, to] of [
               [0, Infinity],
               [getBlockIndex(low, level), getBlockIndex(high, level)],
             ] as const) {
-              const own = all.filter((entry) => entry.writerId === writerId(o));
-              const indexes = [...new Set(own.map((entry) => getBlockIndex(entry.seq, level)))]
+              const own = all.filter((entry) => entry.writerId === writerId(letter));
+              const occupied = new Set(own.map((entry) => getBlockIndex(entry.seq, level)));
+              const indexes = [...occupied]
                 .filter((index) => index >= from && index <= to)
                 .sort((a, b) => a - b);
-              const expected = indexes.map((index) => ({
-                index,
-                sum: hashEntries(own.filter((entry) => getBlockIndex(entry.seq, level) === index)),
-              }));
-              expect([...sums.blocks(writerId(o), level, from, to)]).toEqual(expected);
+              const expected = indexes.map((index) => {
+                const inBlock = own.filter((entry) => getBlockIndex(entry.seq, level) === index);
+                return { index, sum: hashEntries(inBlock) };
+              });
+              expect([...sums.blocks(writerId(letter), level, from, to)]).toEqual(expected);
             }
           }
         }

@@ -10,6 +10,7 @@ type Step = readonly ['put' | 'remove' | 'read', number];
  * several blocks.
  */
 const KEYS = Array.from({ length: 3_000 }, (_, i) => {
+  // Multiplying by a prime shuffles the numbers. The two prefixes sort differently in UTF-8 and UTF-16.
   const text = String((i * 7919) % 3_000);
   if (i % 5 === 0) return `\u{10000}${text}`;
   if (i % 7 === 0) return `\uffee${text}`;
@@ -31,7 +32,8 @@ function play(steps: readonly Step[]): void {
     } else if (what === 'put' && !present.has(key)) {
       present.add(key);
       order.add(key);
-    } else if (what === 'remove' && present.delete(key)) {
+    } else if (what === 'remove' && present.has(key)) {
+      present.delete(key);
       order.remove(key);
     }
   }

@@ -20,9 +20,13 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
       const stored: Entry[] = [];
       for (const [i, { expiresAt, removes, cutoff }] of steps.entries()) {
         const removed = removes ? stored.shift() : undefined;
-        const entry = removed ?? sealEntry({ ...op('x', i + 1, i + 1, `k${i}`), meta: { expiresAt } });
-        hash.update(removed ? -1 : 1, getExpiry(entry), hashEntry(entry));
-        if (!removed) stored.push(entry);
+        if (removed) {
+          hash.update(-1, getExpiry(removed), hashEntry(removed));
+        } else {
+          const entry = sealEntry({ ...op('x', i + 1, i + 1, `k${i}`), meta: { expiresAt } });
+          hash.update(1, getExpiry(entry), hashEntry(entry));
+          stored.push(entry);
+        }
         const expected = new SetHash();
         for (const value of stored) {
           if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));

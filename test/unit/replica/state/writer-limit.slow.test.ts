@@ -31,7 +31,9 @@ function createAtLimit(room = 0): { subject: TestReplica; link: LinkId } {
   return { subject, link };
 }
 
-const covers = ({ bucket }: TestReplica, o: string): number[] => [...bucket.vector.get(writerId(o))];
+const covers = ({ bucket }: TestReplica, letter: string): number[] => [
+  ...bucket.vector.get(writerId(letter)),
+];
 const countWarnings = ({ logEvents: notes }: TestReplica): number =>
   notes.filter((event) => event === 'too-many-writers').length;
 
@@ -157,7 +159,8 @@ describe('at the limit of writer ids', () => {
     a.start('purge');
     runUntilIdle(a, b);
     expect(a.lastReport.outcome).toBe('done');
-    expect(['x', 'y'].map((o) => a.bucket.gcWatermark.get(writerId(o)).length)).toEqual([2, 0]);
+    expect(a.bucket.gcWatermark.get(writerId('x'))).toHaveLength(2);
+    expect(a.bucket.gcWatermark.get(writerId('y'))).toHaveLength(0);
   });
 });
 

@@ -10,7 +10,8 @@ test('counts delivered writes per peer and mechanism, excluding duplicates and l
   subject.receive(a, push(op('x', 2, 2, 'k', null)));
   subject.receive(b, { type: 'vectors', reply: false, buckets: [['default' as never, vector('y:1-2')]] });
   subject.advance(100);
-  const [{ request } = { request: 0 }] = subject.sent('deltaRequest', b);
+  const [deltaRequest] = subject.sent('deltaRequest', b);
+  const request = deltaRequest?.request ?? 0;
   subject.receive(b, chunk({ request, entries: [op('y', 1, 1, 'l'), op('y', 2, 2, 'm')], last: true }));
   const { deliveryStats: trace } = subject.replica;
   expect(trace.get(peerId('A'))).toEqual({ push: 2, delta: 0, repair: 0 });

@@ -17,9 +17,9 @@ import {
 } from '../builders.js';
 
 /** Builds the writes of one batch from writer `o`, starting at sequence number `first`. */
-function buildBatch(o: string, first: number, at: number, keys: readonly string[]): UnsealedEntry[] {
+function buildBatch(writer: string, first: number, at: number, keys: readonly string[]): UnsealedEntry[] {
   const batch = { first, last: first + keys.length - 1 };
-  return keys.map((key, i) => ({ ...op(o, first + i, at, key, o), batch }));
+  return keys.map((key, i) => ({ ...op(writer, first + i, at, key, writer), batch }));
 }
 
 const announce = (dots: string): PeerMessage => ({
@@ -87,16 +87,15 @@ describe('a batch of several frames', () => {
     subject.handle({ kind: 'writes', writes: [ops('x'), ops('a', 'b', 'c'), ops('d', 'e'), ops('y')] });
     const pushes = subject.sent('push', a);
     expect(formatMessageDots(pushes)).toEqual(['m1', 'm2 m3 m4', 'm5 m6', 'm7']);
-    expect(pushes.map((one) => listFrames(one).length)).toEqual([1, 3, 2, 1]);
+    expect(pushes.map((message) => listFrames(message).length)).toEqual([1, 3, 2, 1]);
   });
 
   test('is announced as a whole if it has a large value, and is sent in one message when requested', () => {
     const { subject, a } = createLinked();
     subject.write(['small', 'x'], ['large', 'x'.repeat(EAGER_VALUE_BYTES)], ['other', value]);
     expect(subject.sent('push')).toEqual([]);
-    expect(subject.sent('have', a).map(({ buckets }) => formatVector(buckets[0]?.[1] ?? vector('')))).toEqual(
-      ['m:1-3'],
-    );
+    const rows = subject.sent('have', a).flatMap(({ buckets }) => buckets);
+    expect(rows.map(([, announced]) => formatVector(announced))).toEqual(['m:1-3']);
     subject.receive(a, { type: 'graft', buckets: [[BUCKET, vector('m:1-3')]], eager: false });
     subject.advance(100);
     expect(formatMessageDots(subject.sent('push', a))).toEqual(['m1 m2 m3']);
@@ -105,18 +104,19 @@ describe('a batch of several frames', () => {
 
 describe('a receiver', () => {
   test('lets one of two concurrent batches win all of their common keys', () => {
-    const one = createLinked();
-    const other = createLinked();
-    one.subject.write(['x', 'm'], ['y', 'm']);
-    other.subject.replica.core.writerId = op('z', 1, 0, 'x').writerId;
-    other.subject.write(['y', 'z'], ['x', 'z']);
-    one.subject.receive(one.a, ...other.subject.sent('push', other.a));
-    expect(one.subject.data).toEqual({ x: 'z', y: 'z' });
+    const receiver = createLinked();
+    const sender = createLinked();
+    receiver.subject.write(['x', 'm'], ['y', 'm']);
+    sender.subject.replica.core.writerId = op('z', 1, 0, 'x').writerId;
+    sender.subject.write(['y', 'z'], ['x', 'z']);
+    receiver.subject.receive(receiver.a, ...sender.subject.sent('push', sender.a));
+    expect(receiver.subject.data).toEqual({ x: 'z', y: 'z' });
   });
 
   test('does not apply or forward a partial batch, and requests a delta', () => {
     const { subject, a, b } = createLinked();
-    subject.receive(a, push(...buildBatch('a', 1, 1, ['x', 'y', 'z']).slice(1), op('a', 4, 2, 'single')));
+    const partial = buildBatch('a', 1, 1, ['x', 'y', 'z']).slice(1);
+    subject.receive(a, push(...partial, op('a', 4, 2, 'single')));
     expect(subject.covered).toBe('a:4-4');
     expect(formatMessageDots(subject.sent('push', b))).toEqual(['a4']);
     subject.advance(1);
@@ -150,5 +150,6 @@ test('a delta first sends the write that overwrote part of a batch, then the res
   const chunks = subject.sent('chunk', b);
   expect(formatMessageDots(chunks)).toEqual(['b1', 'a3 a4', 'a1']);
   expect(formatVector(chunks[1]?.claims ?? vector(''))).toBe('a:2-4');
-  expect(collectEntries(chunks[1]?.frames ?? []).map(({ batch }) => batch?.first)).toEqual([2, 2]);
+  const rest = collectEntries(chunks[1]?.frames ?? []);
+  expect(rest.map(({ batch }) => batch?.first)).toEqual([2, 2]);
 });

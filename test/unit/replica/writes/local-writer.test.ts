@@ -36,19 +36,21 @@ describe('writing', () => {
       kind: 'writes',
       writes: [{ bucket: BUCKET, ops: ['1', '2'].map((v) => ({ key: 'k', value: v })) }],
     });
-    expect(step.persist?.puts.map(({ before, after }) => [after[0]?.seq, before[0]?.seq])).toEqual([
-      [2, undefined],
-    ]);
+    const puts = step.persist?.puts.map(({ before, after }) => ({
+      seqBefore: before[0]?.seq,
+      seqAfter: after[0]?.seq,
+    }));
+    expect(puts).toEqual([{ seqBefore: undefined, seqAfter: 2 }]);
     expect(subject.data).toEqual({ k: 2 });
     expect(subject.bucket.keys).toBe(1);
-    expect([...subject.storage.dots(BUCKET, writerId('m'), 1, 9, 'falling')].map(({ seq }) => seq)).toEqual([
-      2,
-    ]);
+    const indexed = [...subject.storage.dots(BUCKET, writerId('m'), 1, 9, 'falling')];
+    expect(indexed.map(({ seq }) => seq)).toEqual([2]);
   });
 
   test('applies set, delete and set in order within one commit', () => {
     const subject = new TestReplica();
-    const found = unwrap(subject.write(['k', 'a'], ['k', null], ['k', null], ['k', 'b'])).map((r) => r.found);
+    const results = unwrap(subject.write(['k', 'a'], ['k', null], ['k', null], ['k', 'b']));
+    const found = results.map((r) => r.found);
     expect(found).toEqual([false, true, false, false]);
     expect(subject.data).toEqual({ k: 'b' });
     expect(subject.covered).toBe('m:1-4');
@@ -62,7 +64,8 @@ describe('writing', () => {
     subject.write(['again', null]);
     subject.advance(10);
     for (const key of ['once', 'again']) {
-      expect(unwrap(subject.write([key, null], ...others))[0]).toMatchObject({ found: false });
+      const [result] = unwrap(subject.write([key, null], ...others));
+      expect(result).toMatchObject({ found: false });
     }
     subject.receiveWrites(subject.connect('A'), op('a', 1, 5, 'once'), op('a', 2, 6, 'again'));
     expect(subject.data).toEqual({});
@@ -98,7 +101,8 @@ describe('writing', () => {
       ...op('a', 1, 0, 'k'),
       stamp: createStamp(EPOCH + 60_000, 0xffff),
     });
-    expect(unwrap(subject.write(['k', '1'], ['l', '2'], ['k', '3']))).toHaveLength(3);
+    const results = unwrap(subject.write(['k', '1'], ['l', '2'], ['k', '3']));
+    expect(results).toHaveLength(3);
     expect(subject.data).toEqual({ k: '3', l: '2' });
   });
 });
@@ -159,7 +163,8 @@ describe('clock skew', () => {
     subject.skew = 2 ** 48;
     expect(getCode(subject.write(['k', 'v']))).toBe('CLOCK_DRIFT');
     subject.skew = 0;
-    expect(unwrap(subject.write(['k', 'v']))[0]?.entry?.stamp).toBe(createStamp(EPOCH));
+    const [written] = unwrap(subject.write(['k', 'v']));
+    expect(written?.entry?.stamp).toBe(createStamp(EPOCH));
   });
 
   test('continues from the newest timestamp when the clock goes back and there are no neighbours', () => {

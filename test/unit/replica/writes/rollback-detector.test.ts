@@ -13,8 +13,10 @@ import {
 } from '../builders.js';
 import { EMPTY_BATCH, TestStore } from '../store.js';
 
-const hasViolation = (subject: TestReplica, link: LinkId): boolean =>
-  subject.replica.core.links.get(link)?.violationBudget.isFull(subject.now) === false;
+function hasViolation(subject: TestReplica, link: LinkId): boolean {
+  const budget = subject.replica.core.links.get(link)?.violationBudget;
+  return budget !== undefined && !budget.isFull(subject.now);
+}
 
 describe('unknown writes under the local writer id', () => {
   test.each(['vectors', 'gcWatermarks'] as const)(
@@ -29,7 +31,8 @@ describe('unknown writes under the local writer id', () => {
       expect(hasViolation(subject, link)).toBe(false);
       // The stored GC watermark may list writes that appear nowhere else in the store. In that case the
       // replica must switch to a new writer id, because other peers may still have those writes.
-      expect(subject.replica.core.writerId === writerId('m')).toBe(which === 'vectors');
+      const keepsWriterId = subject.replica.core.writerId === writerId('m');
+      expect(keepsWriterId).toBe(which === 'vectors');
     },
   );
 
@@ -55,7 +58,8 @@ describe('unknown writes under the local writer id', () => {
     subject.receive(link, chunk({ request: asked?.request ?? 0, entries: [mine], claims, last: true }));
     subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-2')]] });
     subject.advance(100);
-    subject.receive(link, { type: 'repairRequired', request: subject.sent('deltaRequest')[0]?.request ?? 0 });
+    const askedAgain = subject.sent('deltaRequest')[0];
+    subject.receive(link, { type: 'repairRequired', request: askedAgain?.request ?? 0 });
     subject.advance(1);
     const start = { vector: vector('a:1-2'), gcWatermark: vector('') };
     for (let n = 0; n < 3; n++) {
@@ -108,7 +112,8 @@ describe('unknown writes under the local writer id', () => {
 
     test('retires the writer id when a neighbour has the same vector but different data', () => {
       const subject = createRolledBack();
-      subject.connect('B', { hello: { buckets: [buildDigest('m:1-3', [op('m', 2, 1, 's1')])] } });
+      const digest = buildDigest('m:1-3', [op('m', 2, 1, 's1')]);
+      subject.connect('B', { hello: { buckets: [digest] } });
       expectNewWriterId(subject);
       expect(subject.logEvents).not.toContain('divergence');
     });

@@ -18,7 +18,7 @@ const peer = (url: string | null, id: string | null = null, name: string | null 
 });
 
 describe('resolvePeerTarget', () => {
-  const known = [
+  const knownPeers = [
     peer('http://127.0.0.1:3002'),
     peer('http://localhost:3003'),
     peer('http://shop.example:3002'),
@@ -42,8 +42,8 @@ describe('resolvePeerTarget', () => {
     ['resolves the name of this peer', 'me', ID],
     ['resolves the url of this peer', 'http://127.0.0.1:3001', ID],
     ['resolves the url of this peer with another host name', 'localhost:3001', ID],
-  ])('%s', (_, given, expected) => {
-    expect(resolvePeerTarget(given, self, known)).toBe(expected);
+  ])('%s', (_, target, expected) => {
+    expect(resolvePeerTarget(target, self, knownPeers)).toBe(expected);
   });
 
   test('prefers an exact url match to an equivalent address', () => {
@@ -55,12 +55,12 @@ describe('resolvePeerTarget', () => {
     ['unknown-peer', 'NOT_FOUND'],
     ['http://', 'ARGUMENT_INVALID'],
     ['two words', 'ARGUMENT_INVALID'],
-  ])('rejects "%s" with %s', (given, code) => {
-    expect(() => resolvePeerTarget(given, self, known)).toThrow(expect.objectContaining({ code }));
+  ])('rejects "%s" with %s', (target, code) => {
+    expect(() => resolvePeerTarget(target, self, knownPeers)).toThrow(expect.objectContaining({ code }));
   });
 
   test('rejects an ambiguous name and lists the matching ids', () => {
-    expect(() => resolvePeerTarget('twin', self, known)).toThrow(
+    expect(() => resolvePeerTarget('twin', self, knownPeers)).toThrow(
       expect.objectContaining({ code: 'ARGUMENT_INVALID', hint: expect.stringContaining('twin-2') }),
     );
   });

@@ -48,7 +48,8 @@ describe('toBucketComparison', () => {
   ])('reports %s for the outcome %s', (result, outcome, report) => {
     const comparison = buildComparison(outcome, report);
     expect(comparison).toMatchObject({ peer: PEER, name: 'other', url: null, bucket: 'b', result });
-    const explained = result === 'refused' || result === 'failed' ? expect.any(String) : null;
+    const hasReason = result === 'refused' || result === 'failed';
+    const explained = hasReason ? expect.any(String) : null;
     expect(comparison.reason).toEqual(explained);
   });
 
@@ -64,8 +65,13 @@ describe('toBucketComparison', () => {
     const { examples: named } = buildComparison('done', buildReport({ differences: 4, examples }));
     expect(named.map(({ where }) => where)).toEqual(['only-here', 'replaced-there', 'only-there', 'content']);
     expect(named[0]).toEqual({ key: 'k', version: `${WRITER_ID}.1`, where: 'only-here' });
-    const member = { writerId: WRITER_ID, seq: 1, key: toSetMemberKey('k', 'm'), kind: 'missing' } as const;
-    const ofSet = buildComparison('done', buildReport({ differences: 1, examples: [member] }), 'set');
+    const setDifference = {
+      writerId: WRITER_ID,
+      seq: 1,
+      key: toSetMemberKey('k', 'm'),
+      kind: 'missing',
+    } as const;
+    const ofSet = buildComparison('done', buildReport({ differences: 1, examples: [setDifference] }), 'set');
     expect(ofSet.examples).toEqual([
       { key: 'k', member: 'm', version: `${WRITER_ID}.1`, where: 'only-there' },
     ]);

@@ -31,7 +31,8 @@ test('a read checks again, just before it runs, that the bucket is consistent', 
 });
 
 test('a read fails with CATCHING_UP if the bucket never becomes consistent', async () => {
-  await expect(createInconsistentBucket(Infinity).bucket.whenReadable(() => 1, 1)).rejects.toMatchObject({
-    code: 'CATCHING_UP',
-  });
+  const { bucket } = createInconsistentBucket(Infinity);
+  const timeoutMs = 1;
+  const reading = bucket.whenReadable(() => 1, timeoutMs);
+  await expect(reading).rejects.toMatchObject({ code: 'CATCHING_UP' });
 });

@@ -50,13 +50,11 @@ describe('LagTable', () => {
     ['is stuck', Infinity, 19_000],
   ])('reports the lag time of a peer that %s under load', (_what, lag, behindMs) => {
     const lagTable = new LagTable();
-    const rounds = Array.from({ length: 20 }, (_, i) =>
-      lagTable.update(
-        [respond('a', 1_000 + 100 * i), respond('b', Math.max(1, 1_000 + 100 * i - lag))],
-        [],
-        1_000 * i,
-      ),
-    );
+    const rounds = Array.from({ length: 20 }, (_, second) => {
+      const written = 1_000 + 100 * second;
+      const received = Math.max(1, written - lag);
+      return lagTable.update([respond('a', written), respond('b', received)], [], 1_000 * second);
+    });
     expect(rounds.at(-1)).toMatchObject([{ behindMs: 0 }, { behindMs }]);
   });
 
@@ -71,10 +69,10 @@ describe('LagTable', () => {
 
   test('counts the writes that an unresponsive peer lacks, except in buckets where it uses another policy', () => {
     const lagTable = new LagTable();
-    const other = respond('c', 99, {}, { buckets: { b: { policy: 'fww', keys: 0, hash: '' } } });
+    const withOtherPolicy = respond('c', 99, {}, { buckets: { b: { policy: 'fww', keys: 0, hash: '' } } });
     lagTable.update([respond('a', 1), respond('b', 1)], [], 0);
     const [, silent] = lagTable.update(
-      [respond('a', 4), other],
+      [respond('a', 4), withOtherPolicy],
       [{ id: toId('b'), name: null, url: null, disconnectedMs: 300 }],
       500,
     );
@@ -86,29 +84,30 @@ describe('TraceBuilder', () => {
   const traced = (...all: PeerResponse[]) => {
     const builder = new TraceBuilder(write(1));
     builder.update(all, 0);
-    return builder.trace.arrivals.map(({ peer, hops, ms }) => [peer[0], hops, ms]);
+    return builder.trace.arrivals.map(({ peer, hops, ms }) => ({ peer: peer[0], hops, ms }));
   };
 
   test('corrects for clock offsets, and never lists a peer before the peer that sent it the write', () => {
-    expect(
-      traced(
-        respond('c', 1, { arrivals: [from('b', 103)] }),
-        respond('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
-        respond('a', 1, { arrivals: [{ at: 100 }] }),
-      ),
-    ).toEqual([
-      ['a', 0, 0],
-      ['b', 1, 7],
-      ['c', 2, 7],
+    const trace = traced(
+      respond('c', 1, { arrivals: [from('b', 103)] }),
+      respond('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
+      respond('a', 1, { arrivals: [{ at: 100 }] }),
+    );
+    expect(trace).toEqual([
+      { peer: 'a', hops: 0, ms: 0 },
+      { peer: 'b', hops: 1, ms: 7 },
+      { peer: 'c', hops: 2, ms: 7 },
     ]);
   });
 
   test('terminates when two peers report each other as the sender', () => {
-    expect(
-      traced(respond('a', 1, { arrivals: [from('b', 1)] }), respond('b', 1, { arrivals: [from('a', 1)] })),
-    ).toEqual([
-      ['a', null, null],
-      ['b', null, null],
+    const trace = traced(
+      respond('a', 1, { arrivals: [from('b', 1)] }),
+      respond('b', 1, { arrivals: [from('a', 1)] }),
+    );
+    expect(trace).toEqual([
+      { peer: 'a', hops: null, ms: null },
+      { peer: 'b', hops: null, ms: null },
     ]);
   });
 });
@@ -119,21 +118,21 @@ test('the sampler stays bounded under load, and keeps tracing a slow write', () 
     sampler.update([respond('a', last, {}, { writes: [write(last)] }), respond('b', 1)], last);
   }
   expect(sampler.builders).toHaveLength(32);
-  const now = [respond('a', 199), respond('b', 2, { arrivals: [from('a', 5_002)] })];
-  for (const builder of sampler.builders) builder.update(now, 0);
-  expect(sampler.update(now, 0)).toEqual([5_000]);
-  expect(sampler.update(now, 0)).toEqual([]);
+  const responses = [respond('a', 199), respond('b', 2, { arrivals: [from('a', 5_002)] })];
+  for (const builder of sampler.builders) builder.update(responses, 0);
+  expect(sampler.update(responses, 0)).toEqual([5_000]);
+  expect(sampler.update(responses, 0)).toEqual([]);
 });
 
 test('the sampler ignores the delay of a write that a new peer fetched an hour later', () => {
   const sampler = new TraceSampler();
-  const now = [
+  const responses = [
     respond('a', 1, {}, { writes: [write(1)] }),
     respond('b', 1, { arrivals: [from('a', 3_600_000)] }),
   ];
-  sampler.update(now, 3_600_000);
-  for (const builder of sampler.builders) builder.update(now, 0);
-  expect(sampler.update(now, 3_600_000)).toEqual([]);
+  sampler.update(responses, 3_600_000);
+  for (const builder of sampler.builders) builder.update(responses, 0);
+  expect(sampler.update(responses, 3_600_000)).toEqual([]);
 });
 
 test('for a write superseded during a partition, the sampler reports how long a peer lacked it', () => {

@@ -81,13 +81,8 @@ describe('ProvenanceLog', () => {
     const change = createUpdateBuilder();
     for (let seq = 1; seq <= 8; seq++) log.add(change(write(seq), [write(seq)], FROM), 100 * seq);
     const replaced = log.listReplaced(BUCKET, 'k');
-    expect(replaced.map(({ seq, replacedAt }) => [seq, replacedAt])).toEqual([
-      [7, 800],
-      [6, 700],
-      [5, 600],
-      [4, 500],
-      [3, 400],
-    ]);
+    expect(replaced.map(({ seq }) => seq)).toEqual([7, 6, 5, 4, 3]);
+    expect(replaced.map(({ replacedAt }) => replacedAt)).toEqual([800, 700, 600, 500, 400]);
     expect(replaced[0]).toMatchObject({ stamp: createStamp(7), bytes: 3, arrival: { at: 700, from: FROM } });
   });
 
@@ -138,7 +133,10 @@ describe('ProvenanceLog', () => {
     const log = new ProvenanceLog();
     const change = createUpdateBuilder();
     const cell = Array.from({ length: 100 }, (_, i) => write(i + 1));
-    cell.forEach((entry, i) => log.add(change(entry, cell.slice(0, i + 1)), i));
+    for (const [i, entry] of cell.entries()) {
+      const siblings = cell.slice(0, i + 1);
+      log.add(change(entry, siblings), i);
+    }
     expect(log.listReplaced(BUCKET, 'k')).toEqual([]);
     log.add(change(write(101)), 101);
     expect(log.listReplaced(BUCKET, 'k').map(({ seq }) => seq)).toEqual([100, 99, 98, 97, 96]);
@@ -149,7 +147,11 @@ describe('ProvenanceLog', () => {
     const change = createUpdateBuilder();
     const { writerId, seq, stamp, key, check } = write(1);
     const entry: Entry = {
-      ...{ writerId, seq, stamp, key, check },
+      writerId,
+      seq,
+      stamp,
+      key,
+      check,
       get value(): never {
         throw new FileRemovedError('1.log');
       },
@@ -180,7 +182,8 @@ describe('ProvenanceLog', () => {
     const change = createUpdateBuilder();
     for (let i = 0; i < 15_000; i++) log.add(change(write(i + 1, '1', `k${i}`)), i);
     const isKnown = (i: number): boolean => log.findArrival(BUCKET, write(i + 1)) !== undefined;
-    expect([0, 4_999, 10_000, 14_999].map(isKnown)).toEqual([false, false, true, true]);
+    for (const evicted of [0, 4_999]) expect(isKnown(evicted)).toBe(false);
+    for (const kept of [10_000, 14_999]) expect(isKnown(kept)).toBe(true);
   });
 
   test('stores consecutive writes that arrived together as a single range', () => {
@@ -196,8 +199,13 @@ describe('ProvenanceLog', () => {
   test('evicts the replaced writes of a key after many other keys were overwritten', () => {
     const log = new ProvenanceLog();
     const change = createUpdateBuilder();
-    for (let i = 0; i < 30_000; i++) log.add(change(write(i + 1, '1', `k${i >> 1}`)), i);
+    // Write each key twice.
+    for (let i = 0; i < 30_000; i++) {
+      const entry = write(i + 1, '1', `k${Math.floor(i / 2)}`);
+      log.add(change(entry), i);
+    }
     const replaced = (i: number): number => log.listReplaced(BUCKET, `k${i}`).length;
-    expect([0, 4_999, 10_000, 14_999].map(replaced)).toEqual([0, 0, 1, 1]);
+    for (const evicted of [0, 4_999]) expect(replaced(evicted)).toBe(0);
+    for (const kept of [10_000, 14_999]) expect(replaced(kept)).toBe(1);
   });
 });

@@ -30,7 +30,11 @@ test('one token can use only half of the keys of a peer, however many connection
     service.onChanges({ bucket, changes: [{ entry, cell: [entry], before: [] }] } as unknown as ChangeList);
     return Promise.resolve();
   };
-  const write = (owner: LocalOwner, key = `key-${++seq}`): Promise<boolean> =>
+  const nextKey = (): string => {
+    seq++;
+    return `key-${seq}`;
+  };
+  const write = (owner: LocalOwner, key = nextKey()): Promise<boolean> =>
     service
       .write(owner, { bucket, key, restores: undefined }, () => store(key, owner))
       .then(
@@ -40,9 +44,11 @@ test('one token can use only half of the keys of a peer, however many connection
   try {
     const flood = Array.from({ length: 30 }, () => service.openOwner('flood'));
     for (const owner of flood) {
-      while (await write(owner));
+      let hasRoom = true;
+      while (hasRoom) hasRoom = await write(owner);
     }
-    expect(flood.map(({ keys }) => keys.size).filter(Boolean)).toEqual(Array(5).fill(10_000));
+    const keyCounts = flood.map(({ keys }) => keys.size).filter((count) => count > 0);
+    expect(keyCounts).toEqual(Array(5).fill(10_000));
 
     // The token gets its share back when another writer replaces a key, and when a connection ends.
     const again = service.openOwner('flood');

@@ -10,16 +10,17 @@ import type { OpResult } from '../../../../src/replica/core/inputs-and-effects.j
 /**
  * Creates a fake set that returns its members in small pages. Records how many members each commit removes.
  */
-function createSet(size: number, { rowsAPage: rowsPerPage, failAt }: { rowsAPage: number; failAt?: number }) {
-  const members = Array.from({ length: size }, (_, i) => String(i).padStart(6, '0'));
+function createSet(size: number, { rowsPerPage, failAt }: { rowsPerPage: number; failAt?: number }) {
+  const elements = Array.from({ length: size }, (_, i) => String(i).padStart(6, '0'));
   const commits: number[] = [];
   let seq = 0;
   const readMembers = ({ after = '', limit }: MemberRange): Page<string> => {
-    const from = members.findIndex((member) => member > after);
+    const from = elements.findIndex((element) => element > after);
     if (from < 0) return { rows: [] };
-    const rows = members.slice(from, from + Math.min(limit, rowsPerPage));
+    const rows = elements.slice(from, from + Math.min(limit, rowsPerPage));
     const last = rows.at(-1);
-    return last === undefined || last === members.at(-1) ? { rows } : { rows, after: last };
+    const isLastPage = last === undefined || last === elements.at(-1);
+    return isLastPage ? { rows } : { rows, after: last };
   };
   const remove = (batch: readonly string[]): Promise<readonly OpResult[]> => {
     if (commits.length === failAt) {
@@ -28,7 +29,8 @@ function createSet(size: number, { rowsAPage: rowsPerPage, failAt }: { rowsAPage
     commits.push(batch.length);
     return Promise.resolve(
       batch.map((key) => {
-        const stamp = createStamp(++seq);
+        seq++;
+        const stamp = createStamp(seq);
         const entry = sealEntry({
           writerId: 'writer-00000000000000' as WriterId,
           seq,
@@ -45,30 +47,30 @@ function createSet(size: number, { rowsAPage: rowsPerPage, failAt }: { rowsAPage
 
 describe('deleteSet', () => {
   test.each([1000, 7])('removes up to 1,000 members in one commit, with pages of %i', async (rowsPerPage) => {
-    const { commits, run } = createSet(1000, { rowsAPage: rowsPerPage });
+    const { commits, run } = createSet(1000, { rowsPerPage });
     expect(await run()).toMatchObject({ found: true, version: 'writer-00000000000000.1000' });
     expect(commits).toEqual([1000]);
   });
 
   test('removes a larger set in commits of 1,000 members', async () => {
-    const { commits, run } = createSet(2500, { rowsAPage: 700 });
+    const { commits, run } = createSet(2500, { rowsPerPage: 700 });
     expect(await run()).toMatchObject({ found: true, version: 'writer-00000000000000.2500' });
     expect(commits).toEqual([1000, 1000, 500]);
   });
 
   test('writes nothing for an empty set', async () => {
-    const { commits, run } = createSet(0, { rowsAPage: 10 });
+    const { commits, run } = createSet(0, { rowsPerPage: 10 });
     expect(await run()).toEqual({ found: false });
     expect(commits).toEqual([]);
   });
 
   test('reports how many members were removed before a failure', async () => {
-    await expect(createSet(2500, { rowsAPage: 1000, failAt: 2 }).run()).rejects.toMatchObject({
+    await expect(createSet(2500, { rowsPerPage: 1000, failAt: 2 }).run()).rejects.toMatchObject({
       code: 'DISK_FULL',
       message: 'disk is full; 2000 members of the set were already removed',
       hint: 'free some space; delete the set again to remove the rest',
     });
-    await expect(createSet(2500, { rowsAPage: 1000, failAt: 0 }).run()).rejects.toMatchObject({
+    await expect(createSet(2500, { rowsPerPage: 1000, failAt: 0 }).run()).rejects.toMatchObject({
       message: 'disk is full',
     });
   });

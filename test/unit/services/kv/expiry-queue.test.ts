@@ -13,9 +13,15 @@ test('reports simultaneous expiries in write order, and yields to the event loop
   const expiries = new ExpiryQueue(
     () => now,
     (_bucket, key) => {
-      if (expired.push(key) === 1) setImmediate(() => (inFirstTurn = expired.length));
+      expired.push(key);
+      if (expired.length === 1) {
+        setImmediate(() => {
+          inFirstTurn = expired.length;
+        });
+      }
       // Simulate a slow disk read.
-      for (const until = performance.now() + 1; performance.now() < until;);
+      const until = performance.now() + 1;
+      while (performance.now() < until) continue;
     },
   );
   for (const key of keys) expiries.update('b' as BucketName, key, [entry]);

@@ -11,7 +11,8 @@ async function findChargedCaller(callerId: string | undefined): Promise<unknown>
     },
   };
   const auth = { identity: { name: null }, callerId };
-  await findOperation('invalidate').execute({ services: { kv: service }, auth } as unknown as Caller, [], {
+  const context = { services: { kv: service }, auth } as unknown as Caller;
+  await findOperation('invalidate').execute(context, [], {
     tag: 'user:7',
   });
   return charged;

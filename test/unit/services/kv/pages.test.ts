@@ -19,11 +19,14 @@ const WRITER_ID = 'writer-00000000000000' as WriterId;
 /** Sorted keys with their values. `null` is a tombstone. */
 type Content = readonly (readonly [key: string, value: string | null])[];
 
+const getKey = (cell: Cell = []): string => cell[0]?.key ?? '';
+
 function firstAtOrAbove(cells: readonly Cell[], key: string): number {
   let low = 0;
-  for (let high = cells.length; low < high;) {
-    const middle = (low + high) >> 1;
-    if ((cells[middle]?.[0]?.key ?? '') < key) low = middle + 1;
+  let high = cells.length;
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (getKey(cells[middle]) < key) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -44,16 +47,20 @@ function open(policy: PolicyName, content: Content) {
     }),
   ]);
   const visited = { inThisTurn: 0, max: 0 };
+  const endTurn = (): void => {
+    visited.inThisTurn = 0;
+  };
   const view: StoreView = {
     get: (_bucket, key) => cells.find(([first]) => first?.key === key) ?? [],
     *cells(_bucket, { prefix = '', after = '' }) {
       const from = after > prefix ? after : prefix;
       for (let i = firstAtOrAbove(cells, from); i < cells.length; i++) {
         const cell = cells[i] ?? [];
-        const { key } = cell[0] ?? { key: '' };
+        const key = getKey(cell);
         if (key <= after) continue;
         if (!key.startsWith(prefix)) return;
-        if (visited.inThisTurn++ === 0) setImmediate(() => (visited.inThisTurn = 0));
+        if (visited.inThisTurn === 0) setImmediate(endTurn);
+        visited.inThisTurn++;
         visited.max = Math.max(visited.max, visited.inThisTurn);
         yield cell;
       }
@@ -64,9 +71,11 @@ function open(policy: PolicyName, content: Content) {
   let closed: RumeurError | undefined;
   return {
     reader: new Reader(view, Date.now, () => closed),
-    close: () => void (closed = closedError()),
+    close: () => {
+      closed = closedError();
+    },
     bucket: openBucket('b' as BucketName, policy, undefined),
-    looked: visited,
+    visited,
   };
 }
 
@@ -77,14 +86,15 @@ const tombstones = (keys: readonly string[]): Content => keys.map((key) => [key,
 
 /** Reads all pages. */
 async function readAllPages<T>(
-  read: (after?: string) => Page<T> | Promise<Page<T>>,
+  read: (position: { after?: string }) => Page<T> | Promise<Page<T>>,
 ): Promise<(readonly T[])[]> {
   const pages: (readonly T[])[] = [];
   let after: string | undefined;
   do {
-    const page: Page<T> = await read(after);
+    const position = after === undefined ? {} : { after };
+    const page: Page<T> = await read(position);
     pages.push(page.rows);
-    ({ after } = page);
+    after = page.after;
     await new Promise((resolve) => setImmediate(resolve));
   } while (after !== undefined);
   return pages;
@@ -104,16 +114,11 @@ describe('a scan over many deleted keys', () => {
   test.each(['lww', 'siblings', 'counter'] as const)(
     'is split into several pages in a %s bucket',
     async (policy) => {
-      const isCounter = policy === 'counter';
-      const {
-        reader,
-        bucket,
-        looked: visited,
-      } = open(policy, isCounter ? content.map(([key, v]) => [key, v && `[${v},0]`]) : content);
+      const totals: Content = content.map(([key, value]) => [key, value === null ? null : `[${value},0]`]);
+      const stored = policy === 'counter' ? totals : content;
+      const { reader, bucket, visited } = open(policy, stored);
       const range: ScanRange = { limit: 1000 };
-      const pages = await readAllPages((after) =>
-        reader.scan(bucket, after === undefined ? range : { ...range, after }),
-      );
+      const pages = await readAllPages((position) => reader.scan(bucket, { ...range, ...position }));
       expect(pages.map((rows) => rows.map(formatRow))).toEqual([['a=1'], [], ['e=2', 'f=3']]);
       expect(visited.max).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 4);
     },
@@ -157,33 +162,27 @@ describe('a set with many removed members', () => {
   ];
 
   test('returns its members in several pages', async () => {
-    const { reader, bucket, looked: visited } = open('set', content);
-    const pages = await readAllPages((after) =>
-      reader.members(bucket, 'k', after === undefined ? { limit: 10 } : { limit: 10, after }),
-    );
+    const { reader, bucket, visited } = open('set', content);
+    const pages = await readAllPages((position) => reader.members(bucket, 'k', { limit: 10, ...position }));
     expect(pages).toEqual([['a'], [], ['z']]);
     expect(visited.max).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 2);
   });
 
   test('appears once in the key list, even if a page ends inside it', async () => {
-    const { reader, bucket, looked: visited } = open('set', content);
+    const { reader, bucket, visited } = open('set', content);
     const range: ScanRange = { limit: 10, keysOnly: true };
-    const pages = await readAllPages((after) =>
-      reader.scan(bucket, after === undefined ? range : { ...range, after }),
-    );
+    const pages = await readAllPages((position) => reader.scan(bucket, { ...range, ...position }));
     expect(pages.flat().map(({ key }) => key)).toEqual(['k', 'l', 'm']);
     expect(pages.length).toBeGreaterThan(2);
     expect(visited.max).toBeLessThanOrEqual(MAX_SKIPPED_CELLS + 4);
   });
 
   test('is read as one value over several turns', async () => {
-    const { reader, bucket, looked: visited } = open('set', content);
+    const { reader, bucket, visited } = open('set', content);
     const value = reader.read(bucket, 'k');
     expect(value).toBeInstanceOf(Promise);
-    expect((await value) ?? '').toBe('["a","z"]');
-    const rows = await readAllPages((after) =>
-      reader.scan(bucket, after === undefined ? { limit: 10 } : { limit: 10, after }),
-    );
+    expect(await value).toBe('["a","z"]');
+    const rows = await readAllPages((position) => reader.scan(bucket, { limit: 10, ...position }));
     expect(rows.flat().map(formatRow)).toEqual(['k=["a","z"]', 'l=["z"]', 'm=["x"]']);
     // The scan has two phases: it first finds the sets, and then reads the members of each set. The maximum
     // number of stored keys that it visits is therefore the sum of two limits.
@@ -192,14 +191,8 @@ describe('a set with many removed members', () => {
 
   test('a scan of many small sets also takes several turns', async () => {
     const many = buildKeys(3 * MAX_CELLS_PER_TURN, (i) => toSetMemberKey(digits(i), 'x'));
-    const {
-      reader,
-      bucket,
-      looked: visited,
-    } = open(
-      'set',
-      many.map((key) => [key, 'true']),
-    );
+    const sets: Content = many.map((key) => [key, 'true']);
+    const { reader, bucket, visited } = open('set', sets);
     const { rows } = await reader.scan(bucket, { limit: 2.5 * MAX_CELLS_PER_TURN });
     expect(rows).toHaveLength(2.5 * MAX_CELLS_PER_TURN);
     // This test allows the scan to visit more keys per event loop iteration, because the scan finds all the
@@ -209,7 +202,7 @@ describe('a set with many removed members', () => {
 
   test('a small set is read synchronously', () => {
     const { reader, bucket } = open('set', content);
-    expect((reader.read(bucket, 'm') as string | undefined) ?? '').toBe('["x"]');
+    expect(reader.read(bucket, 'm')).toBe('["x"]');
     expect(reader.read(bucket, 'none')).toBeUndefined();
   });
 
@@ -219,9 +212,9 @@ describe('a set with many removed members', () => {
     expect(() => reader.read(bucket, 'k')).toThrow(
       expect.objectContaining({ code: 'OVERLOADED', hint: expect.stringContaining('smembers') }),
     );
-    expect((reader.read(bucket, 'm') as string | undefined) ?? '').toBe('["x"]');
+    expect(reader.read(bucket, 'm')).toBe('["x"]');
     for (const read of reads) await read;
-    expect((await reader.read(bucket, 'k')) ?? '').toBe('["a","z"]');
+    expect(await reader.read(bucket, 'k')).toBe('["a","z"]');
   });
 
   test('a running read fails when the peer closes', async () => {

@@ -13,8 +13,10 @@ import type { StoreView } from '../../../../src/replica/state/store-interface.js
 
 const WRITER_ID = 'writer-00000000000000' as WriterId;
 let seq = 0;
-const write = (key: string, value: string): Entry =>
-  sealEntry({ writerId: WRITER_ID, seq: ++seq, stamp: createStamp(seq), key, value });
+function write(key: string, value: string): Entry {
+  seq++;
+  return sealEntry({ writerId: WRITER_ID, seq, stamp: createStamp(seq), key, value });
+}
 
 /**
  * Builds a minimal `StoreView`. Each element of `cells` holds the entries of one key, and the elements must
@@ -58,10 +60,9 @@ test('during recovery, rejects reads that could return a missing key, a partial 
 
 describe('size limits', () => {
   test('a set too large for one value is read in pages', async () => {
-    const member = 'm'.repeat(1000);
-    const cells = Array.from({ length: 9000 }, (_, i): Cell => [
-      write(toSetMemberKey('k', String(i).padStart(4, '0') + member), 'true'),
-    ]);
+    const padding = 'm'.repeat(1000);
+    const elements = Array.from({ length: 9000 }, (_, i) => String(i).padStart(4, '0') + padding);
+    const cells = elements.map((element): Cell => [write(toSetMemberKey('k', element), 'true')]);
     const { reader, bucket } = open('set', cells);
     const tooLarge = expect.objectContaining({ code: 'VALUE_TOO_LARGE' });
     await expect(reader.read(bucket, 'k')).rejects.toEqual(tooLarge);

@@ -22,7 +22,8 @@ afterEach(async () => {
 
 async function openPeer(): Promise<Peer> {
   const config: ConfigInput = { port: 0, dataDir: fixture.folder, log: { level: 'silent' } };
-  return fixture.track(await Peer.open(config, { clock: () => Date.now() + aheadMs }));
+  const peer = await Peer.open(config, { clock: () => Date.now() + aheadMs });
+  return fixture.track(peer);
 }
 
 async function post({ url }: Peer, path: string): Promise<unknown> {

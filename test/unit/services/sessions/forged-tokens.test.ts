@@ -61,7 +61,8 @@ test('a cookie that is longer than any issued token is rejected', () => {
   const db = { session: (token: string) => ({ parsed: parseSession(token), sessionToken: () => token }) };
   const response = { writeHead: jest.fn(), removeHeader: jest.fn(), appendHeader: jest.fn() };
   const read = (count: number) => (): unknown => {
-    const headers = { cookie: `rumeur-session=${forge(listWriters(count))}` };
+    const forged = forge(listWriters(count));
+    const headers = { cookie: `rumeur-session=${forged}` };
     return sessionFromCookie(db as unknown as Database, { headers }, response);
   };
   expect(read(50)).not.toThrow();

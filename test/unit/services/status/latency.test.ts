@@ -18,8 +18,11 @@ describe('WindowedHistogram', () => {
       for (let i = 1; i <= 100; i++) histogram.add(i * unit, 1);
       const { p50Ms, p95Ms, p99Ms, count } = histogram.read()?.times ?? {};
       expect(count).toBe(100);
-      const shares = [Number(p50Ms) / 50, Number(p95Ms) / 95, Number(p99Ms) / 99].map((one) => one / unit);
-      for (const share of shares) expect(Math.abs(share - 1)).toBeLessThan(0.125);
+      const getRelativeError = (measuredMs: unknown, units: number) =>
+        Math.abs(Number(measuredMs) / units / unit - 1);
+      expect(getRelativeError(p50Ms, 50)).toBeLessThan(0.125);
+      expect(getRelativeError(p95Ms, 95)).toBeLessThan(0.125);
+      expect(getRelativeError(p99Ms, 99)).toBeLessThan(0.125);
     }
   });
 
@@ -48,7 +51,9 @@ describe('WindowedHistogram', () => {
       histogram.add(1, count);
     }
     expect(timed).toBeLessThan(100_000 / 12);
-    expect(Math.abs((histogram.read()?.times.count ?? 0) / 100_000 - 1)).toBeLessThan(0.001);
+    const estimated = histogram.read()?.times.count ?? 0;
+    const relativeError = Math.abs(estimated / 100_000 - 1);
+    expect(relativeError).toBeLessThan(0.001);
   });
 });
 

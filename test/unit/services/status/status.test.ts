@@ -12,11 +12,12 @@ import { member, receiveMembers } from '../../replica/membership/builders.js';
 /**
  * Returns whether the peer considers itself in sync, and how many writes it believes each neighbour lacks.
  */
-function getSyncState({ replica }: TestReplica): [boolean | undefined, number[]] {
+function getSyncState({ replica }: TestReplica): { inSync: boolean | undefined; lacking: number[] } {
   const { core, members } = replica;
   const links = activeLinks(core);
-  const { inSync } = buildBucketStatuses(core, links, false, members, core.view)[BUCKET] ?? {};
-  return [inSync, listPeerLags(core, links, replica).map(({ ahead }) => ahead)];
+  const statuses = buildBucketStatuses(core, links, false, members, core.view);
+  const lacking = listPeerLags(core, links, replica).map(({ ahead }) => ahead);
+  return { inSync: statuses[BUCKET]?.inSync, lacking };
 }
 
 test('assumes that a neighbour that was in sync receives new writes, until a comparison shows otherwise', () => {
@@ -27,11 +28,11 @@ test('assumes that a neighbour that was in sync receives new writes, until a com
   subject.receiveWrites(a, op('a', 1, 1, 'x'));
   subject.receive(b, { type: 'prune', writerIds: [op('a', 1, 1, 'x').writerId] });
   subject.receive(a, push(op('a', 2, 2, 'y')));
-  expect(getSyncState(subject)).toEqual([true, [0, 0]]);
+  expect(getSyncState(subject)).toEqual({ inSync: true, lacking: [0, 0] });
   subject.receive(b, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-1')]] });
-  expect(getSyncState(subject)).toEqual([false, [0, 1]]);
+  expect(getSyncState(subject)).toEqual({ inSync: false, lacking: [0, 1] });
   subject.receive(b, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-2')]] });
-  expect(getSyncState(subject)).toEqual([true, [0, 0]]);
+  expect(getSyncState(subject)).toEqual({ inSync: true, lacking: [0, 0] });
 });
 
 /** A replica in partial view mode. Its active view is small, and its neighbours have many links. */
@@ -52,7 +53,8 @@ class PartialViewReplica extends TestReplica {
 
   getState(letter: string): PeerState | undefined {
     const { core } = this.replica;
-    return listPeers(core, activeLinks(core), this.replica).find(({ id }) => id === peerId(letter))?.state;
+    const peers = listPeers(core, activeLinks(core), this.replica);
+    return peers.find(({ id }) => id === peerId(letter))?.state;
   }
 
   /** Fails all pending dials. */
@@ -110,11 +112,11 @@ class Pair extends TestReplica {
     this.handle({ kind: 'linkClosed', link: this.a, reason: 'broken' });
   }
 
-  get lag(): Partial<PeerSync> {
+  get lag(): object {
     const { core } = this.replica;
     const peers = listPeerLags(core, activeLinks(core), this.replica);
-    const { ahead = NaN, unconfirmed, asOf } = peers.find(({ name }) => name === 'A') ?? {};
-    return { ahead, ...(unconfirmed === undefined ? {} : { unconfirmed }), ...(asOf ? { asOf } : {}) };
+    const { ahead, unconfirmed, asOf } = peers.find(({ name }) => name === 'A') as PeerSync;
+    return { ahead, unconfirmed, asOf };
   }
 }
 
@@ -154,7 +156,7 @@ describe('the lag of a peer without a link', () => {
 
 test('reports writes as unconfirmed if they were made after a silent neighbour last responded', () => {
   const pair = new Pair();
-  const isInSync = (): boolean | undefined => getSyncState(pair)[0];
+  const isInSync = (): boolean | undefined => getSyncState(pair).inSync;
   pair.writeSome(5);
   expect(isInSync()).toBe(true);
   expect(pair.lag).toEqual({ ahead: 0 });

@@ -19,9 +19,10 @@ const getFeedState = ({ storage, bucket }: TestReplica): FeedState => ({
  * Returns the keys of each page. If `isResumed` is true, each page is read by a new reader that resumes from
  * the previous page's cursor.
  */
-function readPages(subject: TestReplica, since: string, isResumed: boolean): string[][] {
+function readPages(subject: TestReplica, since: string, { isResumed }: { isResumed: boolean }): string[][] {
   const pages: string[][] = [];
-  for (let reader = new FeedReader(subject.bucket, '', since); ;) {
+  let reader = new FeedReader(subject.bucket, '', since);
+  for (;;) {
     const { rows, isLast } = reader.read(getFeedState(subject));
     pages.push(rows.map(({ key }) => key));
     if (isLast) return pages;
@@ -33,7 +34,7 @@ test('neither a page of the feed nor a cursor ever ends in the middle of a batch
   const subject = new TestReplica();
   for (const name of ['a', 'b', 'c']) subject.write(...buildBatch(name, 900));
   subject.write(['b0', 'overwritten']);
-  const pages = readPages(subject, 'start', true);
+  const pages = readPages(subject, 'start', { isResumed: true });
   expect(pages.map((keys) => keys.length)).toEqual([901, 899, 900]);
   expect(pages[0]).toContain('b0');
 });
@@ -46,7 +47,8 @@ test('a delete whose tombstone was collected is in the same page as its batch', 
   subject.write(...buildBatch('later', 900));
   subject.advance(60_000);
   expect(subject.storage.get(BUCKET, 'old')).toEqual([]);
-  expect(readPages(subject, cursor, false).at(-1)).toEqual(['old', 'new']);
+  const pages = readPages(subject, cursor, { isResumed: false });
+  expect(pages.at(-1)).toEqual(['old', 'new']);
 });
 
 describe('a batch whose key was renewed 5 MiB later', () => {
@@ -66,7 +68,8 @@ describe('a batch whose key was renewed 5 MiB later', () => {
     const pages: string[][] = [];
     do {
       const reader = new FeedReader(subject.bucket, '', cursor);
-      pages.push(reader.read(getFeedState(subject)).rows.map(({ key }) => key));
+      const page = reader.read(getFeedState(subject));
+      pages.push(page.rows.map(({ key }) => key));
       cursor = reader.cursor;
     } while (isPartialCursor(cursor));
     expect(pages).toHaveLength(3);

@@ -15,6 +15,12 @@ import { Turn } from '../../../../src/replica/core/turn.js';
 import { BUCKET } from '../../replica/builders.js';
 import { TestStore } from '../../replica/store.js';
 
+/** Builds a vector in which each of `writers` writers has made `seq` writes. */
+function buildVector(writers: number, seq: number): VersionVector {
+  const rows = Array.from({ length: writers }, (_, n) => [writer(n), [1, seq]] as const);
+  return new VersionVector(rows);
+}
+
 const writer = (n: number): WriterId => String(n * 7919).padStart(21, 'w') as WriterId;
 
 /**
@@ -34,7 +40,12 @@ class FeedFixture implements TableStore {
     for (let n = 0; n < writers; n++) this.put(n, `k${n}`, '0');
   }
 
-  put(n: number, key: string, value: string | null, at = ++this.#stamps, bucket = this.bucket): void {
+  put(
+    n: number,
+    key: string,
+    value: string | null,
+    { at = this.#nextStamp(), bucket = this.bucket } = {},
+  ): void {
     const turn = new Turn({ mono: 0, wall: 0 }, this.store, createCounters());
     const writerId = writer(n);
     const seq = highest(bucket.vector.get(writer(n))) + 1;
@@ -44,11 +55,15 @@ class FeedFixture implements TableStore {
     if (persist) this.store.commit(persist);
   }
 
+  #nextStamp(): number {
+    return ++this.#stamps;
+  }
+
   readonly view = (): TestStore => this.store;
   readonly now = (): number => this.time;
   readonly write: TableStore['write'] = (ops) => {
     if (this.isDiskFull) return Promise.reject(new Error('the disk is full'));
-    for (const { key, value } of ops) this.put(0, key, value, undefined, this.system);
+    for (const { key, value } of ops) this.put(0, key, value, { bucket: this.system });
     return Promise.resolve();
   };
 
@@ -71,7 +86,8 @@ class FeedFixture implements TableStore {
     const values = new Map<string, string | null>();
     const cursors = [since];
     let rows = 0;
-    for (let isLast = false; !isLast;) {
+    let isLast = false;
+    while (!isLast) {
       const reader = this.open(cursors.at(-1) as string);
       expect(reader.isAheadOf(this.bucket)).toBe(false);
       expect(cursors.length).toBeLessThan(50);
@@ -82,7 +98,8 @@ class FeedFixture implements TableStore {
       cursors.push(reader.cursor);
       if (!isLast) between();
     }
-    expect(Math.max(...cursors.map(({ length }) => length))).toBeLessThan(2000);
+    const lengths = cursors.map(({ length }) => length);
+    expect(Math.max(...lengths)).toBeLessThan(2000);
     return { values, rows, cursor: cursors.at(-1) as string };
   }
 }
@@ -103,19 +120,23 @@ describe('a feed cursor of a bucket with many past writers', () => {
     let writers = 2000;
     let rounds = 0;
     const { values } = data.follow('start', () => {
-      if (rounds++ >= 6) return;
+      if (rounds >= 6) return;
+      rounds++;
       for (let i = 0; i < 30; i++) {
-        data.put(
-          random.integer(0, 1999),
-          `k${random.integer(0, 1999)}`,
-          i % 5 === 0 ? null : String(writers),
-        );
+        const pastWriter = random.integer(0, 1999);
+        const key = `k${random.integer(0, 1999)}`;
+        const value = i % 5 === 0 ? null : String(writers);
+        data.put(pastWriter, key, value);
         // The timestamp of this write lies in the range that the scan has already read.
-        data.put(writers, `late${writers++}`, '1', 1_000_000 + random.integer(1, 2000));
+        const at = 1_000_000 + random.integer(1, 2000);
+        data.put(writers, `late${writers}`, '1', { at });
+        writers++;
       }
     });
-    const current = [...data.store.cells(BUCKET, {})].flat().map(({ key, value }) => [key, value] as const);
-    expect(current.filter(([key, value]) => (values.get(key) ?? null) !== value)).toEqual([]);
+    const current = [...data.store.cells(BUCKET, {})].flat();
+    const getReported = (key: string) => values.get(key) ?? null;
+    const skipped = current.filter(({ key, value }) => getReported(key) !== value);
+    expect(skipped).toEqual([]);
   });
 
   test("resumes in the middle of one writer's writes, and after more than a page of new writes", () => {
@@ -123,7 +144,10 @@ describe('a feed cursor of a bucket with many past writers', () => {
     for (let i = 0; i < 2000; i++) data.put(i % 3, `old${i}`, '1');
     let added = 0;
     const { values, rows } = data.follow('start', () => {
-      while (added < 1500) data.put(1, `new${added++}`, '1');
+      while (added < 1500) {
+        data.put(1, `new${added}`, '1');
+        added++;
+      }
     });
     expect(values.size).toBe(3600);
     expect(rows).toBe(3600);
@@ -133,7 +157,7 @@ describe('a feed cursor of a bucket with many past writers', () => {
     const data = new FeedFixture(2000, 'siblings');
     const first = data.open('start');
     first.read(data.state);
-    data.put(5000, 'k1999', '1', 1_001_990);
+    data.put(5000, 'k1999', '1', { at: 1_001_990 });
     expect(data.follow(first.cursor).values.has('k1999')).toBe(true);
   });
 
@@ -153,11 +177,14 @@ describe('a feed cursor of a bucket with many past writers', () => {
     const other = new FeedFixture(100);
     const reader = other.open(issuer.open('now').cursor);
     expect(reader.isAheadOf(other.bucket)).toBe(true);
-    const [{ key, value } = { key: '', value: '' }] = [...issuer.store.cells(WRITERS_BUCKET, {})].flat();
+    const [table] = [...issuer.store.cells(WRITERS_BUCKET, {})].flat();
+    if (!table) throw new Error('no writer table was stored');
+    const { key, value } = table;
     const wrong = JSON.parse(String(value)) as { rows: unknown[] };
-    other.put(0, key, JSON.stringify({ ...wrong, rows: wrong.rows.slice(1) }), undefined, other.system);
+    const truncated = JSON.stringify({ ...wrong, rows: wrong.rows.slice(1) });
+    other.put(0, key, truncated, { bucket: other.system });
     expect(reader.isAheadOf(other.bucket)).toBe(true);
-    other.put(0, key, value, undefined, other.system);
+    other.put(0, key, value, { bucket: other.system });
     expect(reader.isAheadOf(other.bucket)).toBe(false);
   });
 
@@ -182,7 +209,7 @@ describe('writer tables', () => {
 
   test('are never created from the cursor of a client', () => {
     const data = new FeedFixture(0);
-    const forged = new VersionVector(Array.from({ length: 500 }, (_, n) => [writer(n), [1, 2 ** 50]]));
+    const forged = buildVector(500, 2 ** 50);
     const cursor = {
       covered: forged,
       gcWatermark: forged,
@@ -207,7 +234,7 @@ describe('writer tables', () => {
     const data = new FeedFixture(0);
     const tables = new WriterTables(data);
     for (let seq = 1; seq < 100; seq++) {
-      tables.select(BUCKET, new VersionVector(Array.from({ length: 200 }, (_, n) => [writer(n), [1, seq]])));
+      tables.select(BUCKET, buildVector(200, seq));
     }
     expect(data.system.keys).toBe(33);
   });
@@ -216,14 +243,13 @@ describe('writer tables', () => {
     const data = new FeedFixture(0);
     const tables = new WriterTables(data);
     const names = Array.from({ length: 9 }, (_, i) => {
-      const vector = new VersionVector(Array.from({ length: 17_000 }, (_, n) => [writer(n), [1, i + 1]]));
+      const vector = buildVector(17_000, i + 1);
       return tables.select(BUCKET, vector)?.name ?? '';
     });
     const later = new WriterTables(data);
-    expect([3, 4, 8].map((i) => later.resolve(BUCKET, names[i] as string) !== undefined)).toEqual([
-      false,
-      true,
-      true,
-    ]);
+    const findTable = (i: number) => later.resolve(BUCKET, names[i] as string);
+    expect(findTable(3)).toBeUndefined();
+    expect(findTable(4)).toBeDefined();
+    expect(findTable(8)).toBeDefined();
   });
 });

@@ -65,13 +65,15 @@ describe('a cursor', () => {
 
 describe('FeedReader', () => {
   test('resumes only if its cursor covers all collected deletes', () => {
-    expect(resumeFrom(upTo(5)).read(buildFeedState(upTo(9), upTo(5)))).toEqual({ rows: [], isLast: true });
-    expect(() => resumeFrom(upTo(5)).read(buildFeedState(upTo(9), upTo(6)))).toThrow(
+    const collectedUpTo5 = buildFeedState(upTo(9), upTo(5));
+    expect(resumeFrom(upTo(5)).read(collectedUpTo5)).toEqual({ rows: [], isLast: true });
+    const collectedUpTo6 = buildFeedState(upTo(9), upTo(6));
+    expect(() => resumeFrom(upTo(5)).read(collectedUpTo6)).toThrow(
       expect.objectContaining({ code: 'CURSOR_EXPIRED' }),
     );
     // This read succeeds although the cursor does not include the garbage-collected write. The reason is that
     // the write had already been garbage-collected on the peer that issued the cursor.
-    resumeFrom(upTo(5), upTo(6)).read(buildFeedState(upTo(9), upTo(6)));
+    resumeFrom(upTo(5), upTo(6)).read(collectedUpTo6);
   });
 
   test('reports collected deletes while they are still among the recent tombstones', () => {
@@ -131,7 +133,9 @@ describe('FeedReader', () => {
     const first = streamChanges(source, resumeFrom(upTo(5)), signal).next();
     state.bucket.vector.add(A, 5, 5);
     expect((await first).value).toMatchObject({ rows: [], isUpToDate: true });
-    await expect(streamChanges(source, resumeFrom(upTo(6)), signal, 60).next()).rejects.toMatchObject({
+    const waitMs = 60;
+    const ahead = streamChanges(source, resumeFrom(upTo(6)), signal, waitMs);
+    await expect(ahead.next()).rejects.toMatchObject({
       code: 'CURSOR_EXPIRED',
       details: { reason: 'behind' },
     });

@@ -18,11 +18,14 @@ test('delivers a change to the watchers with a matching prefix, without visiting
     watchers.emitRow(bucket, { bucket, key, value: '1', version: '', timestamp: '' });
     return received.splice(0).sort();
   };
-  const stops = ['', 'a', 'ab', 'ab', 'b'].map(add);
+  for (const prefix of ['', 'a']) add(prefix);
+  const stop = add('ab');
+  for (const prefix of ['ab', 'b']) add(prefix);
   expect(emit('abc')).toEqual(['<abc', 'a<abc', 'ab<abc', 'ab<abc']);
   expect(emit('a')).toEqual(['<a', 'a<a']);
-  stops[2]?.();
-  stops[2]?.();
+  // A second call must not remove the other watcher of the same prefix.
+  stop();
+  stop();
   expect(emit('ab')).toEqual(['<ab', 'a<ab', 'ab<ab']);
 
   let accesses = 0;

@@ -7,7 +7,9 @@ import { BucketIndex } from '../../../../src/storage/index/bucket-index.js';
 /** U+10000 sorts before U+FFEE in UTF-16, but after it in UTF-8. */
 const PREFIXES = ['', 'a', '\u{10000}', '\uffee', '\u0000', RECORD_PREFIX];
 const POOL_SIZE = 4_000;
-const toKey = (i: number): string => `${PREFIXES[i % PREFIXES.length]}${Math.imul(i, 0x9e3779b1) >>> 0}`;
+/** A multiplicative hash, so that keys are not inserted in sorted order. */
+const scramble = (i: number): number => Math.imul(i, 0x9e3779b1) >>> 0;
+const toKey = (i: number): string => `${PREFIXES[i % PREFIXES.length]}${scramble(i)}`;
 
 /** Applies each change to an index and to a plain set of keys. */
 class Pair {

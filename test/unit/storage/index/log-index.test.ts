@@ -7,9 +7,11 @@ import { BUCKET, buildFrame, op } from '../../replica/builders.js';
 
 /** Indexes a frame of 100 writes, and moves its bytes to a source that counts the reads. */
 function indexFrame(getMeta: (i: number) => EntryMeta | undefined) {
-  const frame = buildFrame(
-    ...Array.from({ length: 100 }, (_, i) => ({ ...op('a', i + 1, i, `k${i}`, `é${i}`), meta: getMeta(i) })),
-  );
+  const writes = Array.from({ length: 100 }, (_, i) => ({
+    ...op('a', i + 1, i, `k${i}`, `é${i}`),
+    meta: getMeta(i),
+  }));
+  const frame = buildFrame(...writes);
   const index = new LogIndex();
   const disk = Buffer.from(frame.bytes);
   const read = jest.fn((at: number, length: number) => disk.subarray(at, at + length));
@@ -33,14 +35,18 @@ describe.each<[string, (i: number) => EntryMeta | undefined]>([
 ])('a value in a frame with %s', (_name, getMeta) => {
   test.each([0, 41, 42, 99])('needs one read, of only its own bytes (write %i)', (i) => {
     const { index, read } = indexFrame(getMeta);
-    const found = index.get(BUCKET, `k${i}`).map((entry) => [entry.value, getExpiry(entry)]);
-    expect(found).toEqual([[`"é${i}"`, getMeta(i)?.expiresAt ?? Infinity]]);
-    expect(read.mock.calls.map(([, length]) => length)).toEqual([Buffer.byteLength(`"é${i}"`)]);
+    const cell = index.get(BUCKET, `k${i}`);
+    const value = `"é${i}"`;
+    expect(cell.map((entry) => entry.value)).toEqual([value]);
+    const expiresAt = getMeta(i)?.expiresAt ?? Infinity;
+    expect(cell.map((entry) => getExpiry(entry))).toEqual([expiresAt]);
+    const readLengths = read.mock.calls.map(([, length]) => length);
+    expect(readLengths).toEqual([Buffer.byteLength(value)]);
   });
 
   test('is verified when it is read', () => {
     const { index, disk } = indexFrame(getMeta);
-    disk.write('43', disk.indexOf('"é42"') + 3);
+    disk.write('"é43"', disk.indexOf('"é42"'));
     expect(() => index.get(BUCKET, 'k42')[0]?.value).toThrow('corrupt: the value of');
   });
 });

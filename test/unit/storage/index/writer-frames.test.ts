@@ -29,19 +29,21 @@ test('yields the entries of a range in order, even from overlapping frames', () 
       (list, removedSegment, [lo, more]) => {
         const frames = new WriterFrames();
         const all = list.map(location);
-        for (const one of all) frames.add(one);
+        for (const located of all) frames.add(located);
         const left = all.filter(({ segment }) => segment !== removedSegment);
         expect(frames.forget(removedSegment)).toBe(left.length > 0);
         const hi = lo + more;
-        const listSeqs = ({ frame: { first, last } }: FrameLocation): number[] =>
-          Array.from({ length: last - first + 1 }, (_, i) => first + i).filter(
-            (seq) => seq >= lo && seq <= hi,
-          );
+        const listSeqs = ({ frame }: FrameLocation): number[] => {
+          const inFrame = Array.from({ length: frame.last - frame.first + 1 }, (_, i) => frame.first + i);
+          return inFrame.filter((seq) => seq >= lo && seq <= hi);
+        };
         const expected = left.flatMap(listSeqs).sort((a, b) => a - b);
         for (const order of ['rising', 'falling'] as const) {
-          const open = (one: FrameLocation): Entry[] => listSeqs(one).map((seq) => ({ seq }) as Entry);
+          const open = (located: FrameLocation): Entry[] =>
+            listSeqs(located).map((seq) => ({ seq }) as Entry);
           const seqs = [...frames.entries(lo, hi, order, open)].map(({ seq }) => seq);
-          expect(seqs).toEqual(order === 'rising' ? expected : expected.reverse());
+          const ordered = order === 'rising' ? expected : expected.toReversed();
+          expect(seqs).toEqual(ordered);
         }
       },
     ),

@@ -15,6 +15,8 @@ import { basename, join } from 'node:path';
 import { DiskFileSystem } from '../../../../src/storage/log/disk-file-system.js';
 import { FileRemovedError } from '../../../../src/storage/log/file-system.js';
 
+const onLinux = process.platform === 'linux' ? test : test.skip;
+
 let directory: string;
 let fs: DiskFileSystem;
 
@@ -45,14 +47,10 @@ test('removed files stay readable until the next removal', async () => {
 });
 
 test('plain and synchronous writes append in order, also to an older file', async () => {
-  const appendAndFlush = (...texts: string[]): Promise<unknown> =>
-    new Promise((resolve) =>
-      fs.appendAndFlush(
-        '1.log',
-        texts.map((text) => Buffer.from(text)),
-        resolve,
-      ),
-    );
+  const appendAndFlush = (...texts: string[]): Promise<unknown> => {
+    const parts = texts.map((text) => Buffer.from(text));
+    return new Promise((resolve) => fs.appendAndFlush('1.log', parts, resolve));
+  };
   fs.create('1.log');
   await append('1.log', 'a');
   await appendAndFlush('b', 'c');
@@ -63,12 +61,15 @@ test('plain and synchronous writes append in order, also to an older file', asyn
   expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`abcd${'e'.repeat(2000)}f`);
 });
 
-(process.platform === 'linux' ? test : test.skip)('only the newest file is open with O_DSYNC', async () => {
+onLinux('only the newest file is open with O_DSYNC', async () => {
   const listSynchronous = (): string[] =>
     readdirSync('/proc/self/fd').flatMap((fd) => {
       try {
-        const [, flags = ''] = /flags:\s*(\d+)/.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8')) ?? [];
-        return parseInt(flags, 8) & constants.O_DSYNC ? [basename(readlinkSync(`/proc/self/fd/${fd}`))] : [];
+        const info = readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8');
+        const [, octalFlags = ''] = /flags:\s*(\d+)/.exec(info) ?? [];
+        const isSynchronous = (parseInt(octalFlags, 8) & constants.O_DSYNC) !== 0;
+        if (!isSynchronous) return [];
+        return [basename(readlinkSync(`/proc/self/fd/${fd}`))];
       } catch {
         // The descriptor that listed the directory is closed by now.
         return [];
@@ -84,7 +85,8 @@ test('plain and synchronous writes append in order, also to an older file', asyn
 test('an urgent callback runs after the current code, but before the next turn', async () => {
   const order: string[] = [];
   const later = new Promise<void>((resolve) => fs.defer(resolve)).then(() => order.push('later'));
-  fs.defer(() => order.push('urgent'), true);
+  const isUrgent = true;
+  fs.defer(() => order.push('urgent'), isUrgent);
   order.push('current');
   await later;
   expect(order).toEqual(['current', 'urgent', 'later']);
@@ -112,7 +114,7 @@ test('isStillLinked is false for a file that was removed, moved or replaced', as
   for (const name of ['1.log', '2.log', '3.log']) expect(await fs.isStillLinked(name)).toBe(false);
 });
 
-(process.platform === 'linux' ? test : test.skip)('an unreadable block is returned as zeros', async () => {
+onLinux('an unreadable block is returned as zeros', async () => {
   // Reading unmapped memory through /proc/self/mem fails like reading a bad sector. The read below starts in
   // unmapped memory and ends in the first mapping, which is the executable.
   const start = parseInt(readFileSync('/proc/self/maps', 'latin1'), 16);

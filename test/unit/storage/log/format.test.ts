@@ -8,16 +8,14 @@ import { openMemory } from '../../../../src/storage/open-store.js';
 test('rejects a log in an older format, and names that format', async () => {
   const current = new MemoryFileSystem();
   const old = new MemoryFileSystem();
-  await (await (await openMemory(newId, current)).begin()).close();
+  const readable = await openMemory(newId, current);
+  const store = await readable.begin();
+  await store.close();
   const name = segmentFileName(1);
   const checkpoint = new RecordReader(current, name).read(0, 'headers');
   if (checkpoint?.kind !== 'checkpoint') throw new Error('the log has no checkpoint record');
-  const bytes = sealHeader(
-    encodeHeader({ kind: 'checkpoint', metadata: { ...checkpoint.metadata, format: 1 } }),
-    name,
-    0,
-    0,
-  );
+  const oldHeader = encodeHeader({ kind: 'checkpoint', metadata: { ...checkpoint.metadata, format: 1 } });
+  const bytes = sealHeader(oldHeader, name, 0, 0);
   old.create(name);
   await new Promise((done) => old.append(name, [bytes], done));
 

@@ -19,7 +19,8 @@ class RecordingFileSystem extends MemoryFileSystem {
   appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     this.calls.push('appendAndFlush');
     const { failure } = this;
-    super.append(name, failure ? [new Uint8Array(failure.bytes)] : parts, () => done(failure?.error));
+    const written = failure ? [new Uint8Array(failure.bytes)] : parts;
+    super.append(name, written, () => done(failure?.error));
   }
 
   override flush(name: string, done: IoCallback): void {
@@ -75,7 +76,7 @@ test('a write after unflushed bytes is followed by a flush of the whole file', a
 
 const systemError = (code: string): Error => Object.assign(new Error(code), { code });
 
-test.each([
+test.each<[situation: string, error: Error, bytesInFile: number, isUnreliable: boolean]>([
   ['a full disk rejects it', systemError('ENOSPC'), 0, false],
   ['a full disk accepts a part of it', new ShortWriteError(10, 32), 10, false],
   ['its flush reports a full disk', systemError('ENOSPC'), 32, true],
@@ -83,7 +84,9 @@ test.each([
   ['the disk fails', systemError('EIO'), 0, true],
 ])('a synchronous write reports whether the log is unreliable when %s', async (_, error, bytes, expected) => {
   let report: (isUnreliable: boolean) => void;
-  const reported = new Promise((resolve) => (report = resolve));
+  const reported = new Promise((resolve) => {
+    report = resolve;
+  });
   const { fs, commit } = await openWriter((isUnreliable) => report(isUnreliable));
   fs.failure = { error, bytes };
   void commit('flushed');

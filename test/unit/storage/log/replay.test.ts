@@ -9,17 +9,24 @@ import { StallableDisk } from '../../../tools/stallable-disk.js';
 /** Returns the files of a log that was opened and cleanly closed twice. */
 async function closedTwice(): Promise<StallableDisk> {
   const disk = new StallableDisk();
-  for (let run = 0; run < 2; run++) await (await (await openMemory(nanoid, disk)).begin()).close();
+  for (let run = 0; run < 2; run++) {
+    const readable = await openMemory(nanoid, disk);
+    const store = await readable.begin();
+    await store.close();
+  }
   expect([...disk.list()].sort()).toEqual(['1.log', '2.closed', '2.log']);
   return disk;
 }
 
+const replay = (disk: StallableDisk) => runCooperatively(new Replay(disk).run());
+
 test('a missing newest segment is reported as corruption if its close marker exists, and is ignored otherwise', async () => {
   const disk = await closedTwice();
   disk.remove(['2.log']);
-  await expect(runCooperatively(new Replay(disk).run())).rejects.toThrow(CorruptionError);
+  await expect(replay(disk)).rejects.toThrow(CorruptionError);
   disk.remove(['2.closed']);
-  expect((await runCooperatively(new Replay(disk).run())).segments).toEqual([[1, expect.any(Number)]]);
+  const { segments } = await replay(disk);
+  expect(segments).toEqual([[1, expect.any(Number)]]);
 });
 
 test('a renamed newest segment is reported as corruption', async () => {
@@ -27,5 +34,5 @@ test('a renamed newest segment is reported as corruption', async () => {
   disk.create('3.log');
   disk.append('3.log', [disk.read('2.log', 0, 10_000)], () => undefined);
   disk.remove(['2.log']);
-  await expect(runCooperatively(new Replay(disk).run())).rejects.toThrow('2.log is missing');
+  await expect(replay(disk)).rejects.toThrow('2.log is missing');
 });
