@@ -7,7 +7,8 @@ import type { UnsealedEntry, Entry } from '../model/entry.js';
 import { formatMeta } from '../model/entry-metadata.js';
 import { isSameBatch } from '../model/atomic-batch.js';
 import { RumeurError } from '../model/base/errors.js';
-import { MAX_BATCH_BYTES, MAX_BATCH_WRITES, MAX_UTF8_EXPANSION } from './limits.js';
+import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
+import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.js';
 
 /** The approximate size of a write in bytes, excluding its key, value and causal context. */
 const OVERHEAD = 24;

@@ -4,10 +4,6 @@ import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 export const PROTOCOL_MIN = 13;
 export const PROTOCOL_MAX = 13;
 
-export const MAX_UINT32 = 0xffff_ffff;
-/** One UTF-16 code unit takes at most this many bytes in UTF-8. */
-export const MAX_UTF8_EXPANSION = 3;
-
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config
  * restricts only local writes.

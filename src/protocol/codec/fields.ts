@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_UINT32, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_TEXT_BYTES, MAX_ELEMENTS, MAX_VALUE_BYTES } from '../limits.js';
+import { MAX_UINT32 } from './encoding-bounds.js';
 import {
   type BucketName,
   isId,
