@@ -25,5 +25,10 @@ describe.each([
   ['embedded', peer],
   ['remote', client],
 ])('over the %s database', (_name, db) => {
-  suite({ test: tape, factory: (options) => new RumeurLevel(db, `${databases++}/`, options) });
+  const factory = (options?: AbstractDatabaseOptions<string, string>): RumeurLevel => {
+    const prefix = `${databases}/`;
+    databases++;
+    return new RumeurLevel(db, prefix, options);
+  };
+  suite({ test: tape, factory });
 });

@@ -4,13 +4,18 @@ import { ROOT } from '../../tools/markdown.js';
 
 const LIST_MISSING_EXPORTS = `
   import { readFileSync } from 'node:fs';
-  for (const entry of Object.values(JSON.parse(readFileSync('package.json')).exports)) {
+  const manifest = JSON.parse(readFileSync('package.json'));
+  for (const entry of Object.values(manifest.exports)) {
     if (entry['edge-light'] === undefined) continue;
     const edge = await import(entry['edge-light']);
-    for (const name of Object.keys(await import(entry.import))) if (!(name in edge)) console.log(name);
+    const node = await import(entry.import);
+    for (const name of Object.keys(node)) {
+      if (!(name in edge)) console.log(name);
+    }
   }`;
 
 test('the Edge build has every export that it replaces, so no import breaks a build', () => {
   const args = ['--input-type=module', '--eval', LIST_MISSING_EXPORTS];
-  expect(execFileSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' })).toBe('');
+  const missing = execFileSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
+  expect(missing).toBe('');
 });

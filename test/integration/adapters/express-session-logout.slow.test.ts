@@ -32,7 +32,10 @@ async function serve(db: Database, options: RumeurStoreOptions = { waitMs: 0 }) 
   app.get('/login', (request, response) => {
     // Passport copies the old session, including its cookie object, into the regenerated one.
     const old = request.session;
-    old.regenerate(() => response.send(Object.assign(request.session, old, { user: 'ada' }).user));
+    old.regenerate(() => {
+      Object.assign(request.session, old, { user: 'ada' });
+      response.send(request.session.user);
+    });
   });
   app.get('/logout', (request, response) => request.session.destroy(() => response.end()));
   app.get('/slow/:action', async (request, response) => {
@@ -46,7 +49,8 @@ async function serve(db: Database, options: RumeurStoreOptions = { waitMs: 0 }) 
   servers.push(server);
   return async (path: string, cookie = '') => {
     const response = await fetch(server.url + path, { headers: { cookie } });
-    return { body: await response.text(), cookie: response.headers.get('set-cookie')?.split(';')[0] ?? '' };
+    const newCookie = response.headers.get('set-cookie')?.split(';')[0] ?? '';
+    return { body: await response.text(), cookie: newCookie };
   };
 }
 
@@ -64,15 +68,17 @@ async function raceWithLogout(slow: Browse, logout: Browse, action: string, cook
 
 describe.each(['embedded', 'remote'])('over the %s database', (implementation) => {
   let pair: ProxiedPair;
-  let [dbA, dbB] = [] as unknown as [Database, Database];
-  let [a, b] = [] as unknown as [Browse, Browse];
+  let dbA: Database;
+  let dbB: Database;
+  let browseA: Browse;
+  let browseB: Browse;
   beforeAll(async () => {
     pair = await openPair({ hits: { policy: 'counter' } });
     const [first, second] = pair.peers;
-    [dbA, dbB] =
-      implementation === 'remote' ? [await connect(first.url), await connect(second.url)] : pair.peers;
-    a = await serve(dbA);
-    b = await serve(dbB);
+    dbA = implementation === 'remote' ? await connect(first.url) : first;
+    dbB = implementation === 'remote' ? await connect(second.url) : second;
+    browseA = await serve(dbA);
+    browseB = await serve(dbB);
   });
   afterEach(() => pair.proxy.heal());
   afterAll(async () => {
@@ -80,9 +86,13 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     await pair.close();
   });
 
-  const readUsers = async (cookie: string) => [(await a('/', cookie)).body, (await b('/', cookie)).body];
+  async function readUsers(cookie: string): Promise<string[]> {
+    const atA = await browseA('/', cookie);
+    const atB = await browseB('/', cookie);
+    return [atA.body, atB.body];
+  }
   async function logIn(): Promise<string> {
-    const { cookie } = await a('/login');
+    const { cookie } = await browseA('/login');
     await pair.sync();
     expect(await readUsers(cookie)).toEqual(['ada', 'ada']);
     return cookie;
@@ -91,8 +101,9 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   describe.each(['set', 'touch'])('a concurrent %s does not undo a logout', (action) => {
     test('at the same peer, and leaves no data', async () => {
       const cookie = await logIn();
-      await raceWithLogout(a, a, action, cookie);
-      expect((await a('/', cookie)).body).toBe('anonymous');
+      await raceWithLogout(browseA, browseA, action, cookie);
+      expect((await browseA('/', cookie)).body).toBe('anonymous');
+      // The cookie holds `s:<id>.<signature>`, URL-encoded.
       const id = /s%3A([^.]+)/.exec(cookie)?.[1] ?? '';
       expect(id.length).toBe(32);
       expect(await dbA.has(`session:data:${id}`)).toBe(false);
@@ -100,7 +111,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
 
     test('at another peer', async () => {
       const cookie = await logIn();
-      await raceWithLogout(b, a, action, cookie);
+      await raceWithLogout(browseB, browseA, action, cookie);
       await pair.sync();
       expect(await readUsers(cookie)).toEqual(['anonymous', 'anonymous']);
     });
@@ -108,7 +119,7 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     test('across a partition that heals', async () => {
       const cookie = await logIn();
       pair.proxy.partition();
-      await raceWithLogout(b, a, action, cookie);
+      await raceWithLogout(browseB, browseA, action, cookie);
       expect(await readUsers(cookie)).toEqual(['anonymous', 'ada']);
       pair.proxy.heal();
       await pair.sync();
@@ -118,9 +129,9 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
 
   test('a second login keeps the user logged in under a new id only', async () => {
     const old = await logIn();
-    const { cookie } = await a('/login', old);
-    expect((await a('/', old)).body).toBe('anonymous');
-    expect((await a('/', cookie)).body).toBe('ada');
+    const { cookie } = await browseA('/login', old);
+    expect((await browseA('/', old)).body).toBe('anonymous');
+    expect((await browseA('/', cookie)).body).toBe('ada');
   });
 
   test('a request waits for a login that has not reached its peer', async () => {
@@ -145,25 +156,26 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
   });
 
   test('destroy ends a session that has not reached the peer', async () => {
-    const one = new RumeurStore(dbA, { waitMs: 0 });
-    const other = new RumeurStore(dbB, { waitMs: 0 });
+    const storeA = new RumeurStore(dbA, { waitMs: 0 });
+    const storeB = new RumeurStore(dbB, { waitMs: 0 });
     pair.proxy.partition();
-    await one.set('revoked', { ...SESSION });
+    await storeA.set('revoked', { ...SESSION });
     // The peers order concurrent writes by their clocks, which have a resolution of one millisecond.
     const savedAt = Date.now();
     await eventually('the clock has advanced', () => Date.now() > savedAt + 2);
-    await other.destroy('revoked');
+    await storeB.destroy('revoked');
     pair.proxy.heal();
     await pair.sync();
-    expect(await one.get('revoked')).toBeNull();
-    expect(await other.get('revoked')).toBeNull();
+    expect(await storeA.get('revoked')).toBeNull();
+    expect(await storeB.get('revoked')).toBeNull();
   });
 
   test('saving a new session again, or a copy of a loaded one, does not undo a logout', async () => {
     const store = new RumeurStore(dbA);
     const created = structuredClone(SESSION);
     await store.set('copied', created);
-    const copy = { ...((await store.get('copied')) as SessionData) };
+    const loaded = (await store.get('copied')) as SessionData;
+    const copy = { ...loaded };
     await store.destroy('copied');
     for (const stale of [created, copy]) await store.set('copied', stale);
     expect(await store.get('copied')).toBeNull();
@@ -188,7 +200,8 @@ describe.each(['embedded', 'remote'])('over the %s database', (implementation) =
     for (const options of [{ ttl: 1 }, { ttlMs: 0 }, { waitMs: NaN }]) {
       expect(() => new RumeurStore(dbA, options as never)).toThrow(invalid);
     }
-    await expect(new RumeurStore(dbA.bucket('hits')).set('x', SESSION)).rejects.toMatchObject({
+    const counterStore = new RumeurStore(dbA.bucket('hits'));
+    await expect(counterStore.set('x', SESSION)).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',
     });
   });
@@ -198,13 +211,13 @@ test('with linearizable reads, a login and a logout take effect at every peer at
   const peers = await openVoters();
   try {
     const options = { consistency: 'linearizable', waitMs: 0 } as const;
-    const a = await serve(peers[0], options);
-    const b = await serve(peers[1], options);
-    const { cookie } = await a('/login');
-    expect((await b('/', cookie)).body).toBe('ada');
-    await raceWithLogout(b, a, 'set', cookie);
-    expect((await a('/', cookie)).body).toBe('anonymous');
-    expect((await b('/', cookie)).body).toBe('anonymous');
+    const browseA = await serve(peers[0], options);
+    const browseB = await serve(peers[1], options);
+    const { cookie } = await browseA('/login');
+    expect((await browseB('/', cookie)).body).toBe('ada');
+    await raceWithLogout(browseB, browseA, 'set', cookie);
+    expect((await browseA('/', cookie)).body).toBe('anonymous');
+    expect((await browseB('/', cookie)).body).toBe('anonymous');
   } finally {
     await Promise.all(peers.map((peer) => peer.close()));
   }

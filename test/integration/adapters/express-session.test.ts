@@ -71,8 +71,8 @@ afterAll(async () => {
 async function browse(path: string, cookie = '', server = 0): Promise<{ visits: string; cookie: string }> {
   const { port } = servers[server]?.address() as AddressInfo;
   const response = await fetch(`http://localhost:${port}${path}`, { headers: { cookie } });
-  const given = response.headers.get('set-cookie')?.split(';')[0];
-  return { visits: await response.text(), cookie: given ?? cookie };
+  const newCookie = response.headers.get('set-cookie')?.split(';')[0];
+  return { visits: await response.text(), cookie: newCookie ?? cookie };
 }
 
 test('each browser has its own session, shared by all servers', async () => {

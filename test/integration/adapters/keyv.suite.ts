@@ -21,20 +21,23 @@ const vitest = {
 export function describeKeyv(db: Database): void {
   // The official suite reads values within their short TTLs, which fails if the process stalls.
   jest.retryTimes(2);
-  const store = (): RumeurKeyvStore => new RumeurKeyvStore(db);
+  const createStore = (): RumeurKeyvStore => new RumeurKeyvStore(db);
 
   describe('Keyv test suite', () => {
-    keyvTestSuite(vitest, Keyv, store);
+    keyvTestSuite(vitest, Keyv, createStore);
   });
 
   describe('Keyv iterator tests', () => {
     // Keyv 5 supports iteration only for a fixed list of dialects, so the store pretends to be Redis.
-    const known = (): RumeurKeyvStore => Object.assign(store(), { opts: { dialect: 'redis' } });
-    keyvIteratorTests(vitest, Keyv, known);
+    const createRedisLikeStore = (): RumeurKeyvStore =>
+      Object.assign(createStore(), { opts: { dialect: 'redis' } });
+    keyvIteratorTests(vitest, Keyv, createRedisLikeStore);
   });
 
   test('an expired value is also removed from the bucket', async () => {
-    await new Keyv({ store: store() }).set('short', 1, 20);
+    const cache = new Keyv({ store: createStore() });
+    const ttlMs = 20;
+    await cache.set('short', 1, ttlMs);
     await eventually('the value has expired', async () => !(await db.has('keyv:short')));
   });
 }

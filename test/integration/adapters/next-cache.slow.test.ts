@@ -13,8 +13,8 @@ import { Proxy } from '../../tools/proxy.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 
 let peer: Peer;
-let one: UseCacheHandler;
-let other: UseCacheHandler;
+let handlerA: UseCacheHandler;
+let handlerB: UseCacheHandler;
 let errors: unknown[];
 let onError: (error: unknown) => void;
 
@@ -36,8 +36,8 @@ beforeEach(async () => {
   errors = reported;
   onError = (error) => void reported.push(error);
   peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
-  one = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
-  other = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
+  handlerA = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
+  handlerB = createUseCacheHandler(() => peer, { onError, timeoutMs: 20_000 });
 });
 afterEach(async () => {
   delete process.env['NEXT_PHASE'];
@@ -45,91 +45,91 @@ afterEach(async () => {
 });
 
 test('a read waits for a pending write of its key', async () => {
-  void one.set('k', render());
-  const entry = (await one.get('k', [])) as UseCacheEntry;
+  void handlerA.set('k', render());
+  const entry = (await handlerA.get('k', [])) as UseCacheEntry;
   expect(await text(entry.value)).toBe('page');
 });
 
 test('a failed stream is not stored', async () => {
   const value = new ReadableStream<Uint8Array>({ pull: (controller) => controller.error(new Error('cut')) });
-  await one.set('k', render({ value }));
-  expect(await one.get('k', [])).toBeUndefined();
+  await handlerA.set('k', render({ value }));
+  expect(await handlerA.get('k', [])).toBeUndefined();
 });
 
 test('keys and tags may exceed the limits of the database', async () => {
   const long = 'é'.repeat(5000);
   const tags = [...Array.from({ length: 1200 }, (_, i) => `tag ${i}`), long];
-  await one.set(long, render({ tags }));
-  expect(await other.get(long, [])).toBeDefined();
-  await one.updateTags([long]);
-  expect(await other.get(long, [])).toBeUndefined();
+  await handlerA.set(long, render({ tags }));
+  expect(await handlerB.get(long, [])).toBeDefined();
+  await handlerA.updateTags([long]);
+  expect(await handlerB.get(long, [])).toBeUndefined();
   expect(errors).toEqual([]);
 });
 
 test('a soft tag expires an entry only for its own route', async () => {
-  await one.set('k', render());
-  await other.updateTags(['/shop']);
-  expect(await one.get('k', ['/shop'])).toBeUndefined();
-  expect(await one.get('k', ['/blog'])).toBeDefined();
+  await handlerA.set('k', render());
+  await handlerB.updateTags(['/shop']);
+  expect(await handlerA.get('k', ['/shop'])).toBeUndefined();
+  expect(await handlerA.get('k', ['/blog'])).toBeDefined();
 });
 
 test('a revalidation applies to the renders that were running', async () => {
   const Handler = createCacheHandler(() => peer);
   const request = new Handler({ serverDistDir: '' });
   const entry = render();
-  await other.updateTags(['a']);
-  await one.set('k', entry);
+  await handlerB.updateTags(['a']);
+  await handlerA.set('k', entry);
   await request.set('data', { kind: 'FETCH' }, { tags: ['a'] });
-  expect(await one.get('k', [])).toBeUndefined();
+  expect(await handlerA.get('k', [])).toBeUndefined();
   expect(await request.get('data', { kind: 'FETCH' })).toBeNull();
 });
 
 test('an entry is stale during the grace period, and then expires', async () => {
-  await one.set('k', render());
-  await other.updateTags(['a'], { expire: 3600 });
-  expect(await one.get('k', [])).toMatchObject({ revalidate: -1 });
-  await other.updateTags(['a'], { expire: 0.05 });
-  await eventually('the entry expires', async () => (await one.get('k', [])) === undefined);
+  await handlerA.set('k', render());
+  await handlerB.updateTags(['a'], { expire: 3600 });
+  expect(await handlerA.get('k', [])).toMatchObject({ revalidate: -1 });
+  await handlerB.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await handlerA.get('k', [])) === undefined);
 });
 
 test('a grace period does not revive an expired entry', async () => {
-  await one.set('k', render());
-  await Promise.all([one.updateTags(['a']), other.updateTags(['a'], { expire: 3600 })]);
-  expect(await one.get('k', [])).toBeUndefined();
+  await handlerA.set('k', render());
+  await Promise.all([handlerA.updateTags(['a']), handlerB.updateTags(['a'], { expire: 3600 })]);
+  expect(await handlerA.get('k', [])).toBeUndefined();
 });
 
 test('a grace period does not revive an entry whose own grace period has ended', async () => {
-  await one.set('old', render());
-  await other.updateTags(['a'], { expire: 0.05 });
-  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await handlerA.set('old', render());
+  await handlerB.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await handlerA.get('old', [])) === undefined);
   await eventually('a new entry is fresh', async () => {
-    await one.set('new', render({ timestamp: readNextClock() }));
-    return (await one.get('new', [])) !== undefined;
+    await handlerA.set('new', render({ timestamp: readNextClock() }));
+    return (await handlerA.get('new', [])) !== undefined;
   });
-  await other.updateTags(['a'], { expire: 3600 });
-  await other.updateTags(['a'], { expire: 3600 });
-  expect(await one.get('old', [])).toBeUndefined();
-  expect(await one.get('new', [])).toBeDefined();
+  await handlerB.updateTags(['a'], { expire: 3600 });
+  await handlerB.updateTags(['a'], { expire: 3600 });
+  expect(await handlerA.get('old', [])).toBeUndefined();
+  expect(await handlerA.get('new', [])).toBeDefined();
 });
 
 test.each([3600, Infinity])('a later grace period of %d s keeps an earlier deadline', async (expire) => {
-  await one.set('k', render());
-  await one.updateTags(['a'], { expire: 0.2 });
-  await other.updateTags(['a'], { expire });
-  await eventually('the entry expires', async () => (await one.get('k', [])) === undefined);
+  await handlerA.set('k', render());
+  await handlerA.updateTags(['a'], { expire: 0.2 });
+  await handlerB.updateTags(['a'], { expire });
+  await eventually('the entry expires', async () => (await handlerA.get('k', [])) === undefined);
 });
 
 test.each([3600, Infinity])('a grace period of %d s applies only to unexpired entries', async (expire) => {
-  await one.set('old', render());
-  await one.updateTags(['a'], { expire: 0.05 });
-  await eventually('the entry expires', async () => (await one.get('old', [])) === undefined);
+  await handlerA.set('old', render());
+  await handlerA.updateTags(['a'], { expire: 0.05 });
+  await eventually('the entry expires', async () => (await handlerA.get('old', [])) === undefined);
   await eventually('a new entry is stored', async () => {
-    await one.set('new', render({ timestamp: readNextClock() - 5 }));
-    return (await one.get('new', [])) !== undefined;
+    await handlerA.set('new', render({ timestamp: readNextClock() - 5 }));
+    return (await handlerA.get('new', [])) !== undefined;
   });
-  await other.updateTags(['a'], { expire });
-  expect(await one.get('old', [])).toBeUndefined();
-  expect(await one.get('new', [])).toMatchObject({ revalidate: -1 });
+  await handlerB.updateTags(['a'], { expire });
+  expect(await handlerA.get('old', [])).toBeUndefined();
+  expect(await handlerA.get('new', [])).toMatchObject({ revalidate: -1 });
 });
 
 test.each([60, 3600])('a concurrent grace period of %d s keeps an earlier deadline', async (expire) => {
@@ -138,15 +138,15 @@ test.each([60, 3600])('a concurrent grace period of %d s keeps an earlier deadli
   let elapsedMs = 0;
   const clock = jest.spyOn(Date, 'now').mockImplementation(() => readClock() + elapsedMs);
   try {
-    await one.set('k', render());
-    await one.updateTags(['a'], { expire: 60 });
+    await handlerA.set('k', render());
+    await handlerA.updateTags(['a'], { expire: 60 });
     elapsedMs = 30_000;
     await createUseCacheHandler(() => remote, { timeoutMs: 20_000 }).updateTags(['a'], { expire });
     // The later writes win, as they do when a partition heals.
     for await (const { key, value } of remote.entries()) await peer.set(key, value);
-    expect(await one.get('k', [])).toMatchObject({ revalidate: -1 });
+    expect(await handlerA.get('k', [])).toMatchObject({ revalidate: -1 });
     elapsedMs = 60_000;
-    expect(await one.get('k', [])).toBeUndefined();
+    expect(await handlerA.get('k', [])).toBeUndefined();
     expect(errors).toEqual([]);
   } finally {
     clock.mockRestore();
@@ -156,27 +156,29 @@ test.each([60, 3600])('a concurrent grace period of %d s keeps an earlier deadli
 
 test('an old entry stays expired after the record of its tag is gone', async () => {
   const timestamp = readNextClock() - 2 * DAY_MS;
-  await one.set('expired', render({ timestamp }));
-  await one.set('kept', render({ timestamp, tags: ['b'] }));
-  await other.updateTags(['a']);
+  await handlerA.set('expired', render({ timestamp }));
+  await handlerA.set('kept', render({ timestamp, tags: ['b'] }));
+  await handlerB.updateTags(['a']);
   await peer.clear({ prefix: 'next:tag/' });
-  expect(await one.get('expired', [])).toBeUndefined();
-  expect(await one.get('kept', [])).toBeDefined();
+  expect(await handlerA.get('expired', [])).toBeUndefined();
+  expect(await handlerA.get('kept', [])).toBeDefined();
 });
 
 test('only the hash slots have no TTL', async () => {
-  await one.set('k', render());
-  await one.updateTags(['a']);
+  await handlerA.set('k', render());
+  await handlerA.updateTags(['a']);
   const entries = await peer.entries().toArray();
   const permanent = entries.filter(({ expiresAt }) => expiresAt === undefined).map(({ key }) => key);
+  // A slot has a name of four characters.
   expect(permanent).toEqual([expect.stringMatching(/^next:slot\/\w{4}\/expired$/)]);
 });
 
 test('an entry that is too large is reported, and does not disable the cache', async () => {
-  await one.set('large', render({ value: new Blob([randomBytes(1_000_000)]).stream() }));
-  await one.set('k', render());
+  const incompressible = new Blob([randomBytes(1_000_000)]).stream();
+  await handlerA.set('large', render({ value: incompressible }));
+  await handlerA.set('k', render());
   expect(errors).toMatchObject([{ code: 'VALUE_TOO_LARGE' }]);
-  expect(await one.get('k', [])).toBeDefined();
+  expect(await handlerA.get('k', [])).toBeDefined();
 });
 
 test('a stalled database costs one timeout, and receives the revalidations later', async () => {
@@ -184,13 +186,13 @@ test('a stalled database costs one timeout, and receives the revalidations later
   const db = await connect(`localhost:${proxy.port}`);
   try {
     const stalled = createUseCacheHandler(() => db, { onError, timeoutMs: 50 });
-    await one.set('k', render());
+    await handlerA.set('k', render());
     proxy.hold('both');
     expect(await stalled.get('k', [])).toBeUndefined();
     await stalled.updateTags(['a']);
     expect(errors).toMatchObject([{ code: 'TIMEOUT' }]);
     proxy.heal();
-    await eventually('the revalidation arrives', async () => (await one.get('k', [])) === undefined);
+    await eventually('the revalidation arrives', async () => (await handlerA.get('k', [])) === undefined);
   } finally {
     await db.close();
     await proxy.close();
@@ -200,13 +202,13 @@ test('a stalled database costs one timeout, and receives the revalidations later
 test('too many revalidations before the database opens expire the whole cache', async () => {
   const open = jest.fn(() => Promise.resolve(peer)).mockRejectedValueOnce(new Error('down'));
   const late = createUseCacheHandler(open, { onError });
-  await one.set('k', render());
+  await handlerA.set('k', render());
   for (let i = 0; i < 11_000; i++) await late.updateTags([`tag ${i}`]);
-  await eventually('the cache expires', async () => (await one.get('k', [])) === undefined);
+  await eventually('the cache expires', async () => (await handlerA.get('k', [])) === undefined);
 });
 
 test('a handler waits until its new peer has synced', async () => {
-  await one.set('k', render());
+  await handlerA.set('k', render());
   const joined = await Peer.open({
     port: 0,
     peers: [peer.port],
@@ -214,7 +216,8 @@ test('a handler waits until its new peer has synced', async () => {
     log: { level: 'silent' },
   });
   const handler = createUseCacheHandler(() => joined, { timeoutMs: 20_000 });
-  expect(await handler.get('k', []).finally(() => joined.close())).toBeDefined();
+  const entry = await handler.get('k', []).finally(() => joined.close());
+  expect(entry).toBeDefined();
 });
 
 test.each([
@@ -222,7 +225,7 @@ test.each([
   ['withholds its status', () => Promise.reject(new Error('forbidden'))],
 ])('prerendered pages are bypassed while an unsynced peer %s', async (_, status) => {
   const builtAt = Date.now();
-  await one.updateTags(['a']);
+  await handlerA.updateTags(['a']);
   const proxy = await Proxy.to(peer.port);
   proxy.hold('both');
   const joined = await Peer.open({
@@ -256,7 +259,8 @@ test('a token for the prefix is enough', async () => {
     const handler = createUseCacheHandler(() => db, { timeoutMs: 20_000 });
     await handler.set('k', render());
     await handler.updateTags(['a'], { expire: 3600 });
-    expect(await handler.get('k', []).finally(() => db.close())).toBeDefined();
+    const entry = await handler.get('k', []).finally(() => db.close());
+    expect(entry).toBeDefined();
   } finally {
     await peers.close();
   }

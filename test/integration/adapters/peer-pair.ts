@@ -24,15 +24,16 @@ export async function openPair(
     directory === undefined ? ({ storage: 'memory' } as const) : { dataDir: join(directory, name) };
   const first = await Peer.open({ ...config, ...storeAs('first') });
   const proxy = await Proxy.to(first.port);
-  const peers = [first, await Peer.open({ ...config, ...storeAs('second'), peers: [proxy.port] })] as const;
-  const readState = async (peer: Peer) => (await peer.status()).buckets['default']?.vector;
+  const second = await Peer.open({ ...config, ...storeAs('second'), peers: [proxy.port] });
+  const peers = [first, second] as const;
+  const readVector = async (peer: Peer) => (await peer.status()).buckets['default']?.vector;
   return {
     peers,
     proxy,
     async sync() {
       await eventually('the peers have seen the same writes', async () => {
-        const [one, other] = await Promise.all(peers.map(readState));
-        return isDeepStrictEqual({ ...one }, { ...other });
+        const [firstVector, secondVector] = await Promise.all(peers.map(readVector));
+        return isDeepStrictEqual({ ...firstVector }, { ...secondVector });
       });
     },
     async close() {

@@ -14,8 +14,11 @@ const HOUR_MS = 3_600_000;
 const LIMIT = { limit: 2, windowMs: HOUR_MS };
 
 async function countAllowed(limiters: readonly RateLimiter[], requestsEach: number): Promise<number> {
-  const requests = limiters.flatMap((one) => Array.from({ length: requestsEach }, () => one.consume('ada')));
-  return (await Promise.all(requests)).filter(({ allowed }) => allowed).length;
+  const requests = limiters.flatMap((limiter) =>
+    Array.from({ length: requestsEach }, () => limiter.consume('ada')),
+  );
+  const results = await Promise.all(requests);
+  return results.filter(({ allowed }) => allowed).length;
 }
 
 describe.each([
@@ -43,11 +46,9 @@ describe.each([
   test('limits requests through express-rate-limit', async () => {
     const store = new RumeurRateLimitStore(db.bucket('limits'), { prefix: 'http:' });
     const limiter = rateLimit({ ...LIMIT, store, skipSuccessfulRequests: true, keyGenerator: () => 'ada' });
-    const server = await listen(
-      express()
-        .use(limiter)
-        .get('/:status', (request, response) => response.sendStatus(Number(request.params.status))),
-    );
+    const app = express().use(limiter);
+    app.get('/:status', (request, response) => response.sendStatus(Number(request.params.status)));
+    const server = await listen(app);
     const send = (status: number) => fetch(`${server.url}/${status}`);
     try {
       await send(200);
@@ -55,7 +56,8 @@ describe.each([
       const responses = [await send(401), await send(401), await send(401)];
       expect(responses.map(({ status }) => status)).toEqual([401, 401, 429]);
       expect(responses.map(({ headers }) => headers.get('x-ratelimit-remaining'))).toEqual(['1', '0', '0']);
-      expect(Number(responses[2]?.headers.get('retry-after'))).toBeGreaterThan(3500);
+      const retryAfterSeconds = Number(responses[2]?.headers.get('retry-after'));
+      expect(retryAfterSeconds).toBeGreaterThan(3500);
       await db.incr('other', 1, { bucket: 'limits' });
       await store.resetAll();
       expect(await db.keys({ bucket: 'limits' }).toArray()).toEqual(['other']);
@@ -160,7 +162,8 @@ test('a follower that does not forward writes names the missing setting', async 
   ];
   try {
     await waitForLeader(peers);
-    await expect(new RateLimiter(peers[1] as Peer, LIMIT).consume('ada')).rejects.toMatchObject({
+    const atFollower = new RateLimiter(peers[1] as Peer, LIMIT);
+    await expect(atFollower.consume('ada')).rejects.toMatchObject({
       code: 'NOT_LEADER',
       hint: expect.stringContaining('"forward": true'),
     });

@@ -7,7 +7,9 @@ import { eventually } from '../../tools/eventually.js';
 import { readPage, ROOT } from '../../tools/markdown.js';
 import { openVoters } from '../../tools/voters.js';
 
-const [RECIPE = ''] = /^async function runIfDue.*?^}$/ms.exec(readPage('docs/guides/locks.md').text) ?? [];
+const GUIDE = readPage('docs/guides/locks.md').text;
+/** The source of `runIfDue`, up to the first closing brace that is not indented. */
+const RECIPE = /^async function runIfDue.*?^}$/ms.exec(GUIDE)?.[0] ?? '';
 
 /**
  * Runs one tick for each message. The message sets the clock of the recipe, and selects how the job ends. The
@@ -59,7 +61,8 @@ function tick(index: number, name: string, now: number, ending = 'return'): Prom
       worker.off('message', onMessage);
       resolve();
     };
-    worker.on('message', onMessage).send({ name, now, ending });
+    worker.on('message', onMessage);
+    worker.send({ name, now, ending });
   });
 }
 

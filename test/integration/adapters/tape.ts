@@ -19,22 +19,27 @@ const CHECKS = {
  */
 export function tape(name: string, run: (t: object) => unknown): void {
   test(name, async () => {
-    let left: number | undefined;
+    let remainingChecks: number | undefined;
     let end = (): void => undefined;
-    const ended = new Promise<void>((resolve) => (end = resolve));
-    const checks = Object.entries(CHECKS).map(([called, check]) => {
-      const checked = (...args: unknown[]): void => {
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    const plan = (count: number): void => {
+      remainingChecks = count;
+    };
+    const checks = Object.entries(CHECKS).map(([method, check]) => {
+      const checkAndCount = (...args: unknown[]): void => {
         (check as (...args: unknown[]) => void)(...args);
-        if (left !== undefined && --left === 0) end();
+        if (remainingChecks === undefined) return;
+        remainingChecks--;
+        if (remainingChecks === 0) end();
       };
-      return [called, checked] as const;
+      return [method, checkAndCount] as const;
     });
-    const work = run({
-      ...Object.fromEntries(checks),
-      plan: (count: number) => (left = count),
-      end,
-    });
-    await work;
-    if (work === undefined || left !== undefined) await ended;
+    const result = run({ ...Object.fromEntries(checks), plan, end });
+    await result;
+    const isAsync = result !== undefined;
+    const hasPlan = remainingChecks !== undefined;
+    if (hasPlan || !isAsync) await ended;
   });
 }

@@ -67,17 +67,17 @@ describe.each([
 
   test("a watch reports another peer's writes until it is stopped", async () => {
     const events: unknown[] = [];
-    const end = await storage.watch((event, key) => events.push([event, key]));
-    const other = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
+    const unwatch = await storage.watch((event, key) => events.push([event, key]));
+    const otherPeer = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
     try {
-      await other.set('a:b', 1);
+      await otherPeer.set('a:b', 1);
       await eventually('the update is reported', () => events.length === 1);
-      await other.delete('a:b');
+      await otherPeer.delete('a:b');
       await eventually('the delete is reported', () => events.length === 2);
     } finally {
-      await other.close();
+      await otherPeer.close();
     }
-    await end();
+    await unwatch();
     await storage.setItem('c', 1);
     expect(events).toEqual([
       ['update', 'a:b'],

@@ -22,7 +22,8 @@ test('a backup under load has every acknowledged write of other peers, and only 
   const load = { isRunning: true };
   const writers = (['default', 'plain'] as const).map(async (bucket) => {
     for (let value = 0; load.isRunning; value++) {
-      const outcome = await getOutcomeCode(two.bucket(bucket).batch(keys.map((key) => ({ key, value }))));
+      const writes = keys.map((key) => ({ key, value }));
+      const outcome = await getOutcomeCode(two.bucket(bucket).batch(writes));
       if (outcome === 'done') acknowledged[bucket] = value;
     }
   });
@@ -32,10 +33,15 @@ test('a backup under load has every acknowledged write of other peers, and only 
       const large = keys.map((key) => `${key}-${round}`);
       await Promise.all(large.map((key) => three.bucket('plain').set(key, 'x'.repeat(200_000))));
       const before = { ...acknowledged };
-      const cells = await readCells(await takeBackup(one));
+      const backup = await takeBackup(one);
+      const cells = await readCells(backup);
       expect(large.filter((key) => !cells.has(`plain/${key}`))).toEqual([]);
       for (const [bucket, least] of Object.entries(before)) {
-        const values = new Set(keys.map((key) => Number(cells.get(`${bucket}/${key}`)?.[0]?.value ?? -1)));
+        const readValue = (key: string): number => {
+          const entry = cells.get(`${bucket}/${key}`)?.[0];
+          return Number(entry?.value ?? -1);
+        };
+        const values = new Set(keys.map(readValue));
         expect(values.size).toBe(1);
         expect([...values][0]).toBeGreaterThanOrEqual(least);
       }
@@ -53,7 +59,8 @@ test('a backup names the unreachable peers and the buckets without a leader', as
   await waitUntilLinked(one, two, three);
   await one.bucket('plain').set('city', 'Lyon');
   await Promise.all([two.close(), three.close()]);
-  const { header, buckets } = await verifyBackup(streamBytes(await takeBackup(one)));
+  const backup = await takeBackup(one);
+  const { header, buckets } = await verifyBackup(streamBytes(backup));
   expect(header).toMatchObject({ unreachable: ['node2', 'node3'], unconfirmed: ['default'] });
   expect(buckets['plain']?.keys).toBe(1);
 }, 120_000);
@@ -65,7 +72,8 @@ test('a backup names the buckets of other peers that this peer does not replicat
   peers = [full, partial];
   await full.set('first', 1, { bucket: 'orders' });
   await eventually('the peers are linked', () => isLinked(partial, full));
-  const { header } = await verifyBackup(streamBytes(await takeBackup(partial)));
+  const backup = await takeBackup(partial);
+  const { header } = await verifyBackup(streamBytes(backup));
   expect(header).toMatchObject({ unreachable: [], unconfirmed: ['orders'] });
 }, 120_000);
 
@@ -80,7 +88,8 @@ test.concurrent(
       peers: seeds,
       log: { level: 'silent' },
     });
-    await expect(takeBackup(peer).finally(() => peer.close())).rejects.toMatchObject({ code: 'CATCHING_UP' });
+    const backup = takeBackup(peer).finally(() => peer.close());
+    await expect(backup).rejects.toMatchObject({ code: 'CATCHING_UP' });
   },
   60_000,
 );

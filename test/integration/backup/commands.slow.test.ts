@@ -29,10 +29,16 @@ async function startPeer(config: object = {}): Promise<TestPeer> {
 async function openStallingProxy(peer: TestPeer): Promise<string> {
   const server = createServer((client) => {
     const upstream = connect(Number(new URL(peer.url).port), '127.0.0.1');
-    upstream.on('data', (bytes) => upstream.bytesRead < 1e6 && client.write(bytes));
+    upstream.on('data', (bytes) => {
+      if (upstream.bytesRead < 1e6) client.write(bytes);
+    });
     client.pipe(upstream);
     for (const socket of [client, upstream]) {
-      socket.on('error', () => undefined).on('close', () => [client.destroy(), upstream.destroy()]);
+      socket.on('error', () => undefined);
+      socket.on('close', () => {
+        client.destroy();
+        upstream.destroy();
+      });
     }
   });
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
@@ -46,12 +52,13 @@ test('create writes a backup that verify accepts without a peer, until it is dam
   expect(created).toMatchObject({ code: 0 });
   const result = JSON.parse(created.stdout) as { location: string };
   expect(result).toMatchObject({ buckets: { default: { keys: 1 } }, unreachable: [], sections: [] });
-  expect((await cli([peer.config, 'backup', 'create', folder, '--with-keys'])).stderr).toContain(
-    'SECURITY_DISABLED',
-  );
+  const withKeys = await cli([peer.config, 'backup', 'create', folder, '--with-keys']);
+  expect(withKeys.stderr).toContain('SECURITY_DISABLED');
   await peer.kill();
-  expect(JSON.parse((await cli(['backup', 'verify', folder, '--json'])).stdout)).toEqual(result);
-  writeFileSync(result.location, readFileSync(result.location).subarray(0, -1));
+  const verified = await cli(['backup', 'verify', folder, '--json']);
+  expect(JSON.parse(verified.stdout)).toEqual(result);
+  const truncated = readFileSync(result.location).subarray(0, -1);
+  writeFileSync(result.location, truncated);
   const failed = await cli(['backup', 'verify', result.location]);
   expect(failed.code).toBe(4);
   expect(failed.stderr).toMatch(/truncated.*BACKUP_INVALID/);
@@ -60,45 +67,58 @@ test('create writes a backup that verify accepts without a peer, until it is dam
 test('kill -9 of the command or of the peer leaves no file that looks whole', async () => {
   const peer = await startPeer();
   for (let i = 0; i < 20; i++) await peer.set(`key-${i}`, randomBytes(100_000).toString('hex'));
-  expect((await cli([peer.config, 'backup', 'create', folder])).code).toBe(0);
+  const created = await cli([peer.config, 'backup', 'create', folder]);
+  expect(created.code).toBe(0);
   const [whole = ''] = readdirSync(folder);
   const original = readFileSync(join(folder, whole));
   const url = await openStallingProxy(peer);
-  const countDownloads = async (): Promise<string | undefined> =>
-    /table="backup_downloads"\} (\d+)/.exec(await (await fetch(`${peer.url}/metrics`)).text())?.[1];
+  const countDownloads = async (): Promise<string | undefined> => {
+    const response = await fetch(`${peer.url}/metrics`);
+    const metrics = await response.text();
+    // The value of a metric follows its labels.
+    return /table="backup_downloads"\} (\d+)/.exec(metrics)?.[1];
+  };
 
   for (const victim of ['SIGINT', 'SIGKILL', 'peer'] as const) {
-    const known = readdirSync(folder);
+    const earlierFiles = readdirSync(folder);
     const args = ['--url', url, '--timeout', '60000', 'backup', 'create', join(folder, whole)];
     const command = spawn(NODE, [CLI, ...args], { stdio: 'ignore' });
     const exited = once(command, 'exit');
-    await eventually('a partial file has data', () =>
-      readdirSync(folder).some((name) => !known.includes(name) && statSync(join(folder, name)).size > 0),
-    );
+    await eventually('a partial file has data', () => {
+      const newFiles = readdirSync(folder).filter((name) => !earlierFiles.includes(name));
+      return newFiles.some((name) => statSync(join(folder, name)).size > 0);
+    });
     expect(await countDownloads()).toBe('1');
     if (victim === 'peer') await peer.kill();
     else command.kill(victim);
-    expect((await exited)[0]).not.toBe(0);
+    await exited;
+    expect(command.exitCode).not.toBe(0);
     if (victim !== 'peer') {
       await eventually('the peer ends the backup', async () => (await countDownloads()) === '0');
     }
-    expect(readFileSync(join(folder, whole)).equals(original)).toBe(true);
+    const current = readFileSync(join(folder, whole));
+    expect(current.equals(original)).toBe(true);
   }
   const partial = readdirSync(folder).filter((name) => name !== whole);
+  // A partial file is hidden, and ends in `.tmp`.
   expect(partial).toEqual([expect.stringMatching(/^\..*\.tmp$/)]);
-  expect((await cli(['backup', 'verify', join(folder, ...partial)])).stderr).toContain('truncated');
+  const verified = await cli(['backup', 'verify', join(folder, ...partial)]);
+  expect(verified.stderr).toContain('truncated');
 }, 120_000);
 
 test('only --with-keys adds security material, and only a local command adds the private key', async () => {
   const peer = await startPeer({ security: { mode: 'required' } });
   const files = getKeyFilePaths(peer.dataDir);
-  const token = (await cli([peer.config, 'token', 'create', 'web', '--grant', 'read *:*'])).stdout.trim();
+  const createdToken = await cli([peer.config, 'token', 'create', 'web', '--grant', 'read *:*']);
+  const token = createdToken.stdout.trim();
   const fingerprint = (await cli([peer.config, 'fingerprint'])).stdout.trim();
   const remote = ['--url', peer.url, '--token-file', files.adminToken, '--fingerprint', fingerprint];
   const file = join(folder, 'one.backup');
   const takeSections = async (...args: string[]): Promise<Readonly<Record<string, string>>> => {
     expect(await cli([...args, 'backup', 'create', file])).toMatchObject({ code: 0 });
-    return (await verifyBackup(streamBytes(readFileSync(file)))).header.sections;
+    const bytes = readFileSync(file);
+    const { header } = await verifyBackup(streamBytes(bytes));
+    return header.sections;
   };
   expect(await takeSections(peer.config)).toEqual({});
   const { trust = '', ...others } = await takeSections(...remote, '--with-keys');

@@ -20,7 +20,8 @@ describe.each([
     expect(size).toBe(bytes.length);
     expect(header).toMatchObject({ peer: { name: 'sample' }, unreachable: [], unconfirmed: [] });
     expect(header.sections).toEqual({});
-    expect(header.buckets.find(({ name }) => name === 'seats')?.vector.count()).toBeGreaterThan(1);
+    const seats = header.buckets.find(({ name }) => name === 'seats');
+    expect(seats?.vector.count()).toBeGreaterThan(1);
     expect(buckets).toMatchObject({
       default: { policy: 'lww', keys: 3, entries: 5 },
       names: { policy: 'fww', keys: 1 },
@@ -32,13 +33,15 @@ describe.each([
     const cells = await readCells(bytes);
     const getValues = (name: string): unknown => cells.get(name)?.map(({ value }) => value);
     expect(getValues('default/city')).toEqual(['"Lyon"']);
-    expect(cells.get('default/city')?.[0]?.meta?.tags).toEqual(['france']);
-    expect(cells.get('default/session')?.at(-1)?.meta?.expiresAt).toBeGreaterThan(
-      header.createdAt + 3_600_000,
-    );
-    expect(cells.get('default/online')?.[0]?.meta?.owner).toBeDefined();
+    const city = cells.get('default/city')?.[0];
+    expect(city?.meta?.tags).toEqual(['france']);
+    const touched = cells.get('default/session')?.at(-1);
+    expect(touched?.meta?.expiresAt).toBeGreaterThan(header.createdAt + 3_600_000);
+    const ephemeral = cells.get('default/online')?.[0];
+    expect(ephemeral?.meta?.owner).toBeDefined();
     expect(getValues('carts/cart')).toEqual(['"tea"', '"milk"']);
-    expect(cells.get('carts/cart')?.[0]?.context?.count()).toBe(1);
+    const sibling = cells.get('carts/cart')?.[0];
+    expect(sibling?.context?.count()).toBe(1);
     expect(getValues('groups/admins\u0000bob')).toEqual(['true']);
     expect(getValues('seats/12')).toEqual(['"ada"']);
     expect(cells.has('seats/\u0000leader')).toBe(true);

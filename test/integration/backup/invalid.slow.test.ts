@@ -11,27 +11,37 @@ import type { RumeurError } from '../../../src/index.js';
 import { streamBytes } from '../../tools/backup.js';
 
 const GOLDEN = readFileSync(new URL('golden/v1.backup', import.meta.url));
+const MAGIC_BYTES = 8;
+/** The first block follows the magic bytes and the version fields. */
+const FIRST_BLOCK_OFFSET = 12;
+/** A block starts with one byte for its kind, and four for its length. */
+const FIRST_LENGTH_OFFSET = FIRST_BLOCK_OFFSET + 1;
 
-const findProblem = (bytes: Uint8Array): Promise<string> =>
-  verifyBackup(streamBytes(bytes)).then(
-    () => 'accepted',
-    (error: unknown) => {
-      const { code, details, message } = error as RumeurError;
-      return code === 'BACKUP_INVALID' ? `${String(details?.['reason'])}: ${message}` : String(error);
-    },
-  );
+async function findProblem(bytes: Uint8Array): Promise<string> {
+  try {
+    await verifyBackup(streamBytes(bytes));
+    return 'accepted';
+  } catch (error) {
+    const { code, details, message } = error as RumeurError;
+    if (code !== 'BACKUP_INVALID') return String(error);
+    return `${String(details?.['reason'])}: ${message}`;
+  }
+}
 
 /** Returns the golden backup with other blocks, and with correct digests. */
 async function rewrite(change: (blocks: BackupBlock[]) => BackupBlock[]): Promise<Buffer> {
   const blocks: BackupBlock[] = [];
   for await (const block of decodeBlocks(streamBytes(GOLDEN))) blocks.push(block);
-  return buffer(encodeBlocks(Readable.from(change(blocks))));
+  const changed = Readable.from(change(blocks));
+  return buffer(encodeBlocks(changed));
 }
 
 test('a backup is accepted in chunks of any size', async () => {
   const chunks = Array.from(GOLDEN, (byte) => [Buffer.alloc(0), Buffer.of(byte)]).flat();
-  expect((await verifyBackup(Readable.from(chunks))).bytes).toBe(GOLDEN.length);
-  expect(await findProblem(await rewrite((blocks) => blocks))).toBe('accepted');
+  const verified = await verifyBackup(Readable.from(chunks));
+  expect(verified.bytes).toBe(GOLDEN.length);
+  const unchanged = await rewrite((blocks) => blocks);
+  expect(await findProblem(unchanged)).toBe('accepted');
 });
 
 test('every truncation is rejected', async () => {
@@ -42,18 +52,27 @@ test('every truncation is rejected', async () => {
 
 test('a flipped bit in any byte is rejected', async () => {
   for (let at = 0; at < GOLDEN.length; at++) {
-    for (const bit of at < 64 ? [0, 1, 2, 3, 4, 5, 6, 7] : [at % 8]) {
+    // Flip every bit near the start of the file, and one bit of each later byte.
+    const bits = at < 64 ? [0, 1, 2, 3, 4, 5, 6, 7] : [at % 8];
+    for (const bit of bits) {
       const bytes = Buffer.from(GOLDEN);
-      bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << bit), at);
+      const flipped = bytes.readUInt8(at) ^ (1 << bit);
+      bytes.writeUInt8(flipped, at);
       // A larger block length cannot be distinguished from a truncation.
-      expect(await findProblem(bytes)).toMatch(at < 8 ? /^foreign/ : /^(corrupt|truncated)/);
+      const expected = at < MAGIC_BYTES ? /^foreign/ : /^(corrupt|truncated)/;
+      expect(await findProblem(bytes)).toMatch(expected);
     }
   }
 }, 120_000);
 
 test('other files, newer formats and trailing bytes are rejected', async () => {
   expect(await findProblem(Buffer.from('{"key":"city","value":"Lyon"}\n'))).toMatch(/^foreign/);
-  const newer = Buffer.concat([GOLDEN.subarray(0, 8), Buffer.of(2, 0, 2, 0), GOLDEN.subarray(12)]);
+  const version2 = Buffer.of(2, 0, 2, 0);
+  const newer = Buffer.concat([
+    GOLDEN.subarray(0, MAGIC_BYTES),
+    version2,
+    GOLDEN.subarray(FIRST_BLOCK_OFFSET),
+  ]);
   expect(await findProblem(newer)).toMatch(/^newer.*version 2/);
   expect(await findProblem(Buffer.concat([GOLDEN, GOLDEN]))).toMatch(/^corrupt/);
 });
@@ -67,14 +86,17 @@ test.each<[string, (blocks: BackupBlock[]) => BackupBlock[], RegExp]>([
   ['an unknown block', (blocks) => [...blocks, { kind: 9, content: Buffer.of(1) }], /kind 9/],
   ['an invalid frame', (blocks) => [...blocks, { kind: 2, content: Buffer.alloc(99, 1) }], /frame has/],
 ])('a backup with correct digests and %s is rejected', async (_name, change, expected) => {
-  expect(await findProblem(await rewrite(change))).toMatch(expected);
+  const changed = await rewrite(change);
+  expect(await findProblem(changed)).toMatch(expected);
 });
 
 test('decompression stops at the size limit', async () => {
   const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
-  const stored = brotliCompressSync(Buffer.alloc(2 ** 27 + 1), { params });
-  const start = Buffer.concat([GOLDEN.subarray(0, 13), Buffer.alloc(4), stored]);
-  start.writeUInt32LE(stored.length, 13);
-  const bytes = Buffer.concat([start, createHash('sha256').update(start).digest()]);
+  const oversized = Buffer.alloc(2 ** 27 + 1);
+  const stored = brotliCompressSync(oversized, { params });
+  const start = Buffer.concat([GOLDEN.subarray(0, FIRST_LENGTH_OFFSET), Buffer.alloc(4), stored]);
+  start.writeUInt32LE(stored.length, FIRST_LENGTH_OFFSET);
+  const digest = createHash('sha256').update(start).digest();
+  const bytes = Buffer.concat([start, digest]);
   expect(await findProblem(bytes)).toMatch(/^corrupt.*does not decompress to at most/);
 }, 60_000);

@@ -42,7 +42,8 @@ export async function openSamplePeer(): Promise<Peer> {
 /** Returns the entries in a backup by `bucket/key`. @throws if a key is split over several chunks */
 export async function readCells(bytes: Uint8Array): Promise<Map<string, Cell>> {
   const all = new Map<string, Cell>();
-  for await (const { bucket, cells } of (await readBackup(streamBytes(bytes))).chunks) {
+  const backup = await readBackup(streamBytes(bytes));
+  for await (const { bucket, cells } of backup.chunks) {
     for (const cell of cells) {
       const name = `${bucket.name}/${cell[0]?.key}`;
       if (all.has(name)) throw new Error(`${name} occurs twice`);

@@ -35,14 +35,22 @@ afterEach(async () => {
 /** Writes 10 kB to each key. Every third key gets a sibling in a later frame. */
 async function writeRound(round: number, keys = KEYS): Promise<void> {
   await Promise.all(keys.map((key) => peer.set(key, `${round} ${key}`.padEnd(10_000))));
-  await Promise.all(keys.filter((_, i) => i % 3 === 0).map(addSibling));
+  const everyThird = keys.filter((_, i) => i % 3 === 0);
+  await Promise.all(everyThird.map(addSibling));
 }
 
 /** The context has seen no write of the key, so the write replaces none. */
 const addSibling = (key: string): Promise<unknown> => peer.set(key, 'sibling', { context });
 
-const describeCells = async (bytes: Uint8Array): Promise<string[]> =>
-  Array.from(await readCells(bytes), ([name, cell]) => `${name} ${cell.map(({ seq }) => seq).join()}`).sort();
+/** Returns one line for each key, with the sequence numbers of its entries. */
+async function describeCells(bytes: Uint8Array): Promise<string[]> {
+  const lines: string[] = [];
+  for (const [name, cell] of await readCells(bytes)) {
+    const seqs = cell.map(({ seq }) => seq);
+    lines.push(`${name} ${seqs.join()}`);
+  }
+  return lines.sort();
+}
 
 const listSegments = (): string[] =>
   readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.log'));
@@ -50,7 +58,8 @@ const listSegments = (): string[] =>
 test('a slow backup keeps its snapshot during overwrites, deletes and compaction', async () => {
   await writeRound(0);
   const expected = await describeCells(await takeBackup(peer));
-  expect(expected.filter((line) => line.includes(',')).length).toBeGreaterThan(100);
+  const withSiblings = expected.filter((line) => line.includes(','));
+  expect(withSiblings.length).toBeGreaterThan(100);
   const segments = listSegments();
   const bytes = peer.backup()[Symbol.asyncIterator]();
   const parts = [(await bytes.next()).value as Uint8Array];
@@ -62,12 +71,14 @@ test('a slow backup keeps its snapshot during overwrites, deletes and compaction
     await writeRound(round, KEYS.slice(50, 300));
     parts.push((await bytes.next()).value as Uint8Array);
   }
-  const size = listSegments().reduce(
-    (sum, name) => sum + (statSync(join(dataDir, name), { throwIfNoEntry: false })?.size ?? 0),
-    0,
-  );
+  let size = 0;
+  for (const name of listSegments()) {
+    const stats = statSync(join(dataDir, name), { throwIfNoEntry: false });
+    size += stats?.size ?? 0;
+  }
   expect(size).toBeLessThan(60e6);
-  parts.push(await buffer({ [Symbol.asyncIterator]: () => bytes }));
+  const remainingBytes = { [Symbol.asyncIterator]: () => bytes };
+  parts.push(await buffer(remainingBytes));
   expect(await describeCells(Buffer.concat(parts))).toEqual(expected);
 
   await eventually('the pinned segments are deleted', async () => {
@@ -81,5 +92,6 @@ test('a backup fails if its peer closes', async () => {
   const bytes = peer.backup()[Symbol.asyncIterator]();
   for (let i = 0; i < 3; i++) await bytes.next();
   await peer.close();
-  await expect(buffer({ [Symbol.asyncIterator]: () => bytes })).rejects.toMatchObject({ code: 'CLOSED' });
+  const remainingBytes = { [Symbol.asyncIterator]: () => bytes };
+  await expect(buffer(remainingBytes)).rejects.toMatchObject({ code: 'CLOSED' });
 }, 60_000);

@@ -23,19 +23,19 @@ describe('a peer of another cluster', () => {
     await Promise.all([ours.set('k', 'ours'), theirs.set('k', 'theirs')]);
     await eventually(
       'both peers log the mismatch',
-      () => mentions(ours).length > 0 && mentions(theirs).length > 0,
+      () => listMismatches(ours).length > 0 && listMismatches(theirs).length > 0,
     );
     await new Promise((resolve) => setTimeout(resolve, WATCHED_MS));
   });
   afterAll(() => cluster.stop());
 
   /** Returns the log lines about the cluster mismatch. */
-  const mentions = ({ log }: TestPeer, level = ''): string[] =>
+  const listMismatches = ({ log }: TestPeer, level = ''): string[] =>
     log.split('\n').filter((line) => line.includes('"code":"CLUSTER_MISMATCH"') && line.includes(level));
 
   test('is rejected, and neither side replicates', async () => {
     for (const peer of [ours, theirs]) {
-      expect(mentions(peer)[0]).toMatch(
+      expect(listMismatches(peer)[0]).toMatch(
         /the remote peer is in cluster '(rumeur|other)', but this peer is in '(rumeur|other)'/,
       );
       const states = (await peer.getPeers()).map(({ state }) => state);
@@ -48,10 +48,11 @@ describe('a peer of another cluster', () => {
   test('is not dialled in a loop', () => {
     // Each peer dials the other, and a failed attempt may be logged at both ends. One peer's log can
     // therefore have four lines per round of attempts.
-    for (const peer of [ours, theirs]) expect(mentions(peer).length).toBeLessThan(4 * MAX_DIALS);
+    for (const peer of [ours, theirs]) expect(listMismatches(peer).length).toBeLessThan(4 * MAX_DIALS);
   });
 
   test('causes one warning in each log', () => {
-    for (const peer of [ours, theirs]) expect(mentions(peer, '"level":40')).toHaveLength(1);
+    const warningLevel = '"level":40';
+    for (const peer of [ours, theirs]) expect(listMismatches(peer, warningLevel)).toHaveLength(1);
   });
 });

@@ -62,10 +62,15 @@ const INVALID_FIELDS: readonly [path: string, value: unknown, message: string][]
  */
 function withValue(config: Record<string, unknown>, path: string, value: unknown): Record<string, unknown> {
   const [name = '', ...rest] = path.split('.');
-  const index = /^(.*)\[1\]$/.exec(name)?.[1];
-  if (index !== undefined) config[index] = [VALID_ITEMS[index], value];
-  else if (rest.length === 0) config[name] = value;
-  else config[name] = withValue((config[name] ?? {}) as Record<string, unknown>, rest.join('.'), value);
+  if (name.endsWith('[1]')) {
+    const listName = name.replace('[1]', '');
+    config[listName] = [VALID_ITEMS[listName], value];
+  } else if (rest.length === 0) {
+    config[name] = value;
+  } else {
+    const section = (config[name] ?? {}) as Record<string, unknown>;
+    config[name] = withValue(section, rest.join('.'), value);
+  }
   return config;
 }
 
@@ -80,10 +85,8 @@ const VALID_ITEMS: Record<string, unknown> = {
 describe('a config in which every field is invalid', () => {
   let result: CliResult;
   beforeAll(async () => {
-    const config = INVALID_FIELDS.reduce<Record<string, unknown>>(
-      (all, [path, value]) => withValue(all, path, value),
-      {},
-    );
+    const config = {};
+    for (const [path, value] of INVALID_FIELDS) withValue(config, path, value);
     result = await startFrom(JSON.stringify(config));
   });
 
@@ -105,7 +108,8 @@ describe('a single invalid field is reported in one line', () => {
     ['port', 'peers[1]', 'gossip.antiEntropyMs[1]', 'gosip'].includes(path),
   );
   test.each(alone)('%s: %j', async (path, value, message) => {
-    const { code, stdout, stderr } = await startFrom(JSON.stringify(withValue({ port: 0 }, path, value)));
+    const config = withValue({ port: 0 }, path, value);
+    const { code, stdout, stderr } = await startFrom(JSON.stringify(config));
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(stderr).toMatch(/^rumeur: [^\n]+\n$/);
     expect(stderr).toContain(`wrong.json: ${path}: `);
@@ -129,6 +133,7 @@ describe('a config that cannot be read', () => {
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(stderr).toMatch(message);
     expect(stderr).toContain('CONFIG_INVALID');
+    // The error has no stack trace.
     expect(stderr).not.toMatch(/\n\s+at /);
   });
 

@@ -6,7 +6,7 @@ import type { Socket } from 'socket.io-client';
 import { getBodyArgument } from '../../../src/server/http/request.js';
 import { type JsonSchema as Schema, toJsonSchema } from '../../../src/contract/parameter-builders.js';
 import { type Operation, OPERATIONS } from '../../../src/services/dispatcher.js';
-import { type ErrorCode, Peer } from '../../../src/index.js';
+import { type BucketPolicy, type ErrorCode, Peer } from '../../../src/index.js';
 import { ApiValidator } from '../../tools/api-validator.js';
 import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
@@ -56,7 +56,8 @@ afterAll(async () => {
 /** Returns the state that an invalid call must not change. */
 const readState = async (): Promise<unknown> => {
   const { buckets, peers, unreachedSeeds } = await peer.status();
-  return [peers, unreachedSeeds, Object.values(buckets).map(({ hash, vector }) => [hash, vector])];
+  const contents = Object.values(buckets).map(({ hash, vector }) => ({ hash, vector }));
+  return { peers, unreachedSeeds, contents };
 };
 
 type Schemas = Readonly<Record<string, Schema>>;
@@ -66,27 +67,35 @@ function generateOptions(
   schemas: Schemas,
   { options, policies }: Operation,
 ): fc.Arbitrary<Record<string, unknown>> {
-  const others = Object.fromEntries(Object.entries(schemas).filter(([name]) => name !== 'bucket'));
+  const otherSchemas = Object.fromEntries(Object.entries(schemas).filter(([name]) => name !== 'bucket'));
+  const isUsable = (name: string, policy: BucketPolicy): boolean =>
+    policies ? policies.includes(policy) : name !== 'kept';
   const buckets = Object.entries(BUCKETS)
-    .filter(([name, bucket]) => (policies ? policies.includes(bucket.policy) : name !== 'kept'))
+    .filter(([name, { policy }]) => isUsable(name, policy))
     .map(([bucket]) => ({ bucket }));
   const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
-  const some = fc.oneof(fc.constant({}), validRecords(others));
+  const otherOptions = fc.oneof(fc.constant({}), validRecords(otherSchemas));
   // Keep timeouts short, because there are no other peers to wait for.
-  const shortTimeouts = (record: object, where: object): object => {
-    const isLeaderBucket = 'bucket' in where && where.bucket === 'locks';
+  const shortTimeouts = (record: object, bucketOption: object): object => {
+    const isLeaderBucket = 'bucket' in bucketOption && bucketOption.bucket === 'locks';
     // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
-    // Writes to the leader bucket get a longer timeout, because the leader needs time to commit.
     if ('mode' in options) {
-      return { timeoutMs: 1, ...('ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 }) };
+      const lifetime = 'ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 };
+      return { timeoutMs: 1, ...lifetime };
     }
+    // Writes to the leader bucket get a longer timeout, because the leader needs time to commit.
     if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
-    if (isLeaderBucket && 'timeoutMs' in schemas && 'idempotencyKey' in options) return { timeoutMs: 5000 };
+    const isWriteWithTimeout = 'timeoutMs' in schemas && 'idempotencyKey' in options;
+    if (isLeaderBucket && isWriteWithTimeout) return { timeoutMs: 5000 };
     return 'acks' in record ? { timeoutMs: 1 } : {};
   };
   return fc
-    .tuple(some, bucket)
-    .map(([record, where]) => ({ ...record, ...shortTimeouts(record, where), ...where }));
+    .tuple(otherOptions, bucket)
+    .map(([record, bucketOption]) => ({
+      ...record,
+      ...shortTimeouts(record, bucketOption),
+      ...bucketOption,
+    }));
 }
 
 describe('a Socket.IO event', () => {
@@ -105,17 +114,24 @@ describe('a Socket.IO event', () => {
     const args = generateArguments(event);
     const required = event.args.filter(({ optional }) => !optional).length;
     const withLast = (last: fc.Arbitrary<unknown>): fc.Arbitrary<unknown[]> =>
-      fc.tuple(args, last).map(([given, value]) => [...given, value]);
-    return fc.oneof(
-      ...event.args.flatMap((argument, at) =>
-        invalidValues(toJsonSchema(argument)).map((values) =>
-          fc.tuple(args, values).map(([given, value]) => given.with(at, value)),
-        ),
-      ),
-      ...invalidRecords(getOptionSchemas(event)).map(withLast),
-      validCalls(event).map((given) => [...given, 'one too many']),
-      ...(required === 0 ? [] : [args.map((given) => given.slice(0, required - 1))]),
-    );
+      fc.tuple(args, last).map(([validArgs, value]) => [...validArgs, value]);
+    const calls: fc.Arbitrary<unknown[]>[] = [];
+    for (const [index, argument] of event.args.entries()) {
+      for (const values of invalidValues(toJsonSchema(argument))) {
+        const withInvalidArgument = fc
+          .tuple(args, values)
+          .map(([validArgs, value]) => validArgs.with(index, value));
+        calls.push(withInvalidArgument);
+      }
+    }
+    for (const options of invalidRecords(getOptionSchemas(event))) calls.push(withLast(options));
+    const withExtraArgument = validCalls(event).map((validArgs) => [...validArgs, 'one too many']);
+    calls.push(withExtraArgument);
+    if (required > 0) {
+      const withMissingArgument = args.map((validArgs) => validArgs.slice(0, required - 1));
+      calls.push(withMissingArgument);
+    }
+    return fc.oneof(...calls);
   }
 
   async function succeeds(name: string, args: readonly unknown[]): Promise<boolean> {
@@ -186,10 +202,12 @@ describe('an HTTP request', () => {
   function getParameterSchemas({ http }: Operation): { readonly subject: Schema; readonly query: Schemas } {
     type Paths = Record<string, Record<string, { readonly parameters: Parameter[] }>>;
     const { paths } = description.openApi as { readonly paths: Paths };
-    const all = paths[http?.path ?? '']?.[http?.method.toLowerCase() ?? '']?.parameters ?? [];
-    const query = all.filter((one) => one.in === 'query' && one.name !== 'key');
+    const { method = '', path = '' } = http ?? {};
+    const route = paths[path]?.[method.toLowerCase()];
+    const all = route?.parameters ?? [];
+    const query = all.filter((parameter) => parameter.in === 'query' && parameter.name !== 'key');
     return {
-      subject: all.find((one) => one.in === 'path')?.schema ?? {},
+      subject: all.find((parameter) => parameter.in === 'path')?.schema ?? {},
       query: Object.fromEntries(query.map(({ name, schema }) => [name, schema])),
     };
   }
@@ -197,17 +215,17 @@ describe('an HTTP request', () => {
   function validRequests(operation: Operation): fc.Arbitrary<Request> {
     const { subject, query } = getParameterSchemas(operation);
     const argument = getBodyArgument(operation);
+    // URL normalization would turn a path such as `/trace/..` into a request for the console. Generate `.`
+    // and `..` only for keys, which can be passed in the query string instead.
+    const isKey = operation.args[0]?.name === 'key';
+    const canSend = (text: string): boolean => isKey || !['.', '..'].includes(text);
+    const toQuery = (record: object): Request['query'] =>
+      Object.entries(record).map(([name, value]) => [name, toText(value)]);
+    const bodyValues = argument && validValues(toJsonSchema(argument));
     return fc.record({
-      // URL normalization would turn a path such as `/trace/..` into a request for the console. Generate `.`
-      // and `..` only for keys, which can be passed in the query string instead.
-      subject: validValues(subject)
-        .map(toText)
-        .filter((text) => !/^\.{1,2}$/.test(text) || operation.args[0]?.name === 'key'),
-      query: generateOptions(query, operation).map((record) =>
-        Object.entries(record).map(([name, value]) => [name, toText(value)] as const),
-      ),
-      body:
-        argument === undefined ? fc.constant(undefined) : toJsonTexts(validValues(toJsonSchema(argument))),
+      subject: validValues(subject).map(toText).filter(canSend),
+      query: generateOptions(query, operation).map(toQuery),
+      body: bodyValues ? toJsonTexts(bodyValues) : fc.constant(undefined),
     });
   }
 
@@ -221,53 +239,63 @@ describe('an HTTP request', () => {
     const withParameters = (name: string, ...texts: string[]): fc.Arbitrary<Request> =>
       valid.map((request) => {
         const others = request.query.filter(([other]) => other !== name);
-        return { ...request, query: [...others, ...texts.map((text) => [name, text] as const)] };
+        const added = texts.map((text) => [name, text] as const);
+        return { ...request, query: [...others, ...added] };
       });
     const tooLong = ({ maxLength }: Schema): string[] => (maxLength ? ['k'.repeat(maxLength + 1)] : []);
-    return fc.oneof(
-      withParameters('unheard-of', ''),
-      withParameters('bucket', 'a', 'b'),
-      ...tooLong(subject).map((text) => valid.map((request) => ({ ...request, subject: text }))),
-      ...Object.entries(query).flatMap(([name, schema]) =>
-        [...listInvalidTexts(schema), ...tooLong(schema)].map((text) => withParameters(name, text)),
-      ),
-      ...(operation.http?.method === 'GET'
-        ? []
-        : [withBody(fc.constantFrom('{', '[1,]', '\ufeff1', '['.repeat(5000)))]),
-      ...(argument === undefined
-        ? []
-        : invalidValues(toJsonSchema(argument)).map((values) => withBody(toJsonTexts(values)))),
-      ...(argument === undefined || argument.optional ? [] : [withBody(fc.constant(undefined))]),
-    );
+    const requests = [withParameters('unheard-of', ''), withParameters('bucket', 'a', 'b')];
+    for (const text of tooLong(subject)) {
+      requests.push(valid.map((request) => ({ ...request, subject: text })));
+    }
+    for (const [name, schema] of Object.entries(query)) {
+      const texts = [...listInvalidTexts(schema), ...tooLong(schema)];
+      for (const text of texts) requests.push(withParameters(name, text));
+    }
+    if (operation.http?.method !== 'GET') {
+      const malformedJson = fc.constantFrom('{', '[1,]', '\ufeff1', '['.repeat(5000));
+      requests.push(withBody(malformedJson));
+    }
+    if (argument !== undefined) {
+      const bodies: fc.Arbitrary<string | undefined>[] = invalidValues(toJsonSchema(argument)).map(
+        toJsonTexts,
+      );
+      if (!argument.optional) bodies.push(fc.constant(undefined));
+      requests.push(...bodies.map(withBody));
+    }
+    return fc.oneof(...requests);
   }
 
   async function succeeds({ http }: Operation, { subject, query, body }: Request): Promise<boolean> {
     const { method = 'GET', path = '' } = http ?? {};
     // Pass the keys '', '.' and '..' in the query string, because `fetch` would normalize them out of the
     // path.
-    const isNormalized = /^\.{0,2}$/.test(subject) && path.includes('{key}');
-    const pathname = path.replace(/\{\w+\}/, isNormalized ? '' : encodeURIComponent(subject.toWellFormed()));
+    const isNormalized = ['', '.', '..'].includes(subject) && path.includes('{key}');
+    const segment = isNormalized ? '' : encodeURIComponent(subject.toWellFormed());
+    const placeholder = /\{\w+\}/;
+    const pathname = path.replace(placeholder, segment);
     const parameters = new URLSearchParams();
-    for (const [name, text] of [...query, ...(isNormalized ? [['key', subject] as const] : [])]) {
-      parameters.append(name, text);
-    }
+    for (const [name, text] of query) parameters.append(name, text);
+    if (isNormalized) parameters.append('key', subject);
     const response = await fetch(`${peer.url}${pathname}?${parameters.toString()}`, {
       method,
       headers: { 'content-type': 'application/json' },
-      ...(body === undefined ? {} : { body }),
+      body: body ?? null,
     });
-    const isJson = response.headers.get('content-type')?.startsWith('application/json') === true;
+    const contentType = response.headers.get('content-type') ?? '';
+    const isJson = contentType.startsWith('application/json');
     const parsed = (isJson ? await response.json() : await response.text()) as { readonly code: ErrorCode };
     expect(response.status).toBeLessThan(500);
-    expect(response.ok || response.status === ERROR_TABLE[parsed.code].httpStatus).toBe(true);
+    if (!response.ok) expect(response.status).toBe(ERROR_TABLE[parsed.code].httpStatus);
     // Skip schema validation for a raw value, which can be any JSON.
-    if (isJson && !(response.ok && parameters.get('raw') === 'true')) {
+    const isRawValue = response.ok && parameters.get('raw') === 'true';
+    if (isJson && !isRawValue) {
       expect(description.validateResponse(method, pathname, response.status, parsed)).toBeUndefined();
     }
     return response.ok;
   }
 
-  test.each(OPERATIONS.filter(({ http }) => http).map((operation) => [operation.name, operation] as const))(
+  const httpOperations = OPERATIONS.filter(({ http }) => http);
+  test.each(httpOperations.map((operation) => [operation.name, operation] as const))(
     'for %s matches its response schema, and is rejected with one invalid input',
     async (_name, operation) => {
       const before = await readState();

@@ -28,7 +28,8 @@ afterEach(async () => {
   try {
     expect(await peer.get('before')).toBe('whole');
     await peer.set('after', 'alive');
-    expect(peer.log).not.toMatch(/"level":(50|60)/);
+    const errorOrFatal = /"level":(50|60)/;
+    expect(peer.log).not.toMatch(errorOrFatal);
   } finally {
     await cluster.stop();
   }
@@ -58,7 +59,9 @@ const INVALID_ADDRESSES = [
 describe('addPeer and removePeer', () => {
   test('reject garbage as an invalid address or an unknown name', async () => {
     for (const rubbish of INVALID_ADDRESSES) {
-      const isName = typeof rubbish === 'string' && /^[^\s/:]{1,64}$/.test(rubbish) && !/^\d+$/.test(rubbish);
+      const isPort = /^\d+$/.test(rubbish);
+      // A name has up to 64 characters, and no whitespace, slash or colon.
+      const isName = !isPort && /^[^\s/:]{1,64}$/.test(rubbish);
       for (const event of ['addPeer', 'removePeer']) {
         const { ok, error } = await peer.call(event, rubbish);
         const code = isName && event === 'removePeer' ? 'NOT_FOUND' : 'ARGUMENT_INVALID';
@@ -109,7 +112,8 @@ describe('addPeer and removePeer', () => {
     await two.connected(1);
     await two.set('k', 1);
     await eventually('writes arrive', async () => (await peer.get('k')) === 1);
-    const unreachable = (await peer.getPeers()).find(({ url }) => url?.endsWith(`:${closed}`));
+    const peers = await peer.getPeers();
+    const unreachable = peers.find(({ url }) => url?.endsWith(`:${closed}`));
     expect(unreachable).toMatchObject({ id: null, rttMs: null });
     expect(unreachable?.state).not.toBe('connected');
   });
@@ -134,7 +138,8 @@ describe('a peer with another protocol version', () => {
     await new Promise((resolve) => setTimeout(resolve, WATCHED_MS));
     expect(future.dials).toBeLessThan(MAX_DIALS);
     await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
-    expect((await peer.getPeers()).map(({ state }) => state)).not.toContain('connected');
+    const peers = await peer.getPeers();
+    expect(peers.map(({ state }) => state)).not.toContain('connected');
     await future.close();
   });
 
@@ -170,7 +175,8 @@ class FuturePeer {
   }
 
   static async listen(): Promise<FuturePeer> {
-    const future = new FuturePeer(encodeMessage(RawPeer.buildHello({ protocol: [14, 14] })));
+    const hello = RawPeer.buildHello({ protocol: [14, 14] });
+    const future = new FuturePeer(encodeMessage(hello));
     await future.#server.listen('127.0.0.1', 0);
     return future;
   }

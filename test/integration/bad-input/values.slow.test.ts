@@ -57,10 +57,11 @@ const TEXTS = [
 ];
 
 /** Pairs of key and JSON text. Each key and each text appears at least once. */
-const ROWS = Array.from(
-  { length: Math.max(KEYS.length, TEXTS.length) },
-  (_, i) => [KEYS[i] ?? `more ${i}`, TEXTS[i % TEXTS.length] ?? ''] as const,
-);
+const ROWS = Array.from({ length: Math.max(KEYS.length, TEXTS.length) }, (_, i) => {
+  const key = KEYS[i] ?? `more ${i}`;
+  const text = TEXTS[i % TEXTS.length] ?? '';
+  return [key, text] as const;
+});
 
 describe('unusual keys and values round-trip exactly', () => {
   let cluster: Cluster;
@@ -74,6 +75,11 @@ describe('unusual keys and values round-trip exactly', () => {
     await two.connected(1);
   });
   afterAll(() => cluster.stop());
+
+  async function readHash(peer: TestPeer): Promise<string | undefined> {
+    const { buckets } = await peer.status();
+    return buckets['default']?.hash;
+  }
 
   async function expectAll(peer: TestPeer): Promise<void> {
     for (const [key, text] of ROWS) {
@@ -89,12 +95,12 @@ describe('unusual keys and values round-trip exactly', () => {
     await cluster.converged();
     await expectAll(one);
     await expectAll(two);
-    const { hash } = (await two.status()).buckets['default'] ?? {};
+    const hash = await readHash(two);
     // Shut down cleanly. A peer flushes replicated writes with a delay, so SIGKILL could lose them.
     await two.kill('SIGTERM');
     await two.start();
     await expectAll(two);
-    expect((await two.status()).buckets['default']?.hash).toBe(hash);
+    expect(await readHash(two)).toBe(hash);
   });
 
   test('as parsed Socket.IO values', async () => {
@@ -109,24 +115,25 @@ describe('unusual keys and values round-trip exactly', () => {
   test('through export and import', async () => {
     const exported = await cli(['--url', two.url, 'export', '-']);
     expect(exported.code).toBe(0);
-    const expected = [...ROWS].sort(([a], [b]) => compareUtf8(a, b)).map(([key, text]) => ({ key, text }));
+    const expected = ROWS.toSorted(([a], [b]) => compareUtf8(a, b));
     const lines = extractRecords(exported.stdout).trimEnd().split('\n');
     expect(lines).toHaveLength(expected.length);
-    for (const [i, { key, text }] of expected.entries()) {
-      expect((JSON.parse(lines[i] ?? '') as { key: string }).key).toBe(key);
+    for (const [i, [key, text]] of expected.entries()) {
+      const record = JSON.parse(lines[i] ?? '') as { key: string };
+      expect(record.key).toBe(key);
       expect(lines[i]).toContain(text);
     }
-    const other = await cluster.start('other', { port: 0, cluster: 'elsewhere' });
-    const imported = await cli(['--url', other.url, 'import', '-'], { input: exported.stdout });
+    const importer = await cluster.start('other', { port: 0, cluster: 'elsewhere' });
+    const imported = await cli(['--url', importer.url, 'import', '-'], { input: exported.stdout });
     expect(imported.code).toBe(0);
-    await expectAll(other);
-    expect((await other.status()).buckets['default']?.hash).toMatch(/^[0-9a-f]{32}$/);
-    await other.kill('SIGTERM');
+    await expectAll(importer);
+    expect(await readHash(importer)).toMatch(/^[0-9a-f]{32}$/);
+    await importer.kill('SIGTERM');
   });
 
   test('through set and get on the command line', async () => {
     for (const key of ['__proto__', '𝄞', 'quo\'te"s\\', '\ufeff']) {
-      const text = JSON.stringify({ ['__proto__']: [key], big: 1 }).replace('1}', '12345678901234567890.10}');
+      const text = `{"__proto__":[${JSON.stringify(key)}],"big":12345678901234567890.10}`;
       expect(await cli(['--url', one.url, 'set', '--json-value', '--', key, text])).toMatchObject({
         code: 0,
       });
@@ -165,7 +172,7 @@ describe('unusual keys and values round-trip exactly', () => {
   });
 
   test('the CLI rejects invalid keys and values with an error code and an exit code', async () => {
-    const cases: [number, string, ...string[]][] = [
+    const cases: [exitCode: number, errorCode: string, ...args: string[]][] = [
       [2, 'KEY_EMPTY', 'get', ''],
       [4, 'KEY_TOO_LONG', 'get', 'k'.repeat(1025)],
       [2, 'VALUE_INVALID', 'set', 'deep', '--json-value', `${'['.repeat(5000)}${']'.repeat(5000)}`],

@@ -23,13 +23,13 @@ describe('a value with a TTL', () => {
     config: Partial<ConfigInput> = {},
     options: OpenOptions = {},
   ): Promise<Peer> {
-    const own = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
-    const peer = await Peer.open({ ...own, ...config }, options);
+    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
+    const peer = await Peer.open({ ...defaults, ...config }, options);
     open.push(peer);
     return peer;
   }
 
-  async function pair(): Promise<[Peer, Peer]> {
+  async function startPair(): Promise<[Peer, Peer]> {
     const one = await start('one');
     const two = await start('two', { peers: [one.url] });
     await eventually('the peers are linked', async () =>
@@ -38,18 +38,18 @@ describe('a value with a TTL', () => {
     return [one, two];
   }
 
-  const isGone = (peer: Peer, key: string): Promise<unknown> =>
+  const waitForExpiry = (peer: Peer, key: string): Promise<unknown> =>
     eventually('the value has expired', async () => !(await peer.has(key)), { everyMs: 10 });
 
   test('expires on time on every peer, notifies watchers once, and leaves the peers in sync', async () => {
-    const [one, two] = await pair();
+    const [one, two] = await startPair();
     const changesSeen: PeerChange[] = [];
     const watch = two.watch();
     void (async () => {
       for await (const change of watch) changesSeen.push(change);
     })();
     await one.set('stays', 1);
-    const begun = Date.now();
+    const writtenAt = Date.now();
     await one.set('session', { user: 'Ada' }, { ttlMs: 3000 });
     await eventually('the other peer has the value', () => two.has('session'));
     expect(await two.entry('session')).toMatchObject({
@@ -58,20 +58,20 @@ describe('a value with a TTL', () => {
     });
     await eventually('the key is counted', async () => (await two.buckets())['default']?.keys === 2);
     expect((await two.status()).buckets['default']).toMatchObject({ keys: 2, tombstones: 0 });
-    await Promise.all([isGone(one, 'session'), isGone(two, 'session')]);
-    expect(Date.now() - begun).toBeGreaterThanOrEqual(2995);
+    await Promise.all([waitForExpiry(one, 'session'), waitForExpiry(two, 'session')]);
+    expect(Date.now() - writtenAt).toBeGreaterThanOrEqual(2995);
     await eventually('the watcher is notified', () => changesSeen.length === 3);
     const ofSession = changesSeen.filter(({ key }) => key === 'session');
     expect(ofSession.map(({ deleted }) => deleted)).toEqual([undefined, true]);
     const keys: string[] = [];
     for await (const key of two.keys()) keys.push(key);
     expect(keys).toEqual(['stays']);
-    const [a, b] = await Promise.all(
-      [one, two].map(async (peer) => (await peer.status()).buckets['default']),
-    );
-    expect(a?.hash).toEqual(b?.hash);
-    expect(a?.keys).toBe(1);
-    expect((await one.verify()).map(({ result }) => result)).toEqual(['equal']);
+    const [statusOfOne, statusOfTwo] = await Promise.all([one.status(), two.status()]);
+    const bucket = statusOfOne.buckets['default'];
+    expect(bucket?.hash).toEqual(statusOfTwo.buckets['default']?.hash);
+    expect(bucket?.keys).toBe(1);
+    const comparisons = await one.verify();
+    expect(comparisons.map(({ result }) => result)).toEqual(['equal']);
     expect(await one.delete('session')).toMatchObject({ found: false });
   });
 
@@ -93,7 +93,7 @@ describe('a value with a TTL', () => {
     expect(await peer.delete('deleted')).toMatchObject({ found: true });
     expect(await peer.get('deleted')).toBeUndefined();
     now += 250;
-    await isGone(peer, 'gone');
+    await waitForExpiry(peer, 'gone');
     expect(await peer.getMany(['plain', 'renewed', 'kept', 'gone'])).toEqual([
       'for ever',
       'renewed',
@@ -105,7 +105,7 @@ describe('a value with a TTL', () => {
     await peer.set('gone', 'again', { ifVersion: null });
     await peer.batch([{ key: 'batch', value: 1, ttlMs: 50 }]);
     now += 50;
-    await isGone(peer, 'batch');
+    await waitForExpiry(peer, 'batch');
   });
 
   test('survives a restart and still expires afterwards', async () => {
@@ -127,7 +127,7 @@ describe('a value with a TTL', () => {
 
   test('is hidden but not deleted when a clock jumps ahead, and only on the peer with that clock', async () => {
     let ahead = 0;
-    const [one] = await pair();
+    const [one] = await startPair();
     await one.set('k', 'v', { ttlMs: LONG_MS / 2 });
     const wrong = await start('wrong', {}, { clock: () => Date.now() + ahead });
     await wrong.set('own', 'v', { ttlMs: LONG_MS / 2 });
@@ -139,10 +139,11 @@ describe('a value with a TTL', () => {
   });
 
   test('does not expire early on a peer with a slightly wrong clock, because neighbours correct the time', async () => {
-    const [one, two] = await pair();
+    const [one, two] = await startPair();
     const ahead = await start('ahead', { peers: [one.url, two.url] }, { clock: () => Date.now() + 50_000 });
     await eventually('the peer is linked to both others', async () => {
-      const linked = (await ahead.status()).peers.filter(({ state }) => state === 'connected');
+      const status = await ahead.status();
+      const linked = status.peers.filter(({ state }) => state === 'connected');
       return linked.length === 2;
     });
     await one.set('k', 'v', { ttlMs: 30_000 });
@@ -150,7 +151,7 @@ describe('a value with a TTL', () => {
     await ahead.set('own', 'v', { ttlMs: 300 });
     await ahead.set('later', 'v');
     await eventually('the writes are replicated', () => one.has('later'));
-    await isGone(one, 'own');
+    await waitForExpiry(one, 'own');
   });
 
   test('is rejected in a siblings bucket, and when the TTL is invalid', async () => {

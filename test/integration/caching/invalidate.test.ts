@@ -6,7 +6,8 @@ let peers: [Peer, Peer];
 beforeAll(async () => {
   const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
   const first = await Peer.open(config);
-  peers = [first, await Peer.open({ ...config, peers: [first.url] })];
+  const second = await Peer.open({ ...config, peers: [first.url] });
+  peers = [first, second];
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
@@ -69,7 +70,10 @@ test('an invalidation also deletes an earlier write that arrives late', async ()
   await two.set('late', 'x', { tags: ['late'] });
   // Wait for the next millisecond. A write in the same millisecond as the invalidation would be treated as
   // concurrent and would survive.
-  for (const writtenAt = Date.now(); Date.now() === writtenAt;);
+  const writtenAt = Date.now();
+  while (Date.now() === writtenAt) {
+    // Spin, so that the write cannot replicate in the meantime.
+  }
   const count = await one.invalidate({ tag: 'late' });
   await eventually('the write has arrived and is deleted', async () => {
     const { writes } = await one.explain('late');

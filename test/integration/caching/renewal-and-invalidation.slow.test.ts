@@ -27,14 +27,20 @@ const open = (name: string, peers: string[] = []): Promise<Peer> =>
     { clock: () => Date.now() + elapsedMs },
   );
 
+async function isLinked(peer: Peer): Promise<boolean> {
+  const links = await peer.getPeers();
+  return links.some(({ state }) => state === 'connected');
+}
+
 const sync = (): Promise<unknown> =>
   eventually('the peers are in sync', async () => {
-    const isLinked = (
-      await Promise.all(
-        [a, b].map(async (peer) => (await peer.getPeers()).some(({ state }) => state === 'connected')),
-      )
-    ).every(Boolean);
-    return isLinked && (await a.checkSync()).inSync && (await b.checkSync()).inSync;
+    const linked = await Promise.all([a, b].map(isLinked));
+    if (linked.includes(false)) return false;
+    for (const peer of [a, b]) {
+      const { inSync } = await peer.checkSync();
+      if (!inSync) return false;
+    }
+    return true;
   });
 
 /**
@@ -81,7 +87,10 @@ describe('a renewal', () => {
         await a.invalidate({ tag: 'invalidated' });
       },
       async () => {
-        for (const key of keys) await b.touch(key, key === 'persisted' ? {} : { ttlMs: 3 * HOUR_MS });
+        for (const key of keys) {
+          const options = key === 'persisted' ? {} : { ttlMs: 3 * HOUR_MS };
+          await b.touch(key, options);
+        }
       },
     );
     for (const peer of [a, b]) {
@@ -93,8 +102,11 @@ describe('a renewal', () => {
     // The TTL renewals lost against the deletes. They must not bring the keys back after the tombstones are
     // garbage-collected.
     await eventually('the deleted keys are collected', async () => {
-      const explained = await Promise.all([a, b].flatMap((peer) => keys.map((key) => peer.explain(key))));
-      return explained.filter(({ writes }) => writes.length > 0).length === 4;
+      const requests = [a, b].flatMap((peer) => keys.map((key) => peer.explain(key)));
+      const explained = await Promise.all(requests);
+      const stored = explained.filter(({ writes }) => writes.length > 0);
+      // Two keys remain at each of the two peers.
+      return stored.length === 4;
     });
     expect(await b.getMany(keys)).toEqual([undefined, 'new', undefined, undefined, 'old']);
   });
@@ -105,7 +117,8 @@ describe('a renewal', () => {
       () => a.set('role', 'guest'),
       () => b.touch('role', { ttlMs: HOUR_MS }),
     );
-    const { version } = (await b.entry('role')) ?? {};
+    const entry = await b.entry('role');
+    const version = entry?.version;
     for await (const change of b.watch({ since: 'start' })) {
       expect(change).toMatchObject({ value: 'guest', version });
       break;

@@ -12,6 +12,10 @@ describe('commands on a running peer', () => {
   let peer: TestPeer;
   const ok = { code: 0, stdout: 'OK\n', stderr: '' };
   const run = (...args: string[]) => peer.cli(...args);
+  async function runJson(...args: string[]): Promise<unknown> {
+    const { stdout } = await run(...args, '--json');
+    return JSON.parse(stdout);
+  }
 
   beforeAll(async () => {
     cluster = new Cluster();
@@ -20,6 +24,7 @@ describe('commands on a running peer', () => {
   });
   afterAll(() => cluster.stop());
 
+  /** Each row has the argument of `set`, the output of `get`, and the output of `get --json`. */
   const VALUES = [
     ['42', '42', '42'],
     ['-5', '-5', '-5'],
@@ -78,15 +83,15 @@ describe('commands on a running peer', () => {
 
   test('accepts a value at the size limit and rejects a larger one', async () => {
     const limit = 1_048_576;
-    expect(await cli([peer.config, 'set', 'large', '-'], { input: '"'.repeat(limit / 2 - 1) })).toEqual(ok);
+    // In JSON, each quote takes two bytes, and two more quotes enclose the string.
+    const atLimit = '"'.repeat(limit / 2 - 1);
+    expect(await cli([peer.config, 'set', 'large', '-'], { input: atLimit })).toEqual(ok);
     expect((await run('get', 'large')).stdout).toHaveLength(limit / 2);
     const tooLarge = { code: 4, stdout: '', stderr: expect.stringContaining('VALUE_TOO_LARGE') };
-    expect(await cli([peer.config, 'set', 'large', '-'], { input: 'x'.repeat(limit) })).toMatchObject(
-      tooLarge,
-    );
-    expect(await cli(['--url', peer.url, 'set', 'large', '-'], { input: 'x'.repeat(limit) })).toMatchObject(
-      tooLarge,
-    );
+    const withConfig = await cli([peer.config, 'set', 'large', '-'], { input: 'x'.repeat(limit) });
+    expect(withConfig).toMatchObject(tooLarge);
+    const withUrl = await cli(['--url', peer.url, 'set', 'large', '-'], { input: 'x'.repeat(limit) });
+    expect(withUrl).toMatchObject(tooLarge);
     expect(await run('delete', 'large')).toEqual(ok);
   });
 
@@ -118,7 +123,7 @@ describe('commands on a running peer', () => {
     const expected = [...keys, 'p/line\nbreak', 'p/\uff5e', 'p/\u{1f393}'];
     const shown = expected.map((key) => (key.includes('\n') ? JSON.stringify(key) : key));
     expect((await run('keys', 'p/')).stdout).toBe(`${shown.join('\n')}\n`);
-    expect(JSON.parse((await run('ls', 'p/', '--json')).stdout)).toEqual(expected);
+    expect(await runJson('ls', 'p/')).toEqual(expected);
     expect((await run('keys', 'nothing/')).stdout).toBe('');
     expect((await run('keys', 'nothing/', '--json')).stdout).toBe('[]\n');
   });
@@ -147,25 +152,24 @@ describe('commands on a running peer', () => {
   });
 
   test('getPeers and status print text or JSON', async () => {
-    const other = `127.0.0.1:${(await findFreePorts(1)).join()}`;
-    expect(await run('addPeer', other)).toEqual({
+    const [closedPort = 0] = await findFreePorts(1);
+    const address = `127.0.0.1:${closedPort}`;
+    expect(await run('addPeer', address)).toEqual({
       code: 0,
       stdout: '',
       stderr: expect.stringContaining('is not connected yet'),
     });
     expect((await run('getPeers')).stdout).toMatch(
-      new RegExp(`^url +id +name +state +round trip\nhttp://${other} +- `),
+      new RegExp(`^url +id +name +state +round trip\nhttp://${address} +- `),
     );
-    expect(JSON.parse((await run('members', '--json')).stdout)).toMatchObject([
-      { url: `http://${other}`, id: null },
-    ]);
-    expect(await run('removePeer', other)).toEqual(ok);
-    expect(await run('removePeer', other)).toMatchObject({
+    expect(await runJson('members')).toMatchObject([{ url: `http://${address}`, id: null }]);
+    expect(await run('removePeer', address)).toEqual(ok);
+    expect(await run('removePeer', address)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('NOT_FOUND'),
     });
     expect((await run('status')).stdout).toContain(`one  ${peer.url}  ${peer.id}`);
-    expect(JSON.parse((await run('status', '--json')).stdout)).toMatchObject({
+    expect(await runJson('status')).toMatchObject({
       id: peer.id,
       name: 'one',
       cluster: TEST_CLUSTER,
@@ -173,12 +177,12 @@ describe('commands on a running peer', () => {
   });
 
   test('write commands print their result with --json', async () => {
-    expect(JSON.parse((await run('set', 'j', '1', '--json')).stdout)).toEqual({
+    expect(await runJson('set', 'j', '1')).toEqual({
       version: expect.stringMatching(/^.+\.\d+$/),
       timestamp: expect.stringMatching(/^[0-9a-f]{16}$/),
     });
-    expect(JSON.parse((await run('delete', 'j', '--json')).stdout)).toMatchObject({ found: true });
-    expect(JSON.parse((await run('addPeer', '127.0.0.1:1', '--json')).stdout)).toEqual({
+    expect(await runJson('delete', 'j')).toMatchObject({ found: true });
+    expect(await runJson('addPeer', '127.0.0.1:1')).toEqual({
       url: 'http://127.0.0.1:1',
       connected: false,
       failure: expect.objectContaining({ cause: 'PEER_UNREACHABLE' }),
@@ -190,8 +194,10 @@ describe('commands on a running peer', () => {
     await peer.set('where', 'here');
     const { port } = new URL(peer.url);
     for (const url of [peer.url, `localhost:${port}`, port]) {
-      expect((await cli(['--url', url, 'get', 'where'])).stdout).toBe('here\n');
-      expect((await cli(['get', 'where'], { env: { RUMEUR_URL: url } })).stdout).toBe('here\n');
+      const withOption = await cli(['--url', url, 'get', 'where']);
+      expect(withOption.stdout).toBe('here\n');
+      const withVariable = await cli(['get', 'where'], { env: { RUMEUR_URL: url } });
+      expect(withVariable.stdout).toBe('here\n');
     }
   });
 
@@ -220,10 +226,12 @@ describe('without a peer', () => {
   });
   afterAll(() => cluster.stop());
 
-  const oneLine = (code: string, ...parts: string[]) =>
-    expect.stringMatching(
-      new RegExp(`^rumeur: [^\\n]*\\(${code}\\)[^\\n]*${parts.join('[^\\n]*')}[^\\n]*\\n$`),
-    );
+  /** Matches an error of one line that has the code in parentheses, and then the parts in order. */
+  function oneLine(code: string, ...parts: string[]) {
+    const anyText = '[^\\n]*';
+    const pattern = ['^rumeur: ', `\\(${code}\\)`, ...parts, '\\n$'].join(anyText);
+    return expect.stringMatching(new RegExp(pattern));
+  }
 
   test('an unreachable peer exits with 3 and prints a hint', async () => {
     const [port = 0] = await findFreePorts(1);

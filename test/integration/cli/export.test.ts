@@ -8,8 +8,8 @@ import { findFreePorts } from '../../tools/ports.js';
 
 const BYTES = Uint8Array.of(0, 255, 10);
 const BOM = '\uFEFF';
-const folder = new Cluster();
-const path = (name: string): string => join(folder.folder, name);
+const cluster = new Cluster();
+const path = (name: string): string => join(cluster.folder, name);
 const peers: Peer[] = [];
 let source: Peer;
 let backup: string;
@@ -63,21 +63,23 @@ beforeAll(async () => {
   for (const bucket of ['visits', 'seats']) await source.incr('window', 5, { bucket, ttlMs: 3_600_000 });
   for (const by of [1, -1]) await source.incr('zero', by, { bucket: 'visits' });
   for (const page of ['a', 'b']) {
-    const members = Array.from({ length: 600 }, (_, i) => `${page}${i}`);
-    await source.sadd('all', members, { bucket: 'groups' });
+    const setMembers = Array.from({ length: 600 }, (_, i) => `${page}${i}`);
+    await source.sadd('all', setMembers, { bucket: 'groups' });
   }
   backup = (await run(source, ['export', '-', '--consistency', 'linearizable'])).stdout;
 });
 
 afterAll(async () => {
   await Promise.all(peers.map((peer) => peer.close()));
-  await folder.stop();
+  await cluster.stop();
 });
 
 test('export and import reproduce every bucket with its metadata, even if the import runs twice', async () => {
   const target = await open();
-  const read = async (peer: Peer, bucket: string): Promise<object[]> =>
-    (await peer.entries({ bucket }).toArray()).map((row) => ({ ...row, version: '', timestamp: '' }));
+  const read = async (peer: Peer, bucket: string): Promise<object[]> => {
+    const rows = await peer.entries({ bucket }).toArray();
+    return rows.map((row) => ({ ...row, version: '', timestamp: '' }));
+  };
   // The import must remove the expiry from the counter `home` and add an expiry to the counter `window`.
   await target.incr('home', 1, { bucket: 'visits', ttlMs: 60_000 });
   await target.incr('window', 1, { bucket: 'visits' });
@@ -113,6 +115,7 @@ test('a batch rejects an expiresAt that is combined with ttlMs or exceeds the ma
 
 test('a truncated export is rejected before the first write', async () => {
   const target = await open();
+  // Each line keeps its line break.
   const lines = backup.split(/(?<=\n)/);
   const truncated = [
     '',
@@ -156,11 +159,12 @@ test('importing into a bucket with a different policy warns, and reports each re
     stderr: expect.stringMatching(/^warning/),
   });
   expect(await target.get('17', { bucket: 'plain' })).toBe('paid');
-  for (const [from, to, lost] of [
-    ['default', 'carts', 'tags'],
-    ['carts', 'plain', 'a second value'],
-    ['groups', 'plain', 'further members'],
-  ] as const) {
+  const lossyConversions = [
+    { from: 'default', to: 'carts', lost: 'tags' },
+    { from: 'carts', to: 'plain', lost: 'a second value' },
+    { from: 'groups', to: 'plain', lost: 'further members' },
+  ];
+  for (const { from, to, lost } of lossyConversions) {
     expect(await convert(from, to)).toMatchObject({
       code: 4,
       stderr: expect.stringContaining(`cannot store ${lost}`),
@@ -171,10 +175,10 @@ test('importing into a bucket with a different policy warns, and reports each re
 test('a JSON export reports the data that it omits', async () => {
   const { code, stderr } = await run(source, ['export', path('data.json')]);
   expect(code).toBe(0);
+  // The report names five buckets, and then the key that loses its expiry time and its tags.
   expect(stderr).toMatch(/leaves out the buckets (\w+, ){4}\w+;[^]*expiry times.*"page"[^]*tags.*"page"/);
-  expect((await run(source, ['export', '-', '--format', 'json', '--bucket', 'carts'])).stderr).toMatch(
-    /policy "siblings"[^]*concurrent values/,
-  );
+  const carts = await run(source, ['export', '-', '--format', 'json', '--bucket', 'carts']);
+  expect(carts.stderr).toMatch(/policy "siblings"[^]*concurrent values/);
 });
 
 test('a failed export keeps the previous file', async () => {
@@ -184,7 +188,8 @@ test('a failed export keeps the previous file', async () => {
     stderr: expect.stringContaining('"logo" holds bytes'),
   });
   expect(await readFile(path('good.json'), 'utf8')).toBe('{"good":1}');
-  expect((await readdir(folder.folder)).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+  const files = await readdir(cluster.folder);
+  expect(files.filter((name) => name.endsWith('.tmp'))).toEqual([]);
 });
 
 test('strips a byte order mark from a text value, but keeps it with --bytes', async () => {

@@ -19,19 +19,19 @@ describe('import and export', () => {
   /** Returns the records of a bucket's export, without their `bucket` property. */
   const extractBucketRecords = (text: string, bucket: string) =>
     extractRecords(text).replaceAll(`{"bucket":"${bucket}",`, '{');
-  const exportRecords = async (bucket: string) =>
-    extractBucketRecords((await run('export', '-', '--bucket', bucket)).stdout, bucket);
+  const exportRecords = async (bucket: string) => {
+    const { stdout } = await run('export', '-', '--bucket', bucket);
+    return extractBucketRecords(stdout, bucket);
+  };
   const path = (name: string) => join(cluster.folder, name);
 
   beforeAll(async () => {
     cluster = new Cluster();
     const [port = 0] = await findFreePorts(1);
-    const buckets: Record<string, { policy?: BucketPolicy }> = Object.fromEntries(
-      ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2'].map((name) => [
-        name,
-        {},
-      ]),
-    );
+    const buckets: Record<string, { policy?: BucketPolicy }> = {};
+    for (const name of ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2']) {
+      buckets[name] = {};
+    }
     for (const policy of ['counter', 'set', 'siblings', 'fww'] as const) {
       for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
     }
@@ -67,11 +67,11 @@ describe('import and export', () => {
       stdout: '',
       stderr: expect.stringMatching(/^5,006 keys exported/),
     });
-    expect(extractBucketRecords(await readFile(path('out.ndjson'), 'utf8'), 'trip')).toBe(
-      `${lines.join('\n')}\n`,
-    );
+    const exportedText = await readFile(path('out.ndjson'), 'utf8');
+    expect(extractBucketRecords(exportedText, 'trip')).toBe(`${lines.join('\n')}\n`);
     expect(await exportRecords('trip')).toBe(`${lines.join('\n')}\n`);
-    expect((await readdir(cluster.folder)).filter((name) => name.endsWith('.tmp'))).toEqual([]);
+    const files = await readdir(cluster.folder);
+    expect(files.filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
   test('an import preserves expiry times and skips expired keys', async () => {
@@ -87,7 +87,8 @@ describe('import and export', () => {
       stderr: expect.stringMatching(/^2 keys written .*, 1 expired key skipped/),
     });
     expect(await exportRecords('ends')).toBe(`${lines[0]}\n${lines[2]}\n`);
-    expect((await run('explain', 'a', '--bucket', 'ends')).stdout).toMatch(/^ +expires +\d{4}-/m);
+    const explained = await run('explain', 'a', '--bucket', 'ends');
+    expect(explained.stdout).toMatch(/^ +expires +\d{4}-/m);
   });
 
   const BAD = [
@@ -138,9 +139,10 @@ describe('import and export', () => {
     }
     expect((await run('keys', '--bucket', 'strict')).stdout).toBe('');
     const good = '{"key":"a","value":1}\n';
-    expect(
-      await cli([peer.config, 'import', '-', '--strict', '--bucket', 'strict'], { input: good }),
-    ).toMatchObject({ code: 0 });
+    const accepted = await cli([peer.config, 'import', '-', '--strict', '--bucket', 'strict'], {
+      input: good,
+    });
+    expect(accepted).toMatchObject({ code: 0 });
     expect((await run('keys', '--bucket', 'strict')).stdout).toBe('a\n');
     const pipe = path('pipe.ndjson');
     execFileSync('mkfifo', [pipe]);
@@ -159,7 +161,8 @@ describe('import and export', () => {
       code: 2,
       stderr: expect.stringContaining('not a JSON object that maps keys to values'),
     });
-    expect((await run('export', '-', '--format', 'json', '--bucket', 'pipe')).stdout).toBe('{}\n');
+    const empty = await run('export', '-', '--format', 'json', '--bucket', 'pipe');
+    expect(empty.stdout).toBe('{}\n');
   });
 
   test('imports from stdin, and an export exits cleanly when its reader closes the pipe', async () => {
@@ -176,7 +179,8 @@ describe('import and export', () => {
     child.stderr.setEncoding('utf8').on('data', (text: string) => (stderr += text));
     await once(child.stdout, 'data');
     child.stdout.destroy();
-    expect(await once(child, 'close')).toEqual([0, null]);
+    await once(child, 'close');
+    expect(child.exitCode).toBe(0);
     expect(stderr).toBe('');
   });
 
@@ -190,7 +194,7 @@ describe('import and export', () => {
     await callForValue(socket, 'sadd', 's', ['x', 'y\n'], { bucket: 'set' });
     // Build a set that is too large for a single response.
     for (let i = 0; i < 10; i++) {
-      await callForValue(socket, 'sadd', 'large', manyMembers(i), { bucket: 'set' });
+      await callForValue(socket, 'sadd', 'large', createSetMembers(i), { bucket: 'set' });
     }
     await set('f', 'first', { bucket: 'fww' });
     await set('k', 'former', { bucket: 'siblings' });
@@ -199,24 +203,23 @@ describe('import and export', () => {
     await set('k', 'b', { bucket: 'siblings', context });
     for (const bucket of ['raw', 'counter', 'set', 'fww', 'siblings']) {
       const file = path(`${bucket}.ndjson`);
-      const there = `${bucket}2`;
+      const targetBucket = `${bucket}2`;
       expect(await run('export', file, '--bucket', bucket)).toMatchObject({ code: 0 });
       // Import twice, as a user would after an interrupted import.
-      for (let i = bucket === 'set' ? 1 : 0; i < 2; i++) {
-        expect(await run('import', file, '--bucket', there)).toMatchObject({
+      const imports = bucket === 'set' ? 1 : 2;
+      for (let i = 0; i < imports; i++) {
+        expect(await run('import', file, '--bucket', targetBucket)).toMatchObject({
           code: 0,
           stderr: expect.not.stringContaining('bad'),
         });
       }
-      const [before, after] = await Promise.all([bucket, there].map(exportRecords));
+      const [before, after] = await Promise.all([bucket, targetBucket].map(exportRecords));
       expect(after).toBe(before);
       expect(after).not.toBe('');
     }
     expect(await callForValue(socket, 'get', 'pretty', { bucket: 'raw2' })).toEqual({ a: 1.1 });
-    expect((await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' })).value).toEqual([
-      'a',
-      'b',
-    ]);
+    const siblings = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' });
+    expect(siblings.value).toEqual(['a', 'b']);
     socket.disconnect();
   });
 
@@ -230,10 +233,13 @@ describe('import and export', () => {
     expect(extractBucketRecords(lines, 'pipe')).toBe('{"key":"a","value":1}\n');
     for (const name of ['b.ndjson', 'new.ndjson']) {
       expect(await run('export', path(name), '--bucket', 'pipe')).toMatchObject({ code: 0 });
-      expect((await lstat(path(name))).isSymbolicLink()).toBe(true);
+      const linkStats = await lstat(path(name));
+      expect(linkStats.isSymbolicLink()).toBe(true);
       expect(await readFile(path(`nas/${name}`), 'utf8')).toBe(lines);
     }
-    expect((await stat(path('nas/b.ndjson'))).mode & 0o777).toBe(0o600);
+    const targetStats = await stat(path('nas/b.ndjson'));
+    const permissions = targetStats.mode & 0o777;
+    expect(permissions).toBe(0o600);
     execFileSync('mkfifo', [path('fifo.ndjson')]);
     const [read, exported] = await Promise.all([
       readFile(path('fifo.ndjson'), 'utf8'),
@@ -241,7 +247,8 @@ describe('import and export', () => {
     ]);
     expect(read).toEqual(lines);
     expect(exported.code).toBe(0);
-    expect((await stat(path('fifo.ndjson'))).isFIFO()).toBe(true);
+    const fifoStats = await stat(path('fifo.ndjson'));
+    expect(fifoStats.isFIFO()).toBe(true);
   });
 
   test('an export to a missing folder fails with a clear error', async () => {
@@ -253,5 +260,5 @@ describe('import and export', () => {
 });
 
 /** Returns 1,000 set members with a total size of 900 kB. */
-const manyMembers = (round: number): string[] =>
+const createSetMembers = (round: number): string[] =>
   Array.from({ length: 1000 }, (_, i) => `${round} ${i} ${'x'.repeat(900)}`);

@@ -11,9 +11,14 @@ describe('commands in buckets of each policy', () => {
   const refused = (code: string) => ({
     code: 4,
     stdout: '',
+    // One line, with a message, the code and a hint.
     stderr: expect.stringMatching(new RegExp(`^rumeur: [^\n]*\\(${code}\\); [^\n]+\n$`)),
   });
   const run = (...args: string[]) => peer.cli(...args);
+  async function runJson(...args: string[]): Promise<unknown> {
+    const { stdout } = await run(...args, '--json');
+    return JSON.parse(stdout);
+  }
 
   beforeAll(async () => {
     cluster = new Cluster();
@@ -37,7 +42,7 @@ describe('commands in buckets of each policy', () => {
     const { stdout } = await run('buckets');
     expect(stdout).toMatch(/^bucket +policy +keys\ndefault +lww +0\n/);
     expect(stdout).toMatch(/^tags +set +0$/m);
-    expect(JSON.parse((await run('buckets', '--json')).stdout)).toMatchObject({
+    expect(await runJson('buckets')).toMatchObject({
       default: { policy: 'lww', keys: 0 },
       visits: { policy: 'counter', keys: 0 },
     });
@@ -53,11 +58,8 @@ describe('commands in buckets of each policy', () => {
 
   test('get --siblings lists siblings, and --context replaces them', async () => {
     const carts = ['--bucket', 'carts'];
-    const siblings = async (): Promise<{ values: unknown[]; context: string }> =>
-      JSON.parse((await run('get', 'c', '--siblings', '--json', ...carts)).stdout) as {
-        values: unknown[];
-        context: string;
-      };
+    const siblings = () =>
+      runJson('get', 'c', '--siblings', ...carts) as Promise<{ values: unknown[]; context: string }>;
     expect(await run('get', 'c', '--siblings', ...carts)).toMatchObject({ code: 1, stdout: '' });
     await run('set', 'c', 'milk', ...carts);
     const { context } = await siblings();
@@ -83,7 +85,7 @@ describe('commands in buckets of each policy', () => {
     expect(await run('incr', 'page', '41', ...visits)).toEqual(prints('42\n'));
     expect(await run('decr', 'page', '50', ...visits)).toEqual(prints('-8\n'));
     expect(await run('incr', 'page', '-2', ...visits)).toEqual(prints('-10\n'));
-    expect(JSON.parse((await run('decr', 'page', '--json', ...visits)).stdout)).toEqual({
+    expect(await runJson('decr', 'page', ...visits)).toEqual({
       value: -11,
       version: expect.any(String),
       timestamp: expect.any(String),
@@ -112,11 +114,7 @@ describe('commands in buckets of each policy', () => {
     expect(await run('smembers', 'a', '--json', ...tags)).toEqual(prints('[]\n'));
     expect(await run('sadd', 'a', 'y', 'x', 'line\nbreak', 'y', ...tags)).toEqual(prints('3\n'));
     expect(await run('smembers', 'a', ...tags)).toEqual(prints('"line\\nbreak"\nx\ny\n'));
-    expect(JSON.parse((await run('smembers', 'a', '--json', ...tags)).stdout)).toEqual([
-      'line\nbreak',
-      'x',
-      'y',
-    ]);
+    expect(await runJson('smembers', 'a', ...tags)).toEqual(['line\nbreak', 'x', 'y']);
     expect(await run('srem', 'a', 'x', 'none', '--json', ...tags)).toEqual(prints('{"removed":1}\n'));
     expect(await run('get', 'a', ...tags)).toEqual(prints('["line\\nbreak","y"]\n'));
     expect(await run('keys', ...tags)).toEqual(prints('a\n'));
@@ -130,19 +128,17 @@ describe('commands in buckets of each policy', () => {
   test('export includes the values of counters and sets', async () => {
     await run('incr', 'n', '7', '--bucket', 'visits');
     await run('sadd', 's', 'x', '--bucket', 'tags');
-    expect((await run('export', '-', '--bucket', 'visits')).stdout).toContain(
-      '{"bucket":"visits","key":"n","value":7}\n',
-    );
-    expect(extractRecords((await run('export', '-', '--bucket', 'tags')).stdout)).toBe(
-      '{"bucket":"tags","key":"s","value":["x"]}\n',
-    );
+    const counters = await run('export', '-', '--bucket', 'visits');
+    expect(counters.stdout).toContain('{"bucket":"visits","key":"n","value":7}\n');
+    const sets = await run('export', '-', '--bucket', 'tags');
+    expect(extractRecords(sets.stdout)).toBe('{"bucket":"tags","key":"s","value":["x"]}\n');
   });
 
   test('listings continue past a page that contains only removed members', async () => {
     const tags = ['--bucket', 'tags'];
     for (let i = 0; i < 5; i++) {
-      const members = Array.from({ length: 1000 }, (_, k) => `${i}/${k}`);
-      await peer.value('sadd', 'many', members, { bucket: 'tags' });
+      const setMembers = Array.from({ length: 1000 }, (_, k) => `${i}/${k}`);
+      await peer.value('sadd', 'many', setMembers, { bucket: 'tags' });
     }
     await peer.value('delete', 'many', { bucket: 'tags' });
     await run('sadd', 'many', 'z', ...tags);
@@ -160,7 +156,7 @@ describe('commands in buckets of each policy', () => {
     const { stdout } = await run('explain', 'city');
     expect(stdout).toMatch(/^city {2}\(bucket default, policy lww\)\n\n"Paris"\n {2}written .* by one \(/);
     expect(stdout).toMatch(/replaced since this peer started:\n\n"Lyon"\n/);
-    expect(JSON.parse((await run('explain', 'city', '--json')).stdout)).toMatchObject({
+    expect(await runJson('explain', 'city')).toMatchObject({
       writes: [{ value: 'Paris', peer: { id: peer.id, name: 'one' } }],
       replaced: [{ preview: '"Lyon"' }],
     });

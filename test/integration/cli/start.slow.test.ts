@@ -21,7 +21,8 @@ beforeEach(() => {
 
 afterEach(async () => {
   for (const { pid, exitCode, signalCode } of groups) {
-    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, 'SIGKILL');
+    const isRunning = exitCode === null && signalCode === null;
+    if (pid !== undefined && isRunning) process.kill(-pid, 'SIGKILL');
   }
   await cluster.stop();
 });
@@ -33,6 +34,7 @@ function spawnInGroup(
 ): {
   child: ChildProcess;
   output: () => string;
+  /** Resolves to the exit code and the signal. */
   end: Promise<unknown[]>;
 } {
   const child = spawn(process.execPath, args, {
@@ -49,13 +51,20 @@ function spawnInGroup(
   return { child, output: () => output, end: once(child, 'close') };
 }
 
+/** The position of `stime` in a `stat` file. It counts ticks of 10 ms; see proc(5). */
+const KERNEL_TICKS_FIELD = 14;
+
 /** Whether a thread has spent a quarter of a second in the kernel. */
-const isBusyInKernel = (stat: string): boolean => Number(readFileSync(stat, 'utf8').split(' ')[14]) > 25;
+function isBusyInKernel(statPath: string): boolean {
+  const fields = readFileSync(statPath, 'utf8').split(' ');
+  return Number(fields[KERNEL_TICKS_FIELD]) > 25;
+}
 
 describe('start', () => {
   test('ignores unrelated RUMEUR_ variables, and warns about a typo', async () => {
     const env = { RUMEUR_VERSION: '1.2', RUMEUR_TOKEN: 'secret', RUMEUR_PEER: '3002' };
-    const { output } = spawnInGroup(['cli.js', cluster.configure('one', { port: 0 }).config, 'start'], env);
+    const peer = cluster.configure('one', { port: 0 });
+    const { output } = spawnInGroup(['cli.js', peer.config, 'start'], env);
     await eventually('the peer is ready', () => /^ready /m.test(output()));
     expect(output().match(/^warning.*/gm)).toEqual([
       'warning: ignoring the unknown variable RUMEUR_PEER; did you mean RUMEUR_PEERS?',
@@ -91,9 +100,9 @@ describe('start', () => {
     // system.
     const peer = cluster.configure('one', { port: 0, dataDir: '/proc/rumeur' });
     const { child, end } = spawnInGroup(['cli.js', peer.config, 'start']);
-    const opening = `/proc/${String(child.pid)}/task`;
+    const tasksFolder = `/proc/${String(child.pid)}/task`;
     await eventually('the peer is stuck creating the folder', () =>
-      readdirSync(opening).some((task) => isBusyInKernel(`${opening}/${task}/stat`)),
+      readdirSync(tasksFolder).some((task) => isBusyInKernel(`${tasksFolder}/${task}/stat`)),
     );
     child.kill('SIGTERM');
     expect(await end).toEqual([4, null]);
@@ -140,8 +149,10 @@ describe('npm start', () => {
     });
     for (const name of ['p0', 'p1', 'p2']) expect(output()).toContain(`${name} | ready ${name} `);
     expect(output()).toContain('node cli.js p0 set city Lyon');
-    expect((await peers[0]?.cli('set', 'city', 'Lyon'))?.code).toBe(0);
-    process.kill(-(child.pid ?? 0), 'SIGINT');
+    const written = await peers[0]?.cli('set', 'city', 'Lyon');
+    expect(written?.code).toBe(0);
+    const processGroup = child.pid ?? 0;
+    process.kill(-processGroup, 'SIGINT');
     expect(await end).toEqual([0, null]);
     for (const peer of peers) expect((await peer.cli('get', 'city')).code).toBe(3);
     // The shutdown was clean, so the next start logs no warning.

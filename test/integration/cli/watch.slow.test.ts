@@ -47,7 +47,8 @@ test('prints one line per change under the prefix, until interrupted', async () 
   expect(seen.out).toBe('set city "Lyon"\nset cost 1.10\ndelete city\n');
   const closed = once(child, 'close');
   child.kill('SIGINT');
-  expect(await closed).toEqual([0, null]);
+  await closed;
+  expect(child.exitCode).toBe(0);
 });
 
 test('reconnects when the peer restarts, and reports the reconnect', async () => {
@@ -82,13 +83,13 @@ test('resumes after a reconnect, and from the cursor of an earlier run', async (
   child.kill('SIGINT');
   await peer.set('on:2', 2);
   await peer.set('on:3', 3);
-  const { cursor } = JSON.parse(seen.out.split('\n', 1)[0] ?? '') as { cursor: string };
+  const [firstLine = ''] = seen.out.split('\n');
+  const { cursor } = JSON.parse(firstLine) as { cursor: string };
   const later = await watch('--json', 'on:', '--since', cursor);
   await eventually('the watch is up to date', () => later.seen.out.includes('upToDate'));
-  const keys = later.seen.out
-    .trim()
-    .split('\n')
-    .map((line) => (JSON.parse(line) as { key?: string }).key);
+  const lines = later.seen.out.trim().split('\n');
+  const items = lines.map((line) => JSON.parse(line) as { key?: string });
+  const keys = items.map(({ key }) => key);
   expect(keys).toEqual(['on:2', 'on:3', undefined]);
   // Changes made while the connection is down are printed after the reconnect.
   await peer.kill('SIGTERM');
@@ -108,7 +109,8 @@ test('pauses while its output is not read, and then prints every change exactly 
   await peer.start();
   child.stdout.resume();
   await eventually('all changes are printed', () => seen.out.split('\n').length > keys.length);
-  expect(seen.out.match(/slow:\d+/g)?.sort()).toEqual(keys.sort());
+  const printedKeys = seen.out.match(/slow:\d+/g);
+  expect(printedKeys?.sort()).toEqual(keys.sort());
 });
 
 test('subscribe drops messages with a warning instead of buffering them for a stalled reader', async () => {

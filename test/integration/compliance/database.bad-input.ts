@@ -3,7 +3,9 @@ import type { ErrorCode } from '../../../src/index.js';
 export const LIMITS = { keyBytes: 100, valueBytes: 4096, valueDepth: 8 };
 
 /** An untyped `Database` method, as a JavaScript caller sees it. It accepts any arguments. */
-type Method = (...args: unknown[]) => Promise<unknown> & { next(): Promise<unknown> } & Untyped;
+type Method = (...args: unknown[]) => MethodResult;
+/** A result that a test can use as a promise, as a stream or as a bucket. */
+type MethodResult = Promise<unknown> & { next(): Promise<unknown> } & Untyped;
 type Untyped = Record<
   | ('get' | 'getMany' | 'set' | 'setMany' | 'batch' | 'delete' | 'incr' | 'sadd' | 'siblings' | 'clear')
   | ('invalidate' | 'keys' | 'smembers' | 'watch' | 'changes' | 'publish' | 'subscribe' | 'bucket')

@@ -76,7 +76,8 @@ const toPlain = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 async function take<T>(stream: AsyncStream<T>, isLast: (item: T, count: number) => boolean): Promise<T[]> {
   const items: T[] = [];
   for await (const item of stream) {
-    if (isLast(item, items.push(item))) break;
+    items.push(item);
+    if (isLast(item, items.length)) break;
   }
   return items;
 }
@@ -85,7 +86,10 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   let peer: Subject['peer'];
   let db: Database;
   beforeAll(async () => {
-    ({ db, peer } = await open(await createConfig()));
+    const config = await createConfig();
+    const subject = await open(config);
+    db = subject.db;
+    peer = subject.peer;
     await eventually('the peer is ready', async () => (await fetch(`${peer.url}/readyz`)).ok);
   });
   afterAll(async () => {
@@ -93,11 +97,19 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     await peer.close();
   });
 
-  test.each(
-    [null, false, 0, '', 'é\ud83d', ' "AA=="', [1, { a: [] }], { _placeholder: true, num: 0 }, BYTES].map(
-      (value) => [value],
-    ),
-  )('stores %j and returns it from every read', async (value) => {
+  const VALUES = [
+    null,
+    false,
+    0,
+    '',
+    'é\ud83d',
+    ' "AA=="',
+    [1, { a: [] }],
+    { _placeholder: true, num: 0 },
+    BYTES,
+  ];
+
+  test.each(VALUES.map((value) => [value]))('stores %j and returns it from every read', async (value) => {
     const written = await db.set('value', value);
     expect(written).toEqual(WRITTEN);
     expect(await db.get('value')).toEqual(value);
@@ -126,9 +138,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
 
   test('applies calls in order, and copies each value at the time of the call', async () => {
     const value = { n: 1 };
-    const calls = [db.set('order', 0), db.set('order', value), db.get('order')] as const;
+    const writes = [db.set('order', 0), db.set('order', value)];
+    const read = db.get('order');
     value.n = 2;
-    expect((await Promise.all(calls))[2]).toEqual({ n: 1 });
+    await Promise.all(writes);
+    expect(await read).toEqual({ n: 1 });
   });
 
   test('supports conditions, idempotency keys and acks', async () => {
@@ -147,14 +161,11 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('returns one result for each key of setMany and batch', async () => {
-    expect(
-      await db.setMany(
-        new Map([
-          ['b:1', 1],
-          ['b:2', 2],
-        ]),
-      ),
-    ).toEqual([WRITTEN, WRITTEN]);
+    const pairs = new Map([
+      ['b:1', 1],
+      ['b:2', 2],
+    ]);
+    expect(await db.setMany(pairs)).toEqual([WRITTEN, WRITTEN]);
     const changes = [
       { key: 'b:1', value: BYTES },
       { key: 'b:2', deleted: true },
@@ -173,7 +184,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('rejects a getMany whose values have more than 8 MiB', async () => {
-    const { db: large, peer: other } = await open({ ...(await createConfig()), limits: {}, buckets: {} });
+    const config = await createConfig();
+    const { db: large, peer: ownPeer } = await open({ ...config, limits: {}, buckets: {} });
     // Each character has two bytes in UTF-8, and the limit counts bytes.
     await large.set('k', 'é'.repeat(500_000));
     expect(await large.getMany(Array<string>(8).fill('k'))).toHaveLength(8);
@@ -181,7 +193,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
       code: 'BATCH_TOO_LARGE',
     });
     await large.close();
-    await other.close();
+    await ownPeer.close();
   });
 
   test('lists across pages, and deletes ranges and tags', async () => {
@@ -252,7 +264,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
       { key: 'f:1', deleted: true },
       { key: 'f:2', value: 2 },
     ]);
-    expect(await read(first[1]?.cursor ?? '')).toMatchObject([
+    const cursor = first[1]?.cursor ?? '';
+    expect(await read(cursor)).toMatchObject([
       { key: 'f:1', deleted: true },
       { key: 'f:2', value: 2, cursor: expect.any(String) },
       { upToDate: true },
@@ -295,7 +308,10 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     });
   });
 
-  describeGetOrSet(() => [db, () => connect(peer.url)]);
+  describeGetOrSet(
+    () => db,
+    () => connect(peer.url),
+  );
 
   test('returns status and diagnostics', async () => {
     const { version } = await db.set('traced', 1);
@@ -327,7 +343,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
   });
 
   test('when closed, completes in-flight writes, ends streams and rejects further calls', async () => {
-    const { db: closing, peer: other } = await open(await createConfig());
+    const config = await createConfig();
+    const { db: closing, peer: ownPeer } = await open(config);
     const changes = closing.watch({ prefix: 'x' }).toArray();
     const messages = closing.subscribe('*').toArray();
     const written = closing.set('last', 1);
@@ -335,14 +352,10 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     expect(await written).toEqual(WRITTEN);
     expect(await changes).toEqual([]);
     expect(await messages).toEqual([]);
-    for (const call of [
-      closing.get('last'),
-      closing.status(),
-      closing.keys().next(),
-      closing.watch().next(),
-    ]) {
+    const lateCalls = [closing.get('last'), closing.status(), closing.keys().next(), closing.watch().next()];
+    for (const call of lateCalls) {
       await expect(call).rejects.toMatchObject({ code: 'CLOSED' });
     }
-    await other.close();
+    await ownPeer.close();
   });
 });

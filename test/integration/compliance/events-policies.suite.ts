@@ -54,19 +54,19 @@ export function describePolicies(title: string, open: Open): void {
       await value('unwatch', id);
       return seen.map((change) => {
         expect(change).toMatchObject({ id, bucket, ...written });
-        return Object.fromEntries(
-          Object.entries(change).filter(([name]) => !['id', 'bucket', 'version', 'timestamp'].includes(name)),
-        );
+        const commonFields = ['id', 'bucket', 'version', 'timestamp'];
+        const specificFields = Object.entries(change).filter(([name]) => !commonFields.includes(name));
+        return Object.fromEntries(specificFields);
       });
     }
 
     test('the `buckets` event lists each bucket with its policy and key count', async () => {
       await value('set', 'one', 1);
-      expect(await value('buckets')).toEqual(
-        Object.fromEntries(
-          Object.entries(BUCKETS).map(([name, bucket]) => [name, { ...bucket, keys: expect.any(Number) }]),
-        ),
-      );
+      const expected = Object.entries(BUCKETS).map(([name, bucket]) => [
+        name,
+        { ...bucket, keys: expect.any(Number) },
+      ]);
+      expect(await value('buckets')).toEqual(Object.fromEntries(expected));
       expect(await value('buckets', {})).toMatchObject({ default: { keys: 1 } });
     });
 
@@ -106,14 +106,16 @@ export function describePolicies(title: string, open: Open): void {
         await value('set', 'c1', 'eggs', { bucket, context });
         expect(await read('c1')).toMatchObject({ value: ['bread', 'eggs'], found: true });
         expect(await value('get', 'c1', { bucket })).toBe('eggs');
-        await value('set', 'c1', ['bread', 'eggs'], { bucket, context: await readContext('c1') });
+        const contextOfBoth = await readContext('c1');
+        await value('set', 'c1', ['bread', 'eggs'], { bucket, context: contextOfBoth });
         expect(await read('c1', { raw: true })).toMatchObject({ value: ['["bread","eggs"]'] });
       });
 
       test('refuses a reply with bytes and deep nesting, which a Socket.IO client cannot decode', async () => {
         await value('set', 'deep', 0, { bucket });
         const context = await readContext('deep');
-        await value('set', 'deep', JSON.parse(`${'['.repeat(98)}1${']'.repeat(98)}`), { bucket, context });
+        const deepJson = `${'['.repeat(98)}1${']'.repeat(98)}`;
+        await value('set', 'deep', JSON.parse(deepJson), { bucket, context });
         expect(await read('deep')).toMatchObject({ ok: true });
         await value('set', 'deep', Buffer.from('bytes'), { bucket, context });
         expect(await read('deep')).toMatchObject({ error: { code: 'VALUE_TOO_LARGE' } });
@@ -160,11 +162,13 @@ export function describePolicies(title: string, open: Open): void {
         const acks = await Promise.all(
           Array.from({ length: 10 }, (_, i) => request('set', 'c5', i, { bucket, context })),
         );
-        const codes = acks.flatMap((ack) => (ack.ok ? [] : [ack.error?.code]));
+        const codes = acks.filter((ack) => !ack.ok).map((ack) => ack.error?.code);
         expect(new Set(codes)).toEqual(new Set(['OVERLOADED']));
-        expect((await read('c5')).value).toHaveLength(10 - codes.length);
-        expect(10 - codes.length).toBeLessThanOrEqual(4);
-        await value('set', 'c5', 'resolved', { bucket, context: await readContext('c5') });
+        const acceptedCount = acks.length - codes.length;
+        expect((await read('c5')).value).toHaveLength(acceptedCount);
+        expect(acceptedCount).toBeLessThanOrEqual(4);
+        const contextOfAll = await readContext('c5');
+        await value('set', 'c5', 'resolved', { bucket, context: contextOfAll });
         expect(await read('c5')).toMatchObject({ value: ['resolved'] });
       });
 
@@ -222,8 +226,10 @@ export function describePolicies(title: string, open: Open): void {
         await value('incr', 'edge', Number.MAX_SAFE_INTEGER, { bucket });
         expect(await error('incr', 'edge', { bucket })).toMatchObject({ code: 'VALUE_INVALID' });
         expect(await value('get', 'edge', { bucket })).toBe(Number.MAX_SAFE_INTEGER);
-        for (const other of ['default', 'orders', 'carts', 'tags']) {
-          expect(await error('incr', 'page', { bucket: other })).toMatchObject(unsupported('"counter"'));
+        for (const otherBucket of ['default', 'orders', 'carts', 'tags']) {
+          expect(await error('incr', 'page', { bucket: otherBucket })).toMatchObject(
+            unsupported('"counter"'),
+          );
         }
       });
     });
@@ -245,14 +251,14 @@ export function describePolicies(title: string, open: Open): void {
       });
 
       test('smembers returns pages', async () => {
-        const members = Array.from({ length: 1500 }, (_, i) => String(i).padStart(4, '0'));
-        await value('sadd', 's2', members.slice(0, 1000), { bucket });
-        await value('sadd', 's2', members.slice(1000), { bucket });
+        const setMembers = Array.from({ length: 1500 }, (_, i) => String(i).padStart(4, '0'));
+        await value('sadd', 's2', setMembers.slice(0, 1000), { bucket });
+        await value('sadd', 's2', setMembers.slice(1000), { bucket });
         const first = await request('smembers', 's2', { bucket });
-        expect(first).toEqual({ ok: true, value: members.slice(0, 1000), more: true, after: '0999' });
+        expect(first).toEqual({ ok: true, value: setMembers.slice(0, 1000), more: true, after: '0999' });
         const rest = await request('smembers', 's2', { bucket, after: '0999', limit: 10_000 });
-        expect(rest).toEqual({ ok: true, value: members.slice(1000) });
-        expect(await value('get', 's2', { bucket })).toEqual(members);
+        expect(rest).toEqual({ ok: true, value: setMembers.slice(1000) });
+        expect(await value('get', 's2', { bucket })).toEqual(setMembers);
         expect(await value('delete', 's2', { bucket })).toEqual({ found: true, ...written });
         expect(await value('smembers', 's2', { bucket })).toEqual([]);
         expect(await value('delete', 's2', { bucket })).toEqual({ found: false });
@@ -260,8 +266,8 @@ export function describePolicies(title: string, open: Open): void {
 
       test('a page with many removed members ends early, possibly empty, and returns where to resume', async () => {
         for (let i = 0; i < 5; i++) {
-          const members = Array.from({ length: 1000 }, (_, k) => `${i}/${String(k).padStart(3, '0')}`);
-          await value('sadd', 'r', members, { bucket });
+          const setMembers = Array.from({ length: 1000 }, (_, k) => `${i}/${String(k).padStart(3, '0')}`);
+          await value('sadd', 'r', setMembers, { bucket });
         }
         expect(await value('delete', 'r', { bucket })).toMatchObject({ found: true });
         await value('sadd', 'r', 'z', { bucket });
@@ -273,9 +279,8 @@ export function describePolicies(title: string, open: Open): void {
           const page = await request(event, { bucket, prefix: 'r' });
           expect(page).toEqual({ ok: true, value: [], more: true, after: 'r\u00003/999' });
           const { after } = page;
-          expect(await value(event, { bucket, prefix: 'r', after })).toMatchObject([
-            event === 'keys' ? 'r' : { key: 'r', value: ['z'] },
-          ]);
+          const expected = event === 'keys' ? 'r' : { key: 'r', value: ['z'] };
+          expect(await value(event, { bucket, prefix: 'r', after })).toMatchObject([expected]);
         }
         // Unlike the paged events, `get` returns the whole set in one response, however long the scan takes.
         expect(await value('get', 'r', { bucket })).toEqual(['z']);
@@ -321,11 +326,12 @@ export function describePolicies(title: string, open: Open): void {
       });
 
       test('rejects plain values, U+0000 in keys, an oversized key plus member, and set operations in other buckets', async () => {
-        for (const [key, stored] of [
-          ['s', 1],
-          ['s', true],
-          ['s\u0000m', true],
-        ] as const) {
+        const plainWrites = [
+          { key: 's', stored: 1 },
+          { key: 's', stored: true },
+          { key: 's\u0000m', stored: true },
+        ];
+        for (const { key, stored } of plainWrites) {
           expect(await error('set', key, stored, { bucket })).toMatchObject(UNSUPPORTED);
           expect(await error('setMany', [[key, stored]], { bucket })).toMatchObject(UNSUPPORTED);
         }
@@ -342,11 +348,11 @@ export function describePolicies(title: string, open: Open): void {
           code: 'KEY_INVALID',
         });
         expect(await value('smembers', 's', { bucket })).toEqual([]);
-        for (const other of ['default', 'orders', 'carts', 'visits']) {
+        for (const otherBucket of ['default', 'orders', 'carts', 'visits']) {
           for (const event of ['sadd', 'srem']) {
-            expect(await error(event, 'k', 'm', { bucket: other })).toMatchObject(unsupported('"set"'));
+            expect(await error(event, 'k', 'm', { bucket: otherBucket })).toMatchObject(unsupported('"set"'));
           }
-          expect(await error('smembers', 'k', { bucket: other })).toMatchObject(UNSUPPORTED);
+          expect(await error('smembers', 'k', { bucket: otherBucket })).toMatchObject(UNSUPPORTED);
         }
       });
     });

@@ -18,7 +18,8 @@ const CLIENTS: readonly (readonly [name: string, Partial<ManagerOptions & Socket
 
 /** Checks the behaviour of the Socket.IO events for well-behaved clients. */
 export function describeEvents(title: string, open: () => Promise<EventsUnderTest>): void {
-  describe.each(isLong ? CLIENTS : CLIENTS.slice(0, 1))(`events of ${title}, for %s`, (_name, options) => {
+  const clients = isLong ? CLIENTS : CLIENTS.slice(0, 1);
+  describe.each(clients)(`events of ${title}, for %s`, (_name, options) => {
     let server: EventsUnderTest;
     let socket: Socket;
 
@@ -69,23 +70,18 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
     });
 
     test('setMany writes all or nothing', async () => {
-      expect(
-        await value('setMany', [
-          ['many/a', 1],
-          ['many/b', { x: [2] }],
-        ]),
-      ).toEqual({
+      const pairs = [
+        ['many/a', 1],
+        ['many/b', { x: [2] }],
+      ];
+      expect(await value('setMany', pairs)).toEqual({
         count: 2,
         results: Array(2).fill({ version: expect.any(String), timestamp: expect.any(String) }),
       });
       expect(await value('get', 'many/b')).toEqual({ x: [2] });
       expect(await value('setMany', [])).toEqual({ count: 0, results: [] });
-      expect(
-        await value(
-          'setMany',
-          Array.from({ length: 1000 }, (_, i) => [`thousand/${i}`, i]),
-        ),
-      ).toEqual({ count: 1000, results: expect.any(Array) });
+      const largestBatch = Array.from({ length: 1000 }, (_, i) => [`thousand/${i}`, i]);
+      expect(await value('setMany', largestBatch)).toEqual({ count: 1000, results: expect.any(Array) });
       const error = await callForError(socket, 'setMany', [
         ['many/c', 1],
         ['', 2],
@@ -96,7 +92,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
 
     test('the `keys` and `entries` events return pages in byte order', async () => {
       const names = ['page/a', 'page/b', 'page/é', 'page/\uffee', 'page/𝄞'];
-      await value('setMany', names.map((name, i) => [name, { i }]).reverse());
+      const pairs = names.map((name, i) => [name, { i }]);
+      await value('setMany', pairs.reverse());
       expect(await call(socket, 'keys', { prefix: 'page/' })).toEqual({ ok: true, value: names });
       expect(await call(socket, 'keys', { prefix: 'page/', limit: 5 })).toEqual({ ok: true, value: names });
       const first = await call(socket, 'keys', { prefix: 'page/', limit: 2 });
@@ -109,7 +106,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         version: expect.any(String),
         timestamp: expect.any(String),
       });
-      expect(rest).toEqual({ ok: true, value: names.slice(2).map((name, i) => row(name, i + 2)) });
+      expect(rest).toEqual({ ok: true, value: names.map(row).slice(2) });
       await value(
         'setMany',
         Array.from({ length: 1000 }, (_, i) => [`pages/${i}`, i]),
@@ -131,7 +128,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       };
       await value('set', 'other', 2);
       await value('delete', 'w/1');
-      const about = { bucket: 'default', version: expect.any(String), timestamp: expect.any(String) };
+      const commonFields = { bucket: 'default', version: expect.any(String), timestamp: expect.any(String) };
       await value('unwatch', wide);
       await value('set', 'w/2', 3);
       await value('unwatch', narrow);
@@ -139,14 +136,14 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       const changesByWatch = (id: string): unknown[] =>
         seen.filter((change) => (change as { id: string }).id === id);
       expect(changesByWatch(wide)).toEqual([
-        { id: wide, ...about, key: 'w/1', value: [1], version, timestamp },
-        { id: wide, ...about, key: 'other', value: 2 },
-        { id: wide, ...about, key: 'w/1', deleted: true },
+        { id: wide, ...commonFields, key: 'w/1', value: [1], version, timestamp },
+        { id: wide, ...commonFields, key: 'other', value: 2 },
+        { id: wide, ...commonFields, key: 'w/1', deleted: true },
       ]);
       expect(changesByWatch(narrow)).toEqual([
-        { id: narrow, ...about, key: 'w/1', value: [1], version, timestamp },
-        { id: narrow, ...about, key: 'w/1', deleted: true },
-        { id: narrow, ...about, key: 'w/2', value: 3 },
+        { id: narrow, ...commonFields, key: 'w/1', value: [1], version, timestamp },
+        { id: narrow, ...commonFields, key: 'w/1', deleted: true },
+        { id: narrow, ...commonFields, key: 'w/2', value: 3 },
       ]);
       socket.off('change');
       expect(await callForError(socket, 'unwatch', narrow)).toMatchObject({ code: 'NOT_FOUND' });
@@ -198,7 +195,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       await fc.assert(
         fc.asyncProperty(json, async (sent) => {
           await value('set', 'any value', sent);
-          expect(JSON.stringify(await value('get', 'any value'))).toBe(JSON.stringify(sent));
+          const received = await value('get', 'any value');
+          expect(JSON.stringify(received)).toBe(JSON.stringify(sent));
         }),
         { numRuns: scaleRuns(100) },
       );
@@ -208,7 +206,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
       const text =
         '{"__proto__":{"constructor":[1]},"constructor":2,"hasOwnProperty":3,"toJSON":4,"toString":null,"\\ud800":"\\udfff"}';
       await value('set', 'members', JSON.parse(text));
-      expect(JSON.stringify(await value('get', 'members'))).toBe(text);
+      const received = await value('get', 'members');
+      expect(JSON.stringify(received)).toBe(text);
       const [row] = (await value('entries', { prefix: 'members' })) as [{ value: unknown }];
       expect(JSON.stringify(row.value)).toBe(text);
     });
@@ -230,7 +229,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         '\ufffe',
         '\u{10ffff}',
       ]);
-      for (const name of fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200)) {
+      const randomNames = fc.sample(fc.string({ unit: anyCharacter, minLength: 1, maxLength: 20 }), 200);
+      for (const name of randomNames) {
         names.add(name);
       }
       const sorted = [...names].map((name) => prefix + name).sort(compareUtf8);
@@ -249,8 +249,10 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
 
     test('accepts keys and values of the maximum size', async () => {
       const key = 'é'.repeat(512);
-      await value('set', key, 'x'.repeat(2 ** 20 - 2));
-      expect(await value('get', key)).toHaveLength(2 ** 20 - 2);
+      // The two quotes of the JSON text count towards the limit.
+      const maxLength = 2 ** 20 - 2;
+      await value('set', key, 'x'.repeat(maxLength));
+      expect(await value('get', key)).toHaveLength(maxLength);
       const [row] = (await value('entries', { prefix: key })) as [{ key: string }];
       expect(row.key).toBe(key);
       await value('delete', key);
@@ -258,9 +260,9 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
 
     test('adds, lists and removes peers, and returns the status', async () => {
       expect(await value('addPeer', 'http://127.0.0.1:9')).toBeNull();
-      const known = (await value('getPeers')) as object[];
+      const peers = (await value('getPeers')) as object[];
       // The first dial may or may not have failed yet.
-      expect(known.map((row) => ({ ...row, failure: undefined }))).toContainEqual({
+      expect(peers.map((row) => ({ ...row, failure: undefined }))).toContainEqual({
         url: 'http://127.0.0.1:9',
         id: null,
         name: null,
@@ -270,7 +272,8 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         discoveredVia: 'added',
       });
       expect(await value('removePeer', 'http://127.0.0.1:9')).toBeNull();
-      expect(JSON.stringify(await value('getPeers'))).not.toContain('127.0.0.1:9"');
+      const remainingPeers = await value('getPeers');
+      expect(JSON.stringify(remainingPeers)).not.toContain('127.0.0.1:9"');
       expect(await callForError(socket, 'removePeer', 'http://127.0.0.1:10')).toMatchObject({
         code: 'NOT_FOUND',
       });

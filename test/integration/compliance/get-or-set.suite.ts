@@ -24,11 +24,14 @@ const DELETES: [name: string, run: (db: Database, key: string, bucket: string) =
   ['invalidate by pattern', (db, key, bucket) => db.invalidate({ pattern: `${key}*`, bucket })],
 ];
 
-/** @param open returns the database under test, and a function that connects another one to the same peer */
-export function describeGetOrSet(open: () => [db: Database, connectOther: () => Promise<Database>]): void {
+/**
+ * @param getDatabase returns the database under test
+ * @param connectOther connects another database to the same peer
+ */
+export function describeGetOrSet(getDatabase: () => Database, connectOther: () => Promise<Database>): void {
   describe('getOrSet', () => {
     test('loads once for concurrent callers, and stores the TTL and the tags', async () => {
-      const [db] = open();
+      const db = getDatabase();
       const load = jest.fn(() => ({ at: new Date(0) }));
       const options = { ttlMs: 600_000, tags: ['a'] };
       const results = await Promise.all([
@@ -39,13 +42,14 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       results.push(await db.getOrSet('shared', load));
       expect(results).toEqual(results.map(() => ({ at: '1970-01-01T00:00:00.000Z' })));
       expect(load.mock.calls.length).toBe(1);
-      expect(new Set(results).size).toBe(23);
+      // Each caller gets its own copy.
+      expect(new Set(results).size).toBe(results.length);
       expect(await db.entry('shared')).toMatchObject({ tags: ['a'], expiresAt: expect.any(Number) });
       expect(await db.getOrSet('shared', () => 2, { bucket: 'users' })).toBe(2);
     });
 
     test('stores null, but neither undefined nor an error', async () => {
-      const [db] = open();
+      const db = getDatabase();
       const error = new RangeError('the source is down');
       await expect(db.getOrSet('empty', () => Promise.reject(error))).rejects.toBe(error);
       expect(await db.getOrSet<unknown>('empty', () => undefined)).toBeUndefined();
@@ -55,14 +59,15 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
 
     test('applies the schema of the bucket', async () => {
       const schema = z.object({ age: z.number().default(1) }).refine(() => Promise.resolve(true));
-      const users = open()[0].bucket('users', { schema });
+      const users = getDatabase().bucket('users', { schema });
       const invalid = users.getOrSet('typed', () => ({ age: 'old' as never }));
       await expect(invalid).rejects.toMatchObject({ code: 'VALUE_INVALID' });
-      expect((await users.getOrSet('typed', () => ({}))).age).toBe(1);
+      const user = await users.getOrSet('typed', () => ({}));
+      expect(user.age).toBe(1);
     });
 
     test('continues a load until its last waiter aborts', async () => {
-      const [db] = open();
+      const db = getDatabase();
       const first = new AbortController();
       const second = new AbortController();
       const { result, signal, finish } = await startLoad(db, 'waited', { signal: first.signal });
@@ -80,16 +85,16 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
     });
 
     test.each(DELETES)('does not store a result after a %s of its key', async (name, remove) => {
-      const [db] = open();
+      const db = getDatabase();
       const key = `loaded, ${name}`;
       const otherKey = `kept, ${name}`;
       const stale = await startLoad(db, key, { tags: [key] });
-      const other = await startLoad(db, otherKey, { tags: [otherKey] });
+      const unrelated = await startLoad(db, otherKey, { tags: [otherKey] });
       await remove(db, key, 'default');
       const fresh = await startLoad(db, key);
-      for (const load of [stale, other]) load.finish('old');
+      for (const load of [stale, unrelated]) load.finish('old');
       expect(await stale.result).toBe('old');
-      expect(await other.result).toBe('old');
+      expect(await unrelated.result).toBe('old');
       expect(await db.getMany([key, otherKey])).toEqual([undefined, 'old']);
       fresh.finish('new');
       expect(await fresh.result).toBe('new');
@@ -98,13 +103,13 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
 
     describe.each(['default', 'locks'])('in the bucket %s', (bucket) => {
       test.each(DELETES)('does not store a result after a %s by another client', async (name, remove) => {
-        const [db, connectOther] = open();
+        const db = getDatabase();
         const key = `deleted elsewhere, ${name}`;
         const options = { bucket, tags: [key] };
         const stale = await startLoad(db, key, options);
         expect(await db.has(key, { bucket })).toBe(false);
-        const other = await connectOther();
-        await remove(other, key, bucket).finally(() => other.close());
+        const otherClient = await connectOther();
+        await remove(otherClient, key, bucket).finally(() => otherClient.close());
         stale.finish('old');
         expect(await stale.result).toBe('old');
         expect(await db.getOrSet(key, () => 'new', options)).toBe('new');
@@ -114,12 +119,12 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       test.each(DELETES)(
         'loads again for callers that follow a %s by another client',
         async (name, remove) => {
-          const [db, connectOther] = open();
+          const db = getDatabase();
           const key = `joined late, ${name}`;
           const options = { bucket, tags: [key] };
           const stale = await startLoad(db, key, options);
-          const other = await connectOther();
-          await remove(other, key, bucket).finally(() => other.close());
+          const otherClient = await connectOther();
+          await remove(otherClient, key, bucket).finally(() => otherClient.close());
           const load = jest.fn(() => 'new');
           const late = [db.getOrSet(key, load, options), db.getOrSet(key, load, options)];
           // This read finishes after the reads of the late callers.
@@ -131,34 +136,36 @@ export function describeGetOrSet(open: () => [db: Database, connectOther: () => 
       );
 
       test('stores the first of two overlapping loads', async () => {
-        const [db, connectOther] = open();
-        const other = await connectOther();
+        const db = getDatabase();
+        const otherClient = await connectOther();
         const first = await startLoad(db, 'overlapping', { bucket });
-        const second = await startLoad(other, 'overlapping', { bucket });
+        const second = await startLoad(otherClient, 'overlapping', { bucket });
         first.finish('first');
         await first.result;
         second.finish('second');
-        expect(await second.result.finally(() => other.close())).toBe('first');
+        const secondResult = await second.result.finally(() => otherClient.close());
+        expect(secondResult).toBe('first');
       });
     });
 
     test('keeps and returns a value that another client has written during the load', async () => {
-      const [db, connectOther] = open();
+      const db = getDatabase();
       const { result, finish } = await startLoad(db, 'raced');
-      const other = await connectOther();
-      await other.set('raced', 'new').finally(() => other.close());
+      const otherClient = await connectOther();
+      await otherClient.set('raced', 'new').finally(() => otherClient.close());
       finish('old');
       expect(await result).toBe('new');
       expect(await db.get('raced')).toBe('new');
     });
 
     test('loads once across clients under a lock, also for a long key', async () => {
-      const [db, connectOther] = open();
-      const other = await connectOther();
+      const db = getDatabase();
+      const otherClient = await connectOther();
       const load = jest.fn(() => 'once');
       const options = { bucket: 'locks', lockBucket: 'locks' };
-      const calls = [db, other].map((one) => one.getOrSet('k'.repeat(100), load, options));
-      expect(await Promise.all(calls).finally(() => other.close())).toEqual(['once', 'once']);
+      const calls = [db, otherClient].map((client) => client.getOrSet('k'.repeat(100), load, options));
+      const results = await Promise.all(calls).finally(() => otherClient.close());
+      expect(results).toEqual(['once', 'once']);
       expect(load).toHaveBeenCalledTimes(1);
     });
   });

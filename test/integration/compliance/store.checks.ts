@@ -32,9 +32,9 @@ const RANGES: IndexRange[] = ['', 'a', 'ab', '\uffff', '\u{10ffff}', 'zzz'].flat
     { prefix, to: bound, reverse: true },
   ]),
 );
-const ALL = Number.MAX_SAFE_INTEGER;
-const SEQS = [
-  [1, ALL],
+const MAX_SEQ = Number.MAX_SAFE_INTEGER;
+const SEQ_RANGES = [
+  [1, MAX_SEQ],
   [2, 5],
   [4, 4],
   [5, 2],
@@ -48,23 +48,27 @@ export function expectSame(
   ranges: readonly IndexRange[] = RANGES,
 ): void {
   for (const bucket of BUCKETS) {
-    for (const key of KEYS) expect(plain(store.get(bucket, key))).toEqual(plain(model.get(bucket, key)));
+    for (const key of KEYS) {
+      const actual = plain(store.get(bucket, key));
+      const expected = plain(model.get(bucket, key));
+      expect(actual).toEqual(expected);
+    }
     for (const range of ranges) {
-      expect([...store.cells(bucket, range)].map(plain)).toEqual(model.cells(bucket, range).map(plain));
+      const actual = [...store.cells(bucket, range)].map(plain);
+      const expected = model.cells(bucket, range).map(plain);
+      expect(actual).toEqual(expected);
     }
     for (const writerId of WRITER_IDS) expectSameDots(store, model, bucket, writerId);
   }
 }
 
 function expectSameDots(store: StoreView, model: StoreModel, bucket: BucketName, writerId: WriterId): void {
-  for (const [lo, hi] of SEQS) {
+  for (const [lo, hi] of SEQ_RANGES) {
     for (const order of ['falling', 'rising'] as const) {
-      expect([...store.dots(bucket, writerId, lo, hi, order)].map(plainRow)).toEqual(
-        model.dots(bucket, writerId, lo, hi, order),
-      );
+      const dots = [...store.dots(bucket, writerId, lo, hi, order)].map(plainRow);
+      expect(dots).toEqual(model.dots(bucket, writerId, lo, hi, order));
     }
-    expect([...store.tombstones(bucket, writerId, lo, hi)].map(plainRow)).toEqual(
-      model.tombstones(bucket, writerId, lo, hi),
-    );
+    const tombstones = [...store.tombstones(bucket, writerId, lo, hi)].map(plainRow);
+    expect(tombstones).toEqual(model.tombstones(bucket, writerId, lo, hi));
   }
 }

@@ -82,7 +82,9 @@ export class StoreModel {
     const { bucket, key, kind = 'replace' } = op;
     const model = this.#bucket(bucket);
     const before = this.get(bucket, key);
-    const after = kind === 'drop' ? [] : [this.#entry(op, before), ...(kind === 'beside' ? before : [])];
+    const after: Entry[] = [];
+    if (kind !== 'drop') after.push(this.#entry(op, before));
+    if (kind === 'beside') after.push(...before);
     after.sort(compareEntries);
     if (kind === 'drop') this.#dropped(model, before);
     if (after.length === 0) model.cells.delete(key);
@@ -106,7 +108,8 @@ export class StoreModel {
    */
   #dropped(model: BucketModel, before: Cell): void {
     for (const { writerId, seq, stamp } of before) {
-      model.gcWatermark.set(writerId, Math.max(seq, model.gcWatermark.get(writerId) ?? 0));
+      const watermark = model.gcWatermark.get(writerId) ?? 0;
+      model.gcWatermark.set(writerId, Math.max(seq, watermark));
       if (stamp > model.droppedUpTo) model.droppedUpTo = stamp;
     }
   }
@@ -116,7 +119,8 @@ export class StoreModel {
   }
 
   #entries(bucket: BucketName): Entry[] {
-    return [...(this.#buckets.get(bucket)?.cells.values() ?? [])].flat();
+    const cells = this.#buckets.get(bucket)?.cells.values() ?? [];
+    return [...cells].flat();
   }
 
   dots(bucket: BucketName, writerId: WriterId, lo: number, hi: number, order: DotOrder): DotRow[] {
@@ -136,11 +140,16 @@ export class StoreModel {
   }
 
   cells(bucket: BucketName, { prefix = '', from = '', to, after, reverse = false }: IndexRange): Cell[] {
-    const isAfterStart = (key: string): boolean =>
-      after === undefined || (reverse ? byBytes(key, after) < 0 : byBytes(key, after) > 0);
-    const rows = [...(this.#buckets.get(bucket)?.cells ?? [])]
-      .filter(([key]) => key.startsWith(prefix) && byBytes(key, from) >= 0 && isAfterStart(key))
-      .filter(([key]) => to === undefined || byBytes(key, to) < 0)
+    const isInRange = (key: string): boolean => {
+      if (!key.startsWith(prefix)) return false;
+      if (byBytes(key, from) < 0) return false;
+      if (to !== undefined && byBytes(key, to) >= 0) return false;
+      if (after === undefined) return true;
+      return reverse ? byBytes(key, after) < 0 : byBytes(key, after) > 0;
+    };
+    const cells = this.#buckets.get(bucket)?.cells ?? [];
+    const rows = [...cells]
+      .filter(([key]) => isInRange(key))
       .sort(([a], [b]) => byBytes(a, b))
       .map(([, cell]) => cell);
     return reverse ? rows.reverse() : rows;
@@ -150,6 +159,7 @@ export class StoreModel {
     const sums = new Map<number, SetHash>();
     const live = this.#entries(bucket).filter((entry) => entry.writerId === writerId && isLive(entry));
     for (const entry of live.sort((a, b) => a.seq - b.seq)) {
+      // A sequence number can exceed the 32 bits of a shift on numbers.
       const index = Number(BigInt(entry.seq) >> BigInt(RANGE_SHIFTS[level]));
       if (index < from || index > to) continue;
       const sum = sums.get(index) ?? new SetHash();
@@ -161,30 +171,19 @@ export class StoreModel {
 
   /** Returns the state that a store should report when it is opened, in comparable form. */
   stored(): ComparableState {
-    const buckets = new Map(
-      [...this.#buckets.keys()].map((name) => {
-        const { cells, droppedUpTo } = this.#bucket(name);
-        const keys = [...cells.values()].filter((cell) => cell.some(isLive)).length;
-        const tombstones = this.#entries(name).filter((entry) => !isLive(entry)).length;
-        const vector = this.#vectorRows(name).map(
-          ({ writerId, intervals }) => [writerId, intervals] as const,
-        );
-        const watermark = this.#watermarkRows(name).map(
-          ({ writerId, intervals }) => [writerId, intervals] as const,
-        );
-        return [
-          name,
-          {
-            keys,
-            tombstones,
-            droppedUpTo,
-            hashTree: this.#sums(name),
-            vector: new VersionVector(vector),
-            gcWatermark: new VersionVector(watermark),
-          },
-        ] as const;
-      }),
-    );
+    const buckets = new Map<BucketName, ComparableBucket>();
+    for (const [name, { cells, droppedUpTo }] of this.#buckets) {
+      const liveCells = [...cells.values()].filter((cell) => cell.some(isLive));
+      const tombstones = this.#entries(name).filter((entry) => !isLive(entry));
+      buckets.set(name, {
+        keys: liveCells.length,
+        tombstones: tombstones.length,
+        droppedUpTo,
+        hashTree: this.#sums(name),
+        vector: toVector(this.#vectorRows(name)),
+        gcWatermark: toVector(this.#watermarkRows(name)),
+      });
+    }
     return comparable({ clock: this.clock, buckets });
   }
 
@@ -239,6 +238,9 @@ export class StoreModel {
   }
 }
 
+const toVector = (rows: readonly VectorRow[]): VersionVector =>
+  new VersionVector(rows.map(({ writerId, intervals }) => [writerId, intervals] as const));
+
 export interface ComparableState {
   clock: Stamp;
   buckets: unknown[];
@@ -281,15 +283,16 @@ const sumsText = (sums: RangeHashTree): SumsText => ({
 type Blocks = (writerId: WriterId, level: RangeLevel, from: number, to: number) => Iterable<BlockHash>;
 
 function blocksText(blocks: Blocks): string {
-  const rows = WRITER_IDS.flatMap((writerId) =>
-    [...RANGE_SHIFTS.keys()].flatMap((level) =>
-      BLOCKS.map(([from, to]) => {
+  const rows: string[] = [];
+  for (const writerId of WRITER_IDS) {
+    for (const level of RANGE_SHIFTS.keys()) {
+      for (const [from, to] of BLOCKS) {
         const sums = [...blocks(writerId, level as RangeLevel, from, to)];
         const text = sums.map(({ index, sum }) => `${index}=${Buffer.from(sum).toString('hex')}`);
-        return `${writerId} ${level} ${from}-${to}: ${text.join(' ')}`;
-      }),
-    ),
-  );
+        rows.push(`${writerId} ${level} ${from}-${to}: ${text.join(' ')}`);
+      }
+    }
+  }
   return rows.join('\n');
 }
 
@@ -317,7 +320,8 @@ function mergeByKey(puts: readonly CellChange[]): CellChange[] {
   const byKey = new Map<string, CellChange>();
   for (const put of puts) {
     const id = `${put.bucket} ${put.key}`;
-    byKey.set(id, { ...put, before: (byKey.get(id) ?? put).before });
+    const first = byKey.get(id) ?? put;
+    byKey.set(id, { ...put, before: first.before });
   }
   return [...byKey.values()];
 }

@@ -46,12 +46,12 @@ export function testRandomBatches(engine: () => Promise<StoreUnderTest>, runs: n
         let store: Store = await run.open();
         const expected = new StoreModel();
         try {
-          for (const each of steps) {
-            if (each.kind === 'commit') store.commit(expected.batch(each.ops));
-            else if (each.kind === 'turn') await nextTurn();
-            else if (each.kind === 'flush') await store.flushed();
-            else if (each.kind === 'compact') await store.compact();
-            else if (each.kind === 'reopen') store = await run.reopen(store);
+          for (const step of steps) {
+            if (step.kind === 'commit') store.commit(expected.batch(step.ops));
+            else if (step.kind === 'turn') await nextTurn();
+            else if (step.kind === 'flush') await store.flushed();
+            else if (step.kind === 'compact') await store.compact();
+            else if (step.kind === 'reopen') store = await run.reopen(store);
             else expectSame(store.view, expected, [{}, { prefix: 'a' }, { after: 'ab' }]);
           }
           expectSame(store.view, expected);

@@ -26,7 +26,7 @@ export interface StoreUnderTest {
 
 const BUCKET = DEFAULT_BUCKET;
 const WRITER_ID = WRITER_IDS[0] as WriterId;
-const OTHER = WRITER_IDS[1] as WriterId;
+const OTHER_WRITER_ID = WRITER_IDS[1] as WriterId;
 const op = (key: string, value: string | null, more: Partial<ModelOp> = {}): ModelOp => ({
   bucket: BUCKET,
   writerId: WRITER_ID,
@@ -76,9 +76,11 @@ export function storeCompliance(
     test('overwriting a key moves its row in the dot index, and a delete is stored as a tombstone entry', async () => {
       commit(op('a', '1'), op('b', '2'));
       await store.flushed();
-      commit(op('a', '3', { writerId: OTHER }), op('b', null));
-      expect([...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')].map((row) => row.seq)).toEqual([3]);
-      expect([...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)].map((row) => row.seq)).toEqual([3]);
+      commit(op('a', '3', { writerId: OTHER_WRITER_ID }), op('b', null));
+      const dots = [...store.view.dots(BUCKET, WRITER_ID, 1, 9, 'rising')];
+      expect(dots.map((row) => row.seq)).toEqual([3]);
+      const tombstones = [...store.view.tombstones(BUCKET, WRITER_ID, 1, 9)];
+      expect(tombstones.map((row) => row.seq)).toEqual([3]);
       expect(store.view.get(BUCKET, 'b')[0]?.value).toBeNull();
       expectSame(store.view, model);
       await store.flushed();
@@ -127,21 +129,21 @@ export function storeCompliance(
 
     test('values of any size are returned exactly, and do not change after they are read', async () => {
       const sizes = [2, 1, 100, 4000, 40_000, 1_048_576, 33_000];
-      const values = sizes.map((size, i) => `${i}`.repeat(size));
-      values.forEach((value, i) =>
-        commit(op(KEYS[i] as string, null), op(KEYS[i] as string, null, { value })),
-      );
-      const read = () => values.map((_, i) => store.view.get(BUCKET, KEYS[i] as string)[0]?.value);
+      const rows = sizes.map((size, i) => ({ key: KEYS[i] as string, value: `${i}`.repeat(size) }));
+      for (const { key, value } of rows) commit(op(key, null), op(key, value));
+      const read = () => rows.map(({ key }) => store.view.get(BUCKET, key)[0]?.value);
       const before = read();
       await store.flushed();
       const after = read();
       const scanned = [...store.view.cells(BUCKET, {})].flat();
-      commit(...values.map((_, i) => op(KEYS[i] as string, 'other')));
+      commit(...rows.map(({ key }) => op(key, 'other')));
       await store.flushed();
-      values.forEach((value, i) => {
-        const entry = scanned.find(({ key }) => key === KEYS[i]);
+      rows.forEach(({ key, value }, i) => {
+        const entry = scanned.find((candidate) => candidate.key === key);
         // Compare booleans, so that a failure does not print a 1 MiB diff.
-        expect([before[i], after[i], entry?.value].map((each) => each === value)).toEqual([true, true, true]);
+        expect(before[i] === value).toBe(true);
+        expect(after[i] === value).toBe(true);
+        expect(entry?.value === value).toBe(true);
       });
     });
 
@@ -195,7 +197,7 @@ export function storeCompliance(
     });
 
     test('stores siblings with their contexts, and replaces or removes them', async () => {
-      const a = op('a', '1', { writerId: OTHER });
+      const a = op('a', '1', { writerId: OTHER_WRITER_ID });
       const b = op('a', '2', { kind: 'beside', hasContext: true });
       commit(a, b, op('a', null, { kind: 'beside', hasContext: true }), op('b', '1', { hasContext: true }));
       expect(store.view.get(BUCKET, 'a')).toHaveLength(3);
@@ -204,7 +206,7 @@ export function storeCompliance(
       expectSame(store.view, model);
       await store.flushed();
       expectSame(store.view, model);
-      commit(op('a', '3', { writerId: OTHER, hasContext: true }), op('b', '', { kind: 'drop' }));
+      commit(op('a', '3', { writerId: OTHER_WRITER_ID, hasContext: true }), op('b', '', { kind: 'drop' }));
       expectSame(store.view, model);
       store = await fixture.reopen(store);
       expectSame(store.view, model);
@@ -212,11 +214,15 @@ export function storeCompliance(
 
     test('range hashes count each write once, whether it is pending or flushed', async () => {
       for (let round = 0; round < 60; round++) {
-        commit(
-          ...KEYS.map((key, i) => op(key, round % 5 === i ? null : `${round}`, { skip: (round * i) % 90 })),
-        );
+        // Each round deletes another key, skips other sequence numbers, and waits differently.
+        const ops = KEYS.map((key, i) => {
+          const value = round % 5 === i ? null : `${round}`;
+          return op(key, value, { skip: (round * i) % 90 });
+        });
+        commit(...ops);
         if (round % 3 === 0) void store.flushed();
-        await (round % 4 === 0 ? store.flushed() : setTimeout(round % 3));
+        if (round % 4 === 0) await store.flushed();
+        else await setTimeout(round % 3);
         expectSame(store.view, model, []);
       }
     });
@@ -234,9 +240,8 @@ export function storeCompliance(
 
     test('GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed', async () => {
       if (!fixture.isPersistent) return;
-      const vector = new VersionVector(
-        WRITER_IDS.map((writerId) => [writerId, Array.from({ length: 2_000 }, (_, i) => 5 * i + 1)] as const),
-      );
+      const createIntervals = (): number[] => Array.from({ length: 2_000 }, (_, i) => 5 * i + 1);
+      const vector = new VersionVector(WRITER_IDS.map((writerId) => [writerId, createIntervals()] as const));
       vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);
       const record: MemberRecord = {
         peer: 'P'.repeat(21) as PeerId,
@@ -260,7 +265,8 @@ export function storeCompliance(
         members: [{ ...record, number: 1n as Stamp }, record, { ...record, peer: 'Q'.repeat(21) as PeerId }],
       });
       // The store must not be affected if the caller later modifies a vector that it passed in.
-      record.vectors[0]?.[1].add(OTHER, 1, 100_000);
+      const [, passedVector] = record.vectors[0] ?? [];
+      passedVector?.add(OTHER_WRITER_ID, 1, 100_000);
       store = await fixture.reopen(store);
       const storedRows = (): object => {
         const { vector: covered, gcWatermark, droppedUpTo } = store.initial.buckets.get(BUCKET) ?? {};
@@ -275,13 +281,13 @@ export function storeCompliance(
         gcWatermark: [[WRITER_ID, [2, 3]]],
         droppedUpTo: upTo,
       });
-      const text = ({ vectors, ...rest }: MemberRecord): unknown => ({
+      const toComparable = ({ vectors, ...rest }: MemberRecord): unknown => ({
         ...rest,
-        vectors: vectors.map(([bucket, each]) => [bucket, each.toText()]),
+        vectors: vectors.map(([bucket, bucketVector]) => [bucket, bucketVector.toText()]),
       });
       const expected = { ...record, vectors: BUCKETS.map((bucket) => [bucket, vector] as const) };
-      expect(store.initial.members.map(text)).toEqual(
-        [expected, { ...expected, peer: 'Q'.repeat(21) as PeerId }].map(text),
+      expect(store.initial.members.map(toComparable)).toEqual(
+        [expected, { ...expected, peer: 'Q'.repeat(21) as PeerId }].map(toComparable),
       );
       store.commit({
         ...EMPTY_BATCH,

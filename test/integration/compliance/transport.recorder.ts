@@ -63,7 +63,7 @@ export class TransportRecorder implements TransportEvents {
   }
 
   #open(id: LinkId, event: string): RecordedLink | undefined {
-    const link = this.links.find((known) => known.id === id);
+    const link = this.links.find((candidate) => candidate.id === id);
     if (link === undefined) this.violations.push(`${event} on link ${id}, which was never opened`);
     else if (link.closed !== undefined) this.violations.push(`${event} on link ${id} after closed`);
     return link;

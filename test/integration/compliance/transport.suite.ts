@@ -31,6 +31,9 @@ const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).d
 const numbered = (n: number): Buffer => Buffer.from(`message ${n}`);
 const texts = (messages: readonly Uint8Array[]): string[] =>
   messages.map((bytes) => Buffer.from(bytes).toString());
+const getFirstLinkMessages = ({ seen }: TestPeer): Uint8Array[] => seen.links[0]?.messages ?? [];
+const waitForMessages = (peer: TestPeer, count: number): Promise<void> =>
+  peer.seen.until(() => getFirstLinkMessages(peer).length === count);
 
 /** Checks the `Transport` contract, for any implementation. */
 export function transportCompliance(name: string, createNetwork: () => TestNetwork): void {
@@ -40,7 +43,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
 
     const open = async (): Promise<TestPeer> => {
       const seen = new TransportRecorder();
-      const peer = { ...(await network.open(seen)), seen };
+      const opened = await network.open(seen);
+      const peer = { ...opened, seen };
       peers.push(peer);
       return peer;
     };
@@ -49,7 +53,9 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       const a = await open();
       const b = await open();
       a.transport.dial(b.url);
-      return { a, b, ab: (await a.seen.link()).id, ba: (await b.seen.link()).id };
+      const outgoing = await a.seen.link();
+      const incoming = await b.seen.link();
+      return { a, b, ab: outgoing.id, ba: incoming.id };
     };
 
     beforeEach(() => {
@@ -79,12 +85,12 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       a.transport.send(ab, bytes);
       a.transport.send(ab, bytes.subarray(3, 7));
       b.transport.send(ba, new Uint8Array([0]));
-      await b.seen.until(() => b.seen.links[0]?.messages.length === 2);
-      await a.seen.until(() => a.seen.links[0]?.messages.length === 1);
-      const received = b.seen.links[0]?.messages ?? [];
+      await waitForMessages(b, 2);
+      await waitForMessages(a, 1);
+      const received = getFirstLinkMessages(b);
       expect(received.every((message) => message instanceof Uint8Array)).toBe(true);
       expect(received.map((message) => [...message])).toEqual([[...bytes], [3, 4, 5, 6]]);
-      expect(a.seen.links[0]?.messages.map((message) => [...message])).toEqual([[0]]);
+      expect(getFirstLinkMessages(a).map((message) => [...message])).toEqual([[0]]);
     });
 
     test('10,000 small messages arrive in order, both ways at once', async () => {
@@ -95,42 +101,48 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
         b.transport.send(ba, numbered(i));
         expected.push(`message ${i}`);
       }
-      await b.seen.until(() => b.seen.links[0]?.messages.length === 10_000);
-      await a.seen.until(() => a.seen.links[0]?.messages.length === 10_000);
-      expect(texts(b.seen.links[0]?.messages ?? [])).toEqual(expected);
-      expect(texts(a.seen.links[0]?.messages ?? [])).toEqual(expected);
+      await waitForMessages(b, 10_000);
+      await waitForMessages(a, 10_000);
+      expect(texts(getFirstLinkMessages(b))).toEqual(expected);
+      expect(texts(getFirstLinkMessages(a))).toEqual(expected);
     });
 
     test('several messages of 1 MiB and more arrive whole and in order, between small ones', async () => {
       const { a, b, ab } = await linked();
       const sent = [randomBytes(MIB), numbered(1), randomBytes(5 * MIB), randomBytes(MIB + 1), numbered(2)];
       for (const bytes of sent) a.transport.send(ab, bytes);
-      await b.seen.until(() => b.seen.links[0]?.messages.length === sent.length);
-      expect(b.seen.links[0]?.messages.map(hash)).toEqual(sent.map(hash));
+      await waitForMessages(b, sent.length);
+      expect(getFirstLinkMessages(b).map(hash)).toEqual(sent.map(hash));
     });
 
     test('received bytes are not overwritten by later messages', async () => {
       const { a, b, ab } = await linked();
       for (let i = 0; i < 100; i++) a.transport.send(ab, numbered(i));
-      await b.seen.until(() => b.seen.links[0]?.messages.length === 100);
-      const first = texts(b.seen.links[0]?.messages ?? []);
+      await waitForMessages(b, 100);
+      const first = texts(getFirstLinkMessages(b));
       for (let i = 0; i < 1000; i++) a.transport.send(ab, Buffer.alloc(100, 0xff));
-      await b.seen.until(() => b.seen.links[0]?.messages.length === 1100);
-      expect(texts(b.seen.links[0]?.messages.slice(0, 100) ?? [])).toEqual(first);
+      await waitForMessages(b, 1100);
+      const firstAgain = getFirstLinkMessages(b).slice(0, 100);
+      expect(texts(firstAgain)).toEqual(first);
     });
 
     test.each(['dialler', 'listener'])(
       'a link that the %s has paused delivers the remaining messages when it is resumed',
       async (side) => {
         const { a, b, ab, ba } = await linked();
-        const [pauser, paused, other, link] = side === 'dialler' ? [a, ab, b, ba] : [b, ba, a, ab];
+        const isDialler = side === 'dialler';
+        const pauser = isDialler ? a : b;
+        const paused = isDialler ? ab : ba;
+        const sender = isDialler ? b : a;
+        const link = isDialler ? ba : ab;
         const sent = Array.from({ length: 40 }, () => randomBytes(MIB / 2));
         pauser.transport.pause(paused);
-        for (const bytes of sent) other.transport.send(link, bytes);
+        for (const bytes of sent) sender.transport.send(link, bytes);
         // Send a later message on a second link, which is not paused. If the pause had no effect, the
         // messages on the first link would arrive before this one.
         a.transport.dial(b.url);
-        other.transport.send((await other.seen.link(1)).id, numbered(1));
+        const unpaused = await sender.seen.link(1);
+        sender.transport.send(unpaused.id, numbered(1));
         const second = await pauser.seen.link(1);
         await pauser.seen.until(() => second.messages.length === 1);
         const first = await pauser.seen.link();
@@ -149,7 +161,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       expect((await a.seen.closedLink()).closed).toBe('enough');
       expect((await b.seen.closedLink()).closed).toBe(CLOSE_REASONS.byPeer);
       a.transport.dial(b.url);
-      a.transport.pause((await a.seen.link(1)).id);
+      const secondLink = await a.seen.link(1);
+      a.transport.pause(secondLink.id);
       a.transport.resume(999 as LinkId);
       a.transport.pause(999 as LinkId);
     });
@@ -158,14 +171,17 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       'a close by the %s first delivers the messages that were already sent',
       async (side) => {
         const { a, b, ab, ba } = await linked();
-        const [closer, link, other] = side === 'dialler' ? [a, ab, b] : [b, ba, a];
+        const isDialler = side === 'dialler';
+        const closer = isDialler ? a : b;
+        const link = isDialler ? ab : ba;
+        const receiver = isDialler ? b : a;
         const big = randomBytes(2 * MIB);
         closer.transport.send(link, big);
         for (let i = 0; i < 1000; i++) closer.transport.send(link, numbered(i));
         closer.transport.close(link, 'enough');
         closer.transport.send(link, numbered(-1));
         expect((await closer.seen.closedLink()).closed).toBe('enough');
-        const far = await other.seen.closedLink();
+        const far = await receiver.seen.closedLink();
         expect(far.closed).toBe(CLOSE_REASONS.byPeer);
         expect(far.messages).toHaveLength(1001);
         expect(hash(far.messages[0] ?? new Uint8Array())).toBe(hash(big));
@@ -179,12 +195,13 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
         for (let i = 0; i < 100; i++) b.transport.send(ba, Buffer.alloc(10_000, i));
       };
       a.transport.send(ab, numbered(1));
-      await a.seen.until(() => a.seen.links[0]?.messages.length !== 0);
+      await a.seen.until(() => getFirstLinkMessages(a).length !== 0);
       a.transport.send(ab, numbered(2));
       a.transport.close(ab, 'enough');
-      const received = a.seen.links[0]?.messages.length;
-      expect((await a.seen.closedLink()).messages).toHaveLength(received ?? -1);
-      expect(texts((await b.seen.closedLink()).messages)).toEqual(['message 1', 'message 2']);
+      const receivedCount = getFirstLinkMessages(a).length;
+      expect((await a.seen.closedLink()).messages).toHaveLength(receivedCount);
+      const linkAtB = await b.seen.closedLink();
+      expect(texts(linkAtB.messages)).toEqual(['message 1', 'message 2']);
     });
 
     test('if both sides close at once, each side reports its own close reason', async () => {
@@ -218,7 +235,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       };
       a.transport.dial(b.url);
       expect((await a.seen.closedLink()).closed).toBe('changed my mind');
-      expect(texts((await b.seen.closedLink()).messages)).toEqual(['message 1']);
+      const linkAtB = await b.seen.closedLink();
+      expect(texts(linkAtB.messages)).toEqual(['message 1']);
     });
 
     test('a message sent from the `opened` callback arrives first', async () => {
@@ -226,8 +244,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       const b = await open();
       b.seen.onOpened = (id) => b.transport.send(id, numbered(1));
       a.transport.dial(b.url);
-      await a.seen.until(() => a.seen.links[0]?.messages.length === 1);
-      expect(texts(a.seen.links[0]?.messages ?? [])).toEqual(['message 1']);
+      await waitForMessages(a, 1);
+      expect(texts(getFirstLinkMessages(a))).toEqual(['message 1']);
     });
 
     test('a dial to a closed port is refused', async () => {

@@ -39,7 +39,8 @@ test.each<[string, ConnectorTransform | undefined, string]>([
   await writeSource();
   fixture.run({ transform });
   await eventually('the copy exists', () => fixture.source.has(fixture.connector, { bucket: 'suite-b' }));
-  expect(await (await fetch(toUrl('suite-b'))).text()).toContain(expected);
+  const response = await fetch(toUrl('suite-b'));
+  expect(await response.text()).toContain(expected);
 });
 
 test('a sink of the user receives the exact text when a dead letter is retried', async () => {
@@ -57,7 +58,8 @@ test('a sink of the user receives the exact text when a dead letter is retried',
 test('a bucket of the same peer applies its limits to the text', async () => {
   await writeSource();
   fixture.run({ transform: () => ({ value: 'x'.repeat(2 ** 22) }) });
-  expect((await waitForDeadLetter())?.error.code).toBe('RECORD_REJECTED');
+  const deadLetter = await waitForDeadLetter();
+  expect(deadLetter?.error.code).toBe('RECORD_REJECTED');
 });
 
 test.each([0.1 + 0.2, 2 ** 53, 1e20, 1e21, Number.MAX_VALUE, Number.MIN_VALUE])(

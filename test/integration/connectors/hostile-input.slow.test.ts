@@ -26,9 +26,9 @@ afterEach(async () => {
   await peer.close();
 });
 
-function start(given: Partial<ConnectorDefinition> = {}, onLog?: () => void): () => Promise<void> {
+function start(overrides: Partial<ConnectorDefinition> = {}, onLog?: () => void): () => Promise<void> {
   const ending = new AbortController();
-  const definition = { from: { bucket: 'default' }, to: target.createSink(), ...given };
+  const definition = { from: { bucket: 'default' }, to: target.createSink(), ...overrides };
   const running = runConnector(peer, 'c', definition, { signal: ending.signal, onLog });
   const stop = (): Promise<void> => {
     ending.abort();
@@ -62,10 +62,11 @@ test('a copy finishes although every page of the feed has a new write', async ()
 test('an error code that a sink has invented hides neither the status nor a dead letter', async () => {
   await peer.set('a', 1);
   const error = new RumeurError('QUOTA' as ErrorCode, 'too much');
-  const write: Sink['write'] = ({ records }) =>
-    records.some(({ key }) => key === 'b')
-      ? Promise.reject(error)
-      : Promise.resolve(records.map((record) => ({ record, error })));
+  const write: Sink['write'] = ({ records }) => {
+    if (records.some(({ key }) => key === 'b')) return Promise.reject(error);
+    const rejections = records.map((record) => ({ record, error }));
+    return Promise.resolve(rejections);
+  };
   start({ to: { write } });
   await untilStatus({ deadLetters: 1 });
   expect(await listDeadLetters(peer, 'c')).toMatchObject([{ key: 'a' }]);
@@ -96,8 +97,11 @@ test('a retry drops the dead letters that the source no longer includes', async 
 test('a runner stops without waiting for a transform that never resolves', async () => {
   await peer.set('a', 1);
   let calls = 0;
-  const transform = (): Promise<never> =>
-    calls++ === 0 ? Promise.reject(new Error('no')) : new Promise(() => undefined);
+  const transform = (): Promise<never> => {
+    calls++;
+    if (calls === 1) return Promise.reject(new Error('no'));
+    return new Promise(() => undefined);
+  };
   const stop = start({ transform, transformTimeoutMs: 3_600_000 });
   await untilStatus({ state: 'streaming', deadLetters: 1 });
   await retryDeadLetters(peer, 'c');
@@ -118,7 +122,9 @@ test('a log callback that throws does not affect the delivery', async () => {
 test('errors contain no credentials from nested options, nor the start of a truncated URL', () => {
   const secrets = new SecretFilter({ type: 'module', options: { servers: [{ password: 'hunter2' }] } });
   expect(secrets.describe(new Error('hunter2 is wrong')).message).toBe('*** is wrong');
-  expect(secrets.describe(new Error(`${'x'.repeat(985)} db://u:unlisted@host`)).message).not.toContain('unl');
+  // The length limit of a message falls inside the password.
+  const longError = new Error(`${'x'.repeat(985)} db://u:unlisted@host`);
+  expect(secrets.describe(longError).message).not.toContain('unl');
 });
 
 test('a new runner delivers what it missed in leader, sharded and counter buckets', async () => {

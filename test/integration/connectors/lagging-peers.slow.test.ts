@@ -21,12 +21,16 @@ function start(fixture: Fixture, db: Database, bucket: string, to: Sink): { clos
 }
 
 const waitForRows = (target: MemoryTarget, ...ids: string[]): Promise<boolean> =>
-  eventually(`the target has [${ids.join()}]`, () => [...target.rows.keys()].sort().join() === ids.join());
+  eventually(`the target has [${ids.join()}]`, () => {
+    const stored = [...target.rows.keys()].sort();
+    return stored.join() === ids.join();
+  });
 
 test(
   'a runner sweeps the buckets that were deleted or replaced while no runner was up',
   withFixture(async (fixture) => {
-    const { db } = await fixture.connect(await fixture.open());
+    const peer = await fixture.open();
+    const { db } = await fixture.connect(peer);
     const target = new MemoryTarget();
     for (const bucket of ['t-1', 't-2']) {
       await db.createBucket(bucket);
@@ -71,11 +75,13 @@ test.each([{}, { shards: 2, replicas: 2 }])(
       });
       const scope = { bucket: 't', prefix: 'p/' };
       await ahead.createBucket('t', layout);
-      await eventually('both peers serve', async () =>
-        (await behind.showBucket('t')).placement.every(
-          ({ holders }) => holders.filter(({ state }) => state === 'serving').length === 2,
-        ),
-      );
+      await eventually('both peers serve', async () => {
+        const { placement } = await behind.showBucket('t');
+        return placement.every(({ holders }) => {
+          const serving = holders.filter(({ state }) => state === 'serving');
+          return serving.length === 2;
+        });
+      });
       proxy.partition();
       await ahead.bucket('t').set('p/k', 1);
       const { cursor } = await ahead.retainChanges('c', scope);

@@ -18,15 +18,15 @@ export class MemoryTarget {
 
   createSink(): Sink {
     const toId = ({ bucket, key }: RecordKey): string => `${bucket}/${key}`;
-    const listKeys = (): Promise<RecordKey[]> =>
-      Promise.resolve(
-        [...this.rows.keys()].map((id) => ({ bucket: id.replace(/\/.*/, ''), key: id.replace(/.*?\//, '') })),
-      );
+    const parseId = (id: string): RecordKey => {
+      const slash = id.indexOf('/');
+      return { bucket: id.slice(0, slash), key: id.slice(slash + 1) };
+    };
+    const listKeys = (): Promise<RecordKey[]> => Promise.resolve(Array.from(this.rows.keys(), parseId));
     return {
       storesCheckpoint: true,
       open: ({ fence, isTakeover }) => {
-        const { scope, token } = this.fence;
-        if (fence && scope !== '' && (fence.scope === scope ? fence.token < token : !isTakeover)) {
+        if (fence && this.#refuses(fence, isTakeover)) {
           throw new RumeurError('CONNECTOR_FENCED', 'another runner uses the target');
         }
         this.fence = fence ?? this.fence;
@@ -47,12 +47,22 @@ export class MemoryTarget {
       async *scan() {
         yield await listKeys();
       },
-      compare: (records) =>
-        Promise.resolve(
-          records
-            .filter((record) => JSON.stringify(this.rows.get(toId(record))) !== JSON.stringify(record.value))
-            .map((record) => ({ record, isMissing: !this.rows.has(toId(record)) })),
-        ),
+      compare: (records) => {
+        const different = records.filter((record) => {
+          const stored = this.rows.get(toId(record));
+          return JSON.stringify(stored) !== JSON.stringify(record.value);
+        });
+        const differences = different.map((record) => ({ record, isMissing: !this.rows.has(toId(record)) }));
+        return Promise.resolve(differences);
+      },
     };
+  }
+
+  #refuses(fence: MemoryTarget['fence'], isTakeover: boolean): boolean {
+    // No runner has used the target yet.
+    if (this.fence.scope === '') return false;
+    // Tokens of different scopes cannot be compared.
+    if (fence.scope !== this.fence.scope) return !isTakeover;
+    return fence.token < this.fence.token;
   }
 }

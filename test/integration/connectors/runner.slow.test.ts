@@ -126,10 +126,17 @@ test('reads only one batch ahead of a blocked target, and retries after the time
     await peer.setMany(Array.from({ length: 1000 }, (_, j) => [`${i}/${j}`, j] as const));
   }
   let transformed = 0;
-  let ahead: number | undefined;
-  target.beforeWrite = (records) =>
-    records.length > 0 && ahead === undefined ? new Promise(() => undefined) : undefined;
-  const sink = { ...target.createSink(), close: () => Promise.resolve(void (ahead ??= transformed)) };
+  let transformedAtTimeout: number | undefined;
+  // The target blocks until the runner times out and closes the sink.
+  target.beforeWrite = (records) => {
+    const isBlocked = records.length > 0 && transformedAtTimeout === undefined;
+    return isBlocked ? new Promise(() => undefined) : undefined;
+  };
+  const close = (): Promise<void> => {
+    transformedAtTimeout ??= transformed;
+    return Promise.resolve();
+  };
+  const sink = { ...target.createSink(), close };
   start({
     to: sink,
     timeoutMs: 500,
@@ -140,7 +147,7 @@ test('reads only one batch ahead of a blocked target, and retries after the time
     },
   });
   await eventually('all keys arrive', () => target.rows.size === 10_000);
-  expect(ahead).toBeLessThanOrEqual(3000);
+  expect(transformedAtTimeout).toBeLessThanOrEqual(3000);
   expect(logs.join()).toContain('TARGET_FAILED: the target did not respond within 500 ms');
 });
 
@@ -161,16 +168,15 @@ test('stores rejected records and failed transforms as dead letters, until a ret
       if (!isBroken) return record;
       if (record.key === 'throws') throw new Error('no');
       if (record.key === 'hangs') return new Promise(() => undefined);
-      return {
-        ...record,
-        ...(record.key === 'renames' && { key: 'x' }),
-        ...(record.key === 'bigint' && { value: 1n }),
-      };
+      if (record.key === 'renames') return { ...record, key: 'x' };
+      if (record.key === 'bigint') return { ...record, value: 1n };
+      return { ...record };
     },
   });
   await untilStatus({ state: 'streaming', deadLetters: 5 });
   expect(target.content).toEqual({ 'default/fine': 6 });
-  const codes = (await listDeadLetters(peer, 'c')).map(({ error }) => error.code).sort();
+  const deadLetters = await listDeadLetters(peer, 'c');
+  const codes = deadLetters.map(({ error }) => error.code).sort();
   expect(codes).toEqual(['RECORD_REJECTED', ...Array<string>(4).fill('TRANSFORM_FAILED')]);
   isBroken = false;
   await retryDeadLetters(peer, 'c');
@@ -230,13 +236,11 @@ test('waits at a peer that lacks a value which a repair has delivered', async ()
   const stop = start();
   await untilStatus({ state: 'streaming' });
   await stop();
-  await using other = await Peer.open(CONFIG);
-  const session = other.session();
+  await using otherPeer = await Peer.open(CONFIG);
+  const session = otherPeer.session();
   await session.set('unseen', 1);
-  target.checkpoint = JSON.stringify({
-    ...(JSON.parse(target.checkpoint ?? '') as object),
-    session: session.sessionToken(),
-  });
+  const checkpoint = JSON.parse(target.checkpoint ?? '') as object;
+  target.checkpoint = JSON.stringify({ ...checkpoint, session: session.sessionToken() });
   await peer.set('a', 1);
   start();
   await untilStatus({ state: 'waiting', lastError: { code: 'SESSION_BEHIND' } });
@@ -268,7 +272,9 @@ test('verify lists the differences, and the runner repairs them', async () => {
   ]);
   start();
   await untilStatus({ state: 'streaming' });
-  target.rows.set('default/b', 0).set('default/z', 0).delete('default/a');
+  target.rows.set('default/b', 0);
+  target.rows.set('default/z', 0);
+  target.rows.delete('default/a');
   const definition = { from, to: target.createSink() };
   expect(await verifyConnector(peer, 'c', definition, { repair: true })).toEqual({
     checked: 3,
@@ -292,9 +298,16 @@ test('an at-least-once sink gets the same id on a retry, and new ids between the
   await peer.set('a', 1);
   const events: (SinkRecord | CopyMarker)[] = [];
   const to = {
-    mark: (marker: CopyMarker) => Promise.resolve(void events.push(marker)),
-    write: ({ records }: { records: readonly SinkRecord[] }) =>
-      events.push(...records) === 2 ? Promise.reject(new Error('down')) : Promise.resolve(undefined),
+    mark(marker: CopyMarker) {
+      events.push(marker);
+      return Promise.resolve();
+    },
+    write({ records }: { records: readonly SinkRecord[] }) {
+      events.push(...records);
+      // The first record, which follows the first marker, fails.
+      if (events.length === 2) return Promise.reject(new Error('down'));
+      return Promise.resolve(undefined);
+    },
   };
   start({ to });
   await untilStatus({ state: 'streaming' });
@@ -303,7 +316,8 @@ test('an at-least-once sink gets the same id on a retry, and new ids between the
   const names = events.map((event) => ('type' in event ? event.type : event.key));
   expect(names).toEqual(['copyStarted', 'a', 'a', 'copyFinished', 'copyStarted', 'a', 'copyFinished']);
   expect(events[1]?.id).toBe(events[2]?.id);
-  expect(new Set(events.map(({ id }) => id)).size).toBe(6);
+  const distinctIds = new Set(events.map(({ id }) => id));
+  expect(distinctIds.size).toBe(6);
 });
 
 test('removes credentials from the status and the log', async () => {
@@ -342,10 +356,9 @@ test('finishes a copy while writes continue', async () => {
 });
 
 test('a retry completes while many buckets start their copies', async () => {
-  await using many = await Peer.open({
-    ...CONFIG,
-    buckets: Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`b${i}`, { policy: 'lww' }])),
-  });
+  const buckets: Record<string, { policy: 'lww' }> = {};
+  for (let i = 0; i < 40; i++) buckets[`b${i}`] = { policy: 'lww' };
+  await using many = await Peer.open({ ...CONFIG, buckets });
   await many.set('k', 1, { bucket: 'b39' });
   await many.createBucket('connectors', { policy: 'leader' });
   await many.set('request/c/retry', true, { bucket: 'connectors' });
@@ -379,14 +392,14 @@ test('resumes from a checkpoint whose session token is damaged', async () => {
 });
 
 test('moves to the oldest state bucket if two were created, and keeps its target', async () => {
-  await using other = await Peer.open(CONFIG);
-  const { createdAt } = await other.createBucket('connectors', { policy: 'leader', voters: 1 });
+  await using otherPeer = await Peer.open(CONFIG);
+  const { createdAt } = await otherPeer.createBucket('connectors', { policy: 'leader', voters: 1 });
   await eventually('the clock advances', () => Date.now() > (createdAt ?? 0) + 10);
   start();
   await untilStatus({ state: 'streaming' });
   const { scope } = target.fence;
   target.rows.set('default/deleted-meanwhile', 1);
-  await peer.addPeer(other.url);
+  await peer.addPeer(otherPeer.url);
   await eventually('the runner takes over', () => target.fence.scope !== scope, { withinMs: 40_000 });
   await peer.set('a', 1);
   await untilTarget({ 'default/a': 1 });

@@ -42,7 +42,8 @@ describe('course walk-through', () => {
     const hermit = await cluster.start('hermit', { port: 0, peers: [p1], gossip: { discovery: false } });
     await hermit.set('by', 'the hermit');
     await eventually('peer 3 has the value', async () => (await three.get('by')) === 'the hermit');
-    expect((await hermit.getPeers()).filter(({ direction }) => direction === 'out')).toHaveLength(1);
+    const peersOfHermit = await hermit.getPeers();
+    expect(peersOfHermit.filter(({ direction }) => direction === 'out')).toHaveLength(1);
   });
 
   test('addPeer takes effect at once and survives a restart; removePeer blocks a peer until addPeer', async () => {
@@ -67,7 +68,8 @@ describe('course walk-through', () => {
     // Peer two keeps dialling peer one, but its writes must not arrive.
     await eventually('peer two is rejected', () => two.log.includes('PEER_REFUSED'));
     await two.set('kept out', 3);
-    expect((await one.getPeers()).filter(({ state }) => state === 'connected')).toEqual([]);
+    const peersOfOne = await one.getPeers();
+    expect(peersOfOne.filter(({ state }) => state === 'connected')).toEqual([]);
     expect(await one.get('kept out')).toBeNull();
 
     expect((await one.cli('addPeer', `127.0.0.1:${p2}`)).stdout).toBe('OK\n');

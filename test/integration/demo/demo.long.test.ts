@@ -38,7 +38,8 @@ class Demo {
 
   /** The process ids of the peers started so far. */
   get pids(): number[] {
-    return [...this.stdout.matchAll(/is running at \S+, pid (\d+)/g)].map(([, pid]) => Number(pid));
+    const matches = [...this.stdout.matchAll(/is running at \S+, pid (\d+)/g)];
+    return matches.map(([, pid]) => Number(pid));
   }
 
   async end(): Promise<void> {
@@ -72,10 +73,13 @@ describe('npm run demo', () => {
     expect(demo.stderr).toEqual(expect.not.stringContaining('demo:'));
     expect(demo.stdout).toMatch(/kill -9 peer3 after [\d,]+ cities/);
     expect(demo.stdout).toMatch(/peer4 joins at/);
-    const rows = [...demo.stdout.matchAll(/^(peer\d) +([\d,]+) +([0-9a-f]{32}) /gm)];
-    expect(rows.map(([, name]) => name)).toEqual(['peer1', 'peer2', 'peer3', 'peer4']);
-    expect(rows.map(([, , keys]) => keys)).toEqual(Array.from({ length: 4 }, () => '19,980'));
-    expect(new Set(rows.map(([, , , hash]) => hash)).size).toBe(1);
+    // A row of the final table has the name of a peer, its number of keys and its hash.
+    const matches = demo.stdout.matchAll(/^(peer\d) +([\d,]+) +([0-9a-f]{32}) /gm);
+    const rows = Array.from(matches, ([, name, keys, hash]) => ({ name, keys, hash }));
+    expect(rows.map(({ name }) => name)).toEqual(['peer1', 'peer2', 'peer3', 'peer4']);
+    for (const { keys } of rows) expect(keys).toBe('19,980');
+    const hashes = new Set(rows.map(({ hash }) => hash));
+    expect(hashes.size).toBe(1);
     expect(demo.stdout).toContain('CC BY 4.0');
     expect(demo.stdout).not.toContain('\u001b');
     expect(await readdir(tmp)).toEqual([]);

@@ -24,7 +24,10 @@ test('the leader demo reports the leader, stops and restarts a node, and exits o
   try {
     await waitForOutput(/node1 \| this peer is the leader[^]*curl/);
     await eventually('all three nodes run', () => output.match(/running on port/g)?.length === 3);
-    ports = [1, 2, 3].map((n) => new RegExp(`node${n} \\| running on port (\\d+)`).exec(output)?.[1]);
+    ports = [1, 2, 3].map((n) => {
+      const announcement = new RegExp(`node${n} \\| running on port (\\d+)`);
+      return announcement.exec(output)?.[1];
+    });
     const put = { method: 'PUT', headers: { 'content-type': 'application/json' }, body: '"Ada"' };
     expect((await seat(ports[0], put)).status).toBe(200);
     expect((await seat(ports[1], put)).status).toBe(503);
@@ -33,10 +36,12 @@ test('the leader demo reports the leader, stops and restarts a node, and exits o
     demo.stdin.write('start 1\n');
     await waitForOutput(/node1 \| node[23] is the leader/);
     await eventually('node1 has the value', async () => (await seat(ports[0])).ok);
-    expect(await (await seat(ports[0])).json()).toMatchObject({ value: 'Ada', nodeRole: 'follower' });
+    const response = await seat(ports[0]);
+    expect(await response.json()).toMatchObject({ value: 'Ada', nodeRole: 'follower' });
   } finally {
     demo.kill('SIGINT');
   }
-  expect(await ended).toEqual([0, null]);
+  await ended;
+  expect(demo.exitCode).toBe(0);
   for (const port of ports) await expect(seat(port)).rejects.toThrow();
 }, 60_000);

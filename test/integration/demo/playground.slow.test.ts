@@ -22,11 +22,14 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
   let demo: Demo;
   let first: Socket;
   const getUrl = (peer: number): string => demo.urls[peer - 1] ?? '';
-  const at = (peer: number, line: string) => cli(['--url', getUrl(peer), ...line.split(' ')]);
+  const runAt = (peer: number, line: string) => cli(['--url', getUrl(peer), ...line.split(' ')]);
   const clusterStatus = async (): Promise<ClusterStatus> =>
     (await call(first, 'clusterStatus')).value as ClusterStatus;
-  const linkCounts = async (): Promise<string> =>
-    (await clusterStatus()).peers.map(({ status }) => status?.links.length ?? '-').join('');
+  /** Returns one character for each peer: its number of links, or `-` if it does not respond. */
+  const linkCounts = async (): Promise<string> => {
+    const { peers } = await clusterStatus();
+    return peers.map(({ status }) => status?.links.length ?? '-').join('');
+  };
   const untilLinks = (counts: string) => eventually(counts, async () => (await linkCounts()) === counts);
 
   beforeAll(async () => {
@@ -39,13 +42,14 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
   });
 
   test('elects a leader, and peers link only to their assigned neighbours, even to reach the leader', async () => {
-    expect((await at(2, 'set 12 Ada --bucket seats')).stdout).toBe('OK\n');
+    expect((await runAt(2, 'set 12 Ada --bucket seats')).stdout).toBe('OK\n');
     await untilLinks('333333');
     await Promise.all(
-      [4, 5, 6].map((peer) => at(peer, 'get 12 --bucket seats --consistency linearizable --timeout 300')),
+      [4, 5, 6].map((peer) => runAt(peer, 'get 12 --bucket seats --consistency linearizable --timeout 300')),
     );
     for (const peer of [4, 5, 6]) {
-      const others = JSON.parse((await at(peer, 'getPeers --json')).stdout) as PeerInfo[];
+      const listed = await runAt(peer, 'getPeers --json');
+      const others = JSON.parse(listed.stdout) as PeerInfo[];
       expect(others.map(({ state }) => state)).toEqual(['connected', 'connected', 'connected']);
     }
   });
@@ -64,23 +68,23 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     await eventually('the peer stops responding', async () => (await linkCounts())[4] === '-');
     process.kill(pid, 'SIGKILL');
     await untilLinks('3232-2');
-    expect((await at(1, 'fault heal')).stdout).toBe('killed: peer5\n');
+    expect((await runAt(1, 'fault heal')).stdout).toBe('killed: peer5\n');
   });
 
   test('keeps a partition across a restart, shows both sides, and heals', async () => {
-    await at(1, 'fault cut peer5');
-    expect((await at(1, 'fault start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
-    await at(1, 'fault cut peer4 peer3');
-    await at(5, 'set city Lyon');
+    await runAt(1, 'fault cut peer5');
+    expect((await runAt(1, 'fault start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
+    await runAt(1, 'fault cut peer4 peer3');
+    await runAt(5, 'set city Lyon');
     await untilLinks('322102');
-    expect((await at(1, 'get city')).code).toBe(1);
-    await at(5, 'fault heal');
+    expect((await runAt(1, 'get city')).code).toBe(1);
+    await runAt(5, 'fault heal');
     await untilLinks('333333');
-    await eventually('the write has arrived', async () => (await at(1, 'get city')).stdout === 'Lyon\n');
+    await eventually('the write has arrived', async () => (await runAt(1, 'get city')).stdout === 'Lyon\n');
   });
 
   test('delays messages in both directions', async () => {
-    await at(1, 'fault slow peer1 --by 150ms');
+    await runAt(1, 'fault slow peer1 --by 150ms');
     const before = performance.now();
     expect(await call(first, 'set', 'far', 1, { acks: 2 })).toMatchObject({ ok: true });
     expect(performance.now() - before).toBeGreaterThanOrEqual(300);
@@ -94,7 +98,7 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     ['slow --by 3s', 2, 'up to 2000ms'],
     ['burn', 2, 'must be one of cut, slow'],
   ])('rejects fault %s', async (fault, code, text) => {
-    expect(await at(1, `fault ${fault}`)).toMatchObject({ code, stderr: expect.stringContaining(text) });
+    expect(await runAt(1, `fault ${fault}`)).toMatchObject({ code, stderr: expect.stringContaining(text) });
   });
 
   test('rejects a misspelled option instead of cutting all links', async () => {
@@ -119,15 +123,17 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
   });
 
   test('responds before killing the peer that received the request, and refuses to kill the last peer', async () => {
-    expect((await at(6, 'fault kill peer6')).stdout).toContain('killed: peer6');
+    expect((await runAt(6, 'fault kill peer6')).stdout).toContain('killed: peer6');
     const response = await fetch(`${getUrl(5)}/fault`, {
       method: 'POST',
       body: '{"do":"stop","peer":"peer5"}',
     });
     expect(await response.text()).toContain('"stopped"');
     const faults = [4, 3, 2, 1].map((peer) => call(first, 'fault', { do: 'kill', peer: `peer${peer}` }));
-    expect((await Promise.all(faults)).map(({ ok }) => ok)).toEqual([true, true, true, false]);
-    expect(await Promise.all(demo.urls.map(isGone))).toEqual([false, true, true, true, true, true]);
+    const replies = await Promise.all(faults);
+    expect(replies.map(({ ok }) => ok)).toEqual([true, true, true, false]);
+    const gone = await Promise.all(demo.urls.map(isGone));
+    expect(gone).toEqual([false, true, true, true, true, true]);
   });
 
   test('exits when its last peer dies, and removes its data', async () => {

@@ -14,8 +14,9 @@ const TWO = 'http://10.0.0.2:1';
 describe('DNS entries in the config', () => {
   test('are distinguished from a host called dns, also in PEERS', () => {
     const variables = { PORT: '1', PEERS: 'dns:Db.default.svc:3001, dns+srv:_rumeur._tcp.db, dns:3001' };
-    const config = parseConfig({}, 'the config', undefined, new EnvironmentOverrides(variables, true));
-    expect(config.peers.map((one) => parseDnsEntry(one) ?? one)).toEqual([
+    const overrides = new EnvironmentOverrides(variables, true);
+    const config = parseConfig({}, 'the config', undefined, overrides);
+    expect(config.peers.map((address) => parseDnsEntry(address) ?? address)).toEqual([
       { entry: 'dns:db.default.svc:3001', host: 'db.default.svc', port: 3001 },
       { entry: 'dns+srv:_rumeur._tcp.db', host: '_rumeur._tcp.db', port: undefined },
       'http://dns:3001',
@@ -57,7 +58,8 @@ describe('the addresses from DNS', () => {
   function linkAtOne(): { subject: TestReplica; link: ReturnType<TestReplica['connect']> } {
     const subject = new TestReplica({ usesDns: true });
     subject.handle({ kind: 'resolved', urls: [ONE] });
-    return { subject, link: subject.connect('A', { direction: 'out', url: ONE, hello: { url: null } }) };
+    const link = subject.connect('A', { direction: 'out', url: ONE, hello: { url: null } });
+    return { subject, link };
   }
 
   test('are forgotten when they leave DNS, but not while a link uses them', () => {
@@ -105,16 +107,17 @@ describe('the addresses from DNS', () => {
   });
 
   test('survive a restart only if the config still has a DNS entry', () => {
-    const stored = new TestReplica({ usesDns: true }).handle({ kind: 'resolved', urls: [ONE] }).persist
-      ?.addresses;
-    const reopen = (usesDns: boolean): AddressBook =>
+    const subject = new TestReplica({ usesDns: true });
+    const { persist } = subject.handle({ kind: 'resolved', urls: [ONE] });
+    const stored = persist?.addresses ?? [];
+    const reopen = ({ usesDns }: { usesDns: boolean }): AddressBook =>
       new AddressBook(
         [],
-        stored ?? [],
+        stored,
         { ownUrl: null, capacity: 8, backoffMs: [1, 1], usesDns },
         new Random([1, 2, 3, 4]),
       );
-    expect(reopen(true).size).toBe(1);
-    expect(reopen(false).size).toBe(0);
+    expect(reopen({ usesDns: true }).size).toBe(1);
+    expect(reopen({ usesDns: false }).size).toBe(0);
   });
 });

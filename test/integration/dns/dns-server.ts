@@ -24,8 +24,15 @@ export class DnsServer {
   async serve(records: readonly string[]): Promise<void> {
     await this.stop();
     const options = [
-      ...['no-daemon', 'conf-file=/dev/null', 'no-resolv', 'no-hosts', 'local=/#/', 'bind-interfaces'],
-      ...['listen-address=127.0.0.1', `port=${this.#port}`, ...records],
+      'no-daemon',
+      'conf-file=/dev/null',
+      'no-resolv',
+      'no-hosts',
+      'local=/#/',
+      'bind-interfaces',
+      'listen-address=127.0.0.1',
+      `port=${this.#port}`,
+      ...records,
     ].map((option) => `--${option}`);
     this.#child = spawn(requireProgram('dnsmasq'), options, { stdio: 'ignore' });
     await once(this.#child, 'spawn');
@@ -34,6 +41,8 @@ export class DnsServer {
   async stop(): Promise<void> {
     const child = this.#child;
     this.#child = undefined;
-    if (child?.kill('SIGKILL')) await once(child, 'exit');
+    if (child === undefined) return;
+    const wasRunning = child.kill('SIGKILL');
+    if (wasRunning) await once(child, 'exit');
   }
 }

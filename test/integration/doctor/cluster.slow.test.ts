@@ -12,12 +12,15 @@ import { findFreePorts } from '../../tools/ports.js';
 import { configurePair, getFinding, runDoctor, startAll, waitForCodes } from './helpers.js';
 
 let cluster: Cluster;
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(() => cluster.stop());
 
 test('the guide lists every code', () => {
   const { text } = readPage('docs/guides/troubleshooting.md');
-  expect(Object.keys(CODES).filter((code) => !text.includes(`\`${code}\``))).toEqual([]);
+  const undocumented = Object.keys(CODES).filter((code) => !text.includes(`\`${code}\``));
+  expect(undocumented).toEqual([]);
 });
 
 test('passes a healthy cluster with a temporary peer, then reports dead voters', async () => {
@@ -31,15 +34,15 @@ test('passes a healthy cluster with a temporary peer, then reports dead voters',
   await startAll(peers);
   await eventually('every check but backups passes', async () => {
     const { passed, exitCode, healthy } = await waitForCodes(first);
-    expect({ passed, exitCode, healthy }).toEqual({
-      passed: CHECKS.filter((name) => name !== 'backups'),
-      exitCode: 0,
-      healthy: true,
-    });
+    expect(passed).toEqual(CHECKS.filter((name) => name !== 'backups'));
+    expect(exitCode).toBe(0);
+    expect(healthy).toBe(true);
     return true;
   });
-  expect(readdirSync(first.dataDir).filter((name) => name.startsWith('flush'))).toEqual([]);
-  expect((await waitForCodes(['--url', first.url])).passed).not.toContain('config');
+  const leftovers = readdirSync(first.dataDir).filter((name) => name.startsWith('flush'));
+  expect(leftovers).toEqual([]);
+  const remoteReport = await waitForCodes(['--url', first.url]);
+  expect(remoteReport.passed).not.toContain('config');
 
   await third.kill();
   const report = await waitForCodes(first, 'PEER_UNREACHABLE', 'VOTER_MISSING');
@@ -96,7 +99,7 @@ test('a checkup dials no address outside the address book, and is rate-limited',
   let connections = 0;
   const bait = createServer((socket) => {
     connections++;
-    return socket.destroy();
+    socket.destroy();
   }).listen(0, '127.0.0.1');
   await once(bait, 'listening');
   try {
@@ -126,7 +129,8 @@ test('checks a stopped peer without creating its data directory', async () => {
   expect(getFinding(report, 'PEER_NOT_RUNNING')?.fix).toContain(`${one.config} start`);
   expect(report.passed.filter((name) => name !== 'disk')).toEqual(['config', 'dns']);
   expect(existsSync(one.dataDir)).toBe(false);
-  expect((await runDoctor([one.config], { RUMEUR_POTR: '1' })).codes).toContain('VARIABLE_UNKNOWN');
+  const withTypo = await runDoctor([one.config], { RUMEUR_POTR: '1' });
+  expect(withTypo.codes).toContain('VARIABLE_UNKNOWN');
 });
 
 test('reports an invalid config, a missing file, an open port and a URL without a peer', async () => {
@@ -137,7 +141,8 @@ test('reports an invalid config, a missing file, an open port and a URL without 
   await waitForCodes(noSecret, 'CONFIG_INVALID', 'PEER_NOT_RUNNING');
   const open = cluster.configure('open', { port, host: '0.0.0.0', security: { mode: 'off' } });
   await waitForCodes(open, 'SECURITY_OFF', 'PEER_NOT_RUNNING');
-  expect((await waitForCodes(['--url', String(port)], 'STATUS_UNAVAILABLE')).passed).toEqual([]);
+  const withoutPeer = await waitForCodes(['--url', String(port)], 'STATUS_UNAVAILABLE');
+  expect(withoutPeer.passed).toEqual([]);
 });
 
 test('reports a port that another program holds', async () => {
@@ -145,7 +150,8 @@ test('reports a port that another program holds', async () => {
   await once(server, 'listening');
   try {
     const peer = cluster.configure('one', { port: (server.address() as AddressInfo).port });
-    expect((await waitForCodes(peer, 'PORT_UNAVAILABLE')).passed).not.toContain('disk');
+    const report = await waitForCodes(peer, 'PORT_UNAVAILABLE');
+    expect(report.passed).not.toContain('disk');
   } finally {
     server.close();
   }

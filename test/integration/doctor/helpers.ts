@@ -24,13 +24,15 @@ export async function runDoctor(
   if (stdout === '') throw new Error(stderr);
   const report = JSON.parse(stdout) as DoctorReport;
   const problems = report.findings.filter(({ severity }) => severity !== 'skipped');
-  return { ...report, exitCode: code, codes: [...new Set(problems.map((one) => one.code))].sort() };
+  const codes = new Set(problems.map((problem) => problem.code));
+  return { ...report, exitCode: code, codes: [...codes].sort() };
 }
 
 /** Waits until `doctor` reports exactly these codes. */
 export function waitForCodes(peer: TestPeer | readonly string[], ...codes: string[]): Promise<DoctorReport> {
   const probe = async (): Promise<DoctorReport> => {
-    const report = await runDoctor('config' in peer ? [peer.config] : peer);
+    const target = 'config' in peer ? [peer.config] : peer;
+    const report = await runDoctor(target);
     const found = report.codes.filter((code) => codes.includes(code) || !DEPENDS_ON_LOAD.includes(code));
     if (found.join() !== codes.toSorted().join()) throw new Error(JSON.stringify(report.findings));
     return report;

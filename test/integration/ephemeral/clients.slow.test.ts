@@ -78,15 +78,21 @@ test(
       await fixture.open({ peers: [observer.url] }),
       await fixture.open({ peers: [observer.url] }),
     ];
-    const db = fixture.track(await connect({ endpoints: hosts.map(({ url }) => url), discover: false }));
+    const endpointUrls = hosts.map(({ url }) => url);
+    const db = fixture.track(await connect({ endpoints: endpointUrls, discover: false }));
     const findHost = async () => {
-      const { ephemeral } = (await observer.explain('k')).writes[0] ?? {};
-      return hosts.find(({ id }) => ephemeral?.state === 'live' && id === ephemeral.host.id);
+      const { writes } = await observer.explain('k');
+      const ephemeral = writes[0]?.ephemeral;
+      if (ephemeral?.state !== 'live') return undefined;
+      return hosts.find(({ id }) => id === ephemeral.host.id);
     };
     await db.set('k', 1, EPHEMERAL);
     const first = await eventually('the key has a host', findHost);
     await first?.close();
-    await eventually('the key has moved', async () => ![first, undefined].includes(await findHost()));
+    await eventually('the key has moved', async () => {
+      const host = await findHost();
+      return host !== undefined && host !== first;
+    });
     await db.close();
     await waitForValue(observer, 'k', undefined);
   }),
@@ -100,8 +106,10 @@ test(
     const old = fixture.track(await connectSocket(first.url));
     const next = fixture.track(await connectSocket(second.url));
     const written = (await callForValue(old, 'set', 'k', 1, EPHEMERAL)) as Record<string, string>;
-    const restore = { ...EPHEMERAL, restores: written['restoreToken'] };
-    await eventually('the second peer accepts the restore', () => callForValue(next, 'set', 'k', 1, restore));
+    const recreateOptions = { ...EPHEMERAL, restores: written['restoreToken'] };
+    await eventually('the second peer accepts the restore', () =>
+      callForValue(next, 'set', 'k', 1, recreateOptions),
+    );
     old.close();
     await eventually(
       'the first peer hosts no key',
@@ -148,7 +156,8 @@ test(
     await expect(db.set('other', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'FORBIDDEN' });
     await db.set('online/a', 1, EPHEMERAL);
     await peer.close();
-    await waitForValue(await peers.open('a', { port: peer.port }), 'online/a', 1);
+    const restarted = await peers.open('a', { port: peer.port });
+    await waitForValue(restarted, 'online/a', 1);
   }),
 );
 
@@ -171,7 +180,8 @@ test(
 test(
   'an idempotency key is rejected, because a retry over a new connection would succeed without a key',
   withFixture(async (fixture) => {
-    const { db } = await fixture.connect(await fixture.open());
+    const peer = await fixture.open();
+    const { db } = await fixture.connect(peer);
     await expect(db.set('k', 1, { ...EPHEMERAL, idempotencyKey: 'once' })).rejects.toMatchObject({
       code: 'ARGUMENT_INVALID',
     });

@@ -22,29 +22,30 @@ export class Fixture {
   /** Peers do not discover each other, so a proxy between two of them carries their only link. */
   async open(config: Partial<ConfigInput> = {}): Promise<Peer> {
     const gossip = { discovery: false, dialBackoffMs: [20, 200] as [number, number], ...config.gossip };
-    const storage = config.dataDir === undefined && ({ storage: 'memory' } as const);
-    return this.track(
-      await Peer.open({
-        cluster: TEST_CLUSTER,
-        port: 0,
-        log: { level: 'silent' },
-        ...storage,
-        ...config,
-        gossip,
-      }),
-    );
+    const storage = config.dataDir === undefined ? ({ storage: 'memory' } as const) : {};
+    const peer = await Peer.open({
+      cluster: TEST_CLUSTER,
+      port: 0,
+      log: { level: 'silent' },
+      ...storage,
+      ...config,
+      gossip,
+    });
+    return this.track(peer);
   }
 
   async openBehindProxy(to: Peer, config?: Partial<ConfigInput>): Promise<{ peer: Peer; proxy: Proxy }> {
     const proxy = this.track(await Proxy.to(to.port));
-    return { proxy, peer: await this.open({ ...config, peers: [`127.0.0.1:${proxy.port}`] }) };
+    const peer = await this.open({ ...config, peers: [`127.0.0.1:${proxy.port}`] });
+    return { proxy, peer };
   }
 
   async connect(to: Peer): Promise<{ db: Database; proxy: Proxy; warnings: RumeurError[] }> {
     const proxy = this.track(await Proxy.to(to.port));
     const warnings: RumeurError[] = [];
     const onWarning = (error: RumeurError): void => void warnings.push(error);
-    return { proxy, warnings, db: this.track(await connect(`127.0.0.1:${proxy.port}`, { onWarning })) };
+    const db = await connect(`127.0.0.1:${proxy.port}`, { onWarning });
+    return { proxy, warnings, db: this.track(db) };
   }
 
   async close(): Promise<void> {
@@ -68,26 +69,31 @@ export class Mirror {
   cursor = '';
 
   follow(changes: AsyncIterable<object>): this {
-    void (async () => {
-      for await (const change of changes) {
-        const { key, value, cursor } = change as { key?: string; value?: unknown; cursor?: string };
-        if (key !== undefined && value === undefined) this.values.delete(key);
-        else if (key !== undefined) this.values.set(key, value);
-        this.cursor = cursor ?? this.cursor;
-      }
-    })();
+    void this.#applyAll(changes);
     return this;
   }
 
+  async #applyAll(changes: AsyncIterable<object>): Promise<void> {
+    for await (const change of changes) {
+      const { key, value, cursor } = change as { key?: string; value?: unknown; cursor?: string };
+      this.cursor = cursor ?? this.cursor;
+      if (key === undefined) continue;
+      if (value === undefined) this.values.delete(key);
+      else this.values.set(key, value);
+    }
+  }
+
   waitForKeys(...keys: string[]): Promise<boolean> {
-    return eventually(
-      `the stream has [${keys.join()}]`,
-      () => [...this.values.keys()].sort().join() === keys.join(),
-    );
+    return eventually(`the stream has [${keys.join()}]`, () => {
+      const current = [...this.values.keys()].sort();
+      return current.join() === keys.join();
+    });
   }
 }
 
 export async function readTableSize({ url }: { url: string }, table: string): Promise<number> {
-  const metrics = await (await fetch(`${url}/metrics`)).text();
-  return Number(new RegExp(`^rumeur_table_size\\{table="${table}"\\} (\\d+)$`, 'm').exec(metrics)?.[1]);
+  const response = await fetch(`${url}/metrics`);
+  const metrics = await response.text();
+  const metricLine = new RegExp(`^rumeur_table_size\\{table="${table}"\\} (\\d+)$`, 'm');
+  return Number(metricLine.exec(metrics)?.[1]);
 }

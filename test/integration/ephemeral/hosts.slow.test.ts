@@ -8,68 +8,72 @@ import { cli, Cluster } from '../../tools/peer-process.js';
 import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.js';
 
 const waitForState = (db: Database, key: string, state: string): Promise<boolean> =>
-  eventually(`${key} is ${state}`, async () => (await db.explain(key)).writes[0]?.ephemeral?.state === state);
+  eventually(`${key} is ${state}`, async () => {
+    const { writes } = await db.explain(key);
+    return writes[0]?.ephemeral?.state === state;
+  });
 
 test(
   'a closing peer releases its keys, except those that were overwritten',
   withFixture(async (fixture) => {
-    const other = await fixture.open();
-    const { peer } = await fixture.openBehindProxy(other);
-    const watch = new Mirror().follow(other.watch());
+    const observer = await fixture.open();
+    const { peer } = await fixture.openBehindProxy(observer);
+    const watch = new Mirror().follow(observer.watch());
     for (const key of ['gone', 'permanent', 'taken']) await peer.set(key, 1, { ...EPHEMERAL, tags: ['t'] });
     await watch.waitForKeys('gone', 'permanent', 'taken');
-    await other.touch('gone');
-    await other.set('permanent', 2);
-    await other.set('taken', 2, EPHEMERAL);
+    await observer.touch('gone');
+    await observer.set('permanent', 2);
+    await observer.set('taken', 2, EPHEMERAL);
     const entry = await peer.entry('gone');
     expect(entry).toMatchObject({ ephemeral: true, tags: ['t'] });
     expect(entry).not.toHaveProperty('expiresAt');
     await peer.close();
-    await waitForState(other, 'gone', 'released');
+    await waitForState(observer, 'gone', 'released');
     await watch.waitForKeys('permanent', 'taken');
-    expect(await other.getMany(['gone', 'permanent', 'taken'])).toEqual([undefined, 2, 2]);
+    expect(await observer.getMany(['gone', 'permanent', 'taken'])).toEqual([undefined, 2, 2]);
   }),
 );
 
 test(
   'a partition hides keys from every kind of read, and they return when it heals',
   withFixture(async (fixture) => {
-    const other = await fixture.open();
-    const { peer: host, proxy } = await fixture.openBehindProxy(other);
-    const { peer: indirect } = await fixture.openBehindProxy(other);
-    const streams = [other.watch(), indirect.watch(), other.changes({ prefix: 'k', since: 'start' })];
+    const observer = await fixture.open();
+    const { peer: host, proxy } = await fixture.openBehindProxy(observer);
+    const { peer: indirect } = await fixture.openBehindProxy(observer);
+    const streams = [observer.watch(), indirect.watch(), observer.changes({ prefix: 'k', since: 'start' })];
     const mirrors = streams.map((stream) => new Mirror().follow(stream));
     for (const key of ['k', 'k-claimed', 'k-deleted']) await host.set(key, 1, EPHEMERAL);
     for (const mirror of mirrors) await mirror.waitForKeys('k', 'k-claimed', 'k-deleted');
-    const snapshot = fixture.track(await other.snapshot());
-    const { version } = (await host.entry('k')) ?? {};
+    const snapshot = fixture.track(await observer.snapshot());
+    const entry = await host.entry('k');
+    const version = entry?.version;
 
     proxy.partition();
     for (const mirror of mirrors) await mirror.waitForKeys();
-    await waitForState(other, 'k', 'unreachable');
-    expect(await other.get('k')).toBeUndefined();
+    await waitForState(observer, 'k', 'unreachable');
+    expect(await observer.get('k')).toBeUndefined();
     expect(await snapshot.get('k')).toBe(1);
     expect(await host.get('k')).toBe(1);
-    expect((await other.keys().next()).done).toBe(true);
-    expect((await other.buckets())['default']).toMatchObject({ keys: 0 });
-    await expect(other.set('k', 2, { ifVersion: version })).rejects.toThrow('the key has no value');
-    expect(await other.touch('k')).toEqual({ found: false });
-    await other.set('k-claimed', 2, { ifVersion: null });
-    expect(await other.delete('k-deleted')).toMatchObject({ found: false });
+    expect((await observer.keys().next()).done).toBe(true);
+    expect((await observer.buckets())['default']).toMatchObject({ keys: 0 });
+    await expect(observer.set('k', 2, { ifVersion: version })).rejects.toThrow('the key has no value');
+    expect(await observer.touch('k')).toEqual({ found: false });
+    await observer.set('k-claimed', 2, { ifVersion: null });
+    expect(await observer.delete('k-deleted')).toMatchObject({ found: false });
 
     proxy.heal();
     for (const mirror of mirrors) await mirror.waitForKeys('k', 'k-claimed');
     await waitForValue(host, 'k-deleted', undefined);
     await waitForValue(host, 'k-claimed', 2);
-    expect(await other.entry('k')).toMatchObject({ version });
+    expect(await observer.entry('k')).toMatchObject({ version });
   }),
 );
 
 test(
   'a resumed feed learns of keys that were hidden or shown in the meantime',
   withFixture(async (fixture) => {
-    const other = await fixture.open();
-    const { peer: host, proxy } = await fixture.openBehindProxy(other);
+    const observer = await fixture.open();
+    const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     await host.set('k', 1, EPHEMERAL);
     const mirror = new Mirror();
     const resume = async (db: Database, ...keys: string[]): Promise<void> => {
@@ -77,10 +81,10 @@ test(
       await mirror.follow(feed).waitForKeys(...keys);
       await feed.return();
     };
-    await resume(other, 'k');
+    await resume(observer, 'k');
     proxy.partition();
-    await waitForValue(other, 'k', undefined);
-    await resume(other);
+    await waitForValue(observer, 'k', undefined);
+    await resume(observer);
     await resume(host, 'k');
   }),
 );
@@ -88,14 +92,14 @@ test(
 test(
   'other peers release the keys of a silent host, which restores them if it returns',
   withFixture(async (fixture) => {
-    const other = await fixture.open({ gossip: { evictAfterMs: 6_000 } });
-    const { peer: host, proxy } = await fixture.openBehindProxy(other);
+    const observer = await fixture.open({ gossip: { evictAfterMs: 6_000 } });
+    const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     await host.set('k', 1, EPHEMERAL);
-    await waitForValue(other, 'k', 1);
+    await waitForValue(observer, 'k', 1);
     proxy.partition();
-    await waitForState(other, 'k', 'released');
+    await waitForState(observer, 'k', 'released');
     proxy.heal();
-    await waitForValue(other, 'k', 1);
+    await waitForValue(observer, 'k', 1);
   }),
 );
 
@@ -104,19 +108,19 @@ test(
   withFixture(async (fixture) => {
     const cluster = new Cluster();
     fixture.track({ close: () => cluster.stop() });
-    const other = await fixture.open();
-    const host = await cluster.start('host', { port: 0, peers: [other.url] });
+    const observer = await fixture.open();
+    const host = await cluster.start('host', { port: 0, peers: [observer.url] });
     await host.value('set', 'permanent', 1);
     await host.value('set', 'k', 1, EPHEMERAL);
-    await waitForValue(other, 'k', 1);
+    await waitForValue(observer, 'k', 1);
     const { stdout } = await cli(['--url', host.url, 'export', '-']);
     expect(stdout.includes('"permanent"')).toBe(true);
     expect(stdout.includes('"k"')).toBe(false);
     // Kill the process first, because `kill` closes the client's connection before it sends the signal.
     process.kill(host.pid as number, 'SIGKILL');
     await host.kill();
-    await waitForState(other, 'k', 'unreachable');
-    const { peer: joined } = await fixture.openBehindProxy(other);
+    await waitForState(observer, 'k', 'unreachable');
+    const { peer: joined } = await fixture.openBehindProxy(observer);
     await waitForState(joined, 'k', 'unreachable');
     await host.start();
     expect((await host.call('get', 'k')).value).toBeNull();

@@ -48,18 +48,18 @@ test(
 test(
   'a delete holds against a later release from a host that had not received it',
   withFixture(async (fixture) => {
-    const other = await openDurable(fixture);
+    const deleter = await openDurable(fixture);
     const config = { dataDir: join(fixture.folder, 'host'), gossip: { durableWatermarkIntervalMs: 1_000 } };
-    const { peer: host, proxy: link } = await fixture.openBehindProxy(other, config);
-    await eventually(
-      'both peers are members',
-      async () => (await other.showBucket('default')).placement[0]?.holders.length === 2,
-    );
+    const { peer: host, proxy: link } = await fixture.openBehindProxy(deleter, config);
+    await eventually('both peers are members', async () => {
+      const { placement } = await deleter.showBucket('default');
+      return placement[0]?.holders.length === 2;
+    });
     const { db, proxy } = await fixture.connect(host);
     for (const key of ['deleted', 'kept']) await db.set(key, 1, EPHEMERAL);
-    await waitForValue(other, 'kept', 1);
+    await waitForValue(deleter, 'kept', 1);
     link.partition();
-    await other.delete('deleted');
+    await deleter.delete('deleted');
     proxy.partition();
     await waitForValue(host, 'kept', undefined);
     link.heal();
@@ -111,11 +111,12 @@ test(
   'the cluster removes a deleted key that a peer without its data has restored',
   withFixture(async (fixture) => {
     const first = await openDurable(fixture);
-    const restore = await writeAndLeave(first, 'k');
+    const recreateOptions = await writeAndLeave(first, 'k');
     await first.delete('k');
     await waitForCollection(first, 'k');
     const empty = await fixture.open();
-    await callForValue(fixture.track(await connectSocket(empty.url)), 'set', 'k', 1, restore);
+    const socket = fixture.track(await connectSocket(empty.url));
+    await callForValue(socket, 'set', 'k', 1, recreateOptions);
     await first.addPeer(empty.url);
     await waitForValue(empty, 'k', undefined);
     expect(await first.get('k')).toBeUndefined();
@@ -125,9 +126,12 @@ test(
 test(
   'a peer that lacks a key delays its restore while its clock is behind',
   withFixture(async (fixture) => {
-    const socket = fixture.track(await connectSocket((await fixture.open()).url));
-    const write = `${stampToText(createStamp(Date.now() + 50_000))}:${'w'.repeat(21)}.1`;
-    const restore = { ...EPHEMERAL, restores: `default~${write}~${write}` };
-    expect(await callForError(socket, 'set', 'k', 1, restore)).toMatchObject({ code: 'CATCHING_UP' });
+    const peer = await fixture.open();
+    const socket = fixture.track(await connectSocket(peer.url));
+    const futureStamp = createStamp(Date.now() + 50_000);
+    const writerId = 'w'.repeat(21);
+    const write = `${stampToText(futureStamp)}:${writerId}.1`;
+    const recreateOptions = { ...EPHEMERAL, restores: `default~${write}~${write}` };
+    expect(await callForError(socket, 'set', 'k', 1, recreateOptions)).toMatchObject({ code: 'CATCHING_UP' });
   }),
 );

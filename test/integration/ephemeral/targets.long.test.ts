@@ -46,7 +46,8 @@ test(
     const { db, proxy } = await fixture.connect(peer);
     await db.set('k', 1, EPHEMERAL);
     proxy.hold('both');
-    expect(await measureMs('client', () => waitForValue(peer, 'k', undefined))).toBeLessThan(5_000);
+    const elapsedMs = await measureMs('client', () => waitForValue(peer, 'k', undefined));
+    expect(elapsedMs).toBeLessThan(5_000);
   }),
 );
 

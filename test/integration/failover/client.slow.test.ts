@@ -25,21 +25,24 @@ afterEach(async () => {
   for (const resource of opened.splice(0)) await resource.close();
 });
 
-const openPeer = async (config: Partial<ConfigInput> = {}): Promise<Peer> =>
-  track(
-    await Peer.open({
-      cluster: TEST_CLUSTER,
-      port: 0,
-      storage: 'memory',
-      log: { level: 'silent' },
-      ...config,
-    }),
-  );
+async function openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
+  const peer = await Peer.open({
+    cluster: TEST_CLUSTER,
+    port: 0,
+    storage: 'memory',
+    log: { level: 'silent' },
+    ...config,
+  });
+  return track(peer);
+}
 const open = async (options: EndpointOptions & ConnectOptions) => track(await connect(options));
 
 async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {
   const peers = [await openPeer()];
-  while (peers.length < count) peers.push(await openPeer({ peers: peers.map(({ url }) => url) }));
+  while (peers.length < count) {
+    const seeds = peers.map(({ url }) => url);
+    peers.push(await openPeer({ peers: seeds }));
+  }
   await waitUntilLinked(...peers);
   return peers as [Peer, Peer];
 }
@@ -47,7 +50,9 @@ async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {
 /** Connects to two peers in turn. The first call goes to the first peer. */
 async function openProxied(options: ConnectOptions = {}) {
   const peers = await openPeers(2);
-  const proxies = [track(await Proxy.to(peers[0].port)), track(await Proxy.to(peers[1].port))] as const;
+  const firstProxy = track(await Proxy.to(peers[0].port));
+  const secondProxy = track(await Proxy.to(peers[1].port));
+  const proxies = [firstProxy, secondProxy] as const;
   const endpoints = proxies.map(({ port }) => `127.0.0.1:${port}`);
   const db = await open({ endpoints, balance: 'round-robin', discover: false, ...options });
   await waitForStates(db, 'healthy', 'healthy');
@@ -71,38 +76,45 @@ test('bad input gets a named error', async () => {
   for (const options of invalid) {
     expect(await getOutcomeCode(connect(options as never))).toBe('ARGUMENT_INVALID');
   }
-  for (const other of [stranger, renamed]) {
-    expect(await getOutcomeCode(connect({ endpoints: [url, other.url] }))).toBe('CLUSTER_MISMATCH');
+  for (const foreign of [stranger, renamed]) {
+    expect(await getOutcomeCode(connect({ endpoints: [url, foreign.url] }))).toBe('CLUSTER_MISMATCH');
   }
   await stranger.close();
-  expect(await getOutcomeCode(connect({ endpoints: [stranger.url], waitForReady: false }))).toBe(
-    'PEER_UNREACHABLE',
-  );
-  await waitForStates(await open({ endpoints: [stranger.url, url] }), 'down', 'healthy');
+  const toClosedPeer = connect({ endpoints: [stranger.url], waitForReady: false });
+  expect(await getOutcomeCode(toClosedPeer)).toBe('PEER_UNREACHABLE');
+  const db = await open({ endpoints: [stranger.url, url] });
+  await waitForStates(db, 'down', 'healthy');
 });
 
 test('weights 1, 2 and 3 give shares within 5%, and caller errors open no circuit', async () => {
-  const endpoints = (await openPeers(3)).map(({ url }, i) => ({ url, weight: i + 1 }));
+  const peers = await openPeers(3);
+  const endpoints = peers.map(({ url }, i) => ({ url, weight: i + 1 }));
   const db = await open({ endpoints, balance: 'weighted' });
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
-  const codes = await Promise.all(Array.from({ length: 600 }, () => getOutcomeCode(db.get(''))));
+  const reads = Array.from({ length: 600 }, () => getOutcomeCode(db.get('')));
+  const codes = await Promise.all(reads);
   expect(new Set(codes)).toEqual(new Set(['KEY_EMPTY']));
   expect(await countRequests(db)).toEqual([100, 200, 300]);
-  expect((await db.endpoints()).map(({ circuit }) => circuit)).toEqual(['closed', 'closed', 'closed']);
+  const states = await db.endpoints();
+  expect(states.map(({ circuit }) => circuit)).toEqual(['closed', 'closed', 'closed']);
 });
 
 test('the client discovers the leader, and sends writes straight to it', async () => {
   const voters = (await openVoters()).map(track);
   const leader = await waitForLeader(voters);
-  const db = await open({ endpoints: [voters.find((peer) => peer !== leader)?.url ?? ''] });
+  const follower = voters.find((peer) => peer !== leader);
+  const db = await open({ endpoints: [follower?.url ?? ''] });
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
   await eventually('only the leader gets the writes', async () => {
     const before = await countRequests(db);
     const current = await waitForLeader(voters);
     await Promise.all(['a', 'b', 'c'].map((key) => db.set(key, 1)));
-    return (await db.endpoints()).every(
-      ({ url, requests }, i) => requests - (before[i] ?? 0) === (url === current.url ? 3 : 0),
-    );
+    const endpoints = await db.endpoints();
+    return endpoints.every(({ url, requests }, i) => {
+      const newRequests = requests - (before[i] ?? 0);
+      const expected = url === current.url ? 3 : 0;
+      return newRequests === expected;
+    });
   });
 });
 
@@ -111,7 +123,8 @@ longTest(
   async () => {
     const voters = (await openVoters()).map(track);
     const leader = await waitForLeader(voters);
-    const db = await open({ endpoints: [voters.find((peer) => peer !== leader)?.url ?? ''] });
+    const follower = voters.find((peer) => peer !== leader);
+    const db = await open({ endpoints: [follower?.url ?? ''] });
     await waitForStates(db, 'healthy', 'healthy', 'healthy');
     await db.locks.request('job', { ttlMs: 15_000 }, async ({ signal, fencingToken }) => {
       await leader.close();
@@ -133,8 +146,10 @@ test('a narrow token discovers a secure cluster over TLS, and refusals have thei
   const { token } = await a.createToken('web', { grants: ['read,write default:web/*'] });
   const endpoints = [`https://127.0.0.1:${a.port}`];
   const ca = [a, b].map((peer) => peers.read(peer, 'certificate'));
-  expect(await getOutcomeCode(connect({ endpoints, token, tls: { ca: ca.slice(1) } }))).toBe('PEER_REFUSED');
-  expect(await getOutcomeCode(connect({ endpoints, tls: { ca } }))).toBe('UNAUTHENTICATED');
+  const withWrongCa = connect({ endpoints, token, tls: { ca: ca.slice(1) } });
+  expect(await getOutcomeCode(withWrongCa)).toBe('PEER_REFUSED');
+  const withoutToken = connect({ endpoints, tls: { ca } });
+  expect(await getOutcomeCode(withoutToken)).toBe('UNAUTHENTICATED');
   await eventually('the token has replicated', async () =>
     (await b.tokens()).some(({ name }) => name === 'web'),
   );
@@ -161,8 +176,11 @@ test('an open circuit sends only probes, and closes when the peer returns', asyn
 test('calls of one key keep their order across peers and retries', async () => {
   const { proxies, db } = await openProxied();
   proxies[0].delayMs = 20;
-  const calls = Array.from({ length: 10 }, (_, i) => [db.set('k', i), db.get('k')][1] as Promise<unknown>);
-  expect(await Promise.all(calls)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  const reads = Array.from({ length: 10 }, (_, i) => {
+    void db.set('k', i);
+    return db.get('k');
+  });
+  expect(await Promise.all(reads)).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
 test('a peer rejects a write that the network delivers after the client has given up', async () => {
@@ -182,6 +200,7 @@ test('a stalled client, and peers that are all silent, lose no connection', asyn
   for (const proxy of proxies) proxy.hold('back');
   const write = db.incr('', 1).catch((error: unknown) => error);
   await waitForStates(db, 'degraded', 'degraded');
+  // Block the event loop for 2.5 seconds.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
   for (const proxy of proxies) proxy.heal();
   expect(await write).toMatchObject({ code: 'KEY_EMPTY' });
@@ -193,12 +212,11 @@ test('calls, long calls and streams end when no peer responds', async () => {
   await db.get('k');
   for (const proxy of proxies) proxy.hold('both');
   const calls = [db.set('a', 1), db.clear({ prefix: 'b' }), db.get('c'), watch.next()];
-  expect(await Promise.all(calls.map(getOutcomeCode))).toEqual([
-    'OUTCOME_UNKNOWN',
-    'OUTCOME_UNKNOWN',
-    expect.stringMatching(/TIMEOUT|PEER_UNREACHABLE/),
-    'PEER_UNREACHABLE',
-  ]);
+  const [setCode, clearCode, getCode, watchCode] = await Promise.all(calls.map(getOutcomeCode));
+  expect(setCode).toBe('OUTCOME_UNKNOWN');
+  expect(clearCode).toBe('OUTCOME_UNKNOWN');
+  expect(getCode).toMatch(/TIMEOUT|PEER_UNREACHABLE/);
+  expect(watchCode).toBe('PEER_UNREACHABLE');
 });
 
 test('messages stay in order on one connection, and a stopping peer passes on its last write', async () => {
@@ -221,7 +239,8 @@ test('a session stays with the only peer that has its write, and fails by name w
   await eventually('reads skip the second peer', async () => {
     const [, before] = await countRequests(db);
     const values = await Promise.all([db.get('k'), db.get('k')]);
-    return values.every((value) => value === 1) && (await countRequests(db))[1] === before;
+    const [, after] = await countRequests(db);
+    return after === before && values.every((value) => value === 1);
   });
   proxies[0].partition();
   await waitForStates(db, 'down', 'healthy');
@@ -245,11 +264,14 @@ test('the failover code of docs/guides/client.md runs, prints what its comments 
   const { folder } = track(new SecurePeers());
   const guide = readFileSync(`${ROOT}/docs/guides/client.md`, 'utf8');
   const section = guide.slice(guide.indexOf('## Survive the failure of a peer'));
-  const code = [...section.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  const codeBlocks = section.matchAll(/^```js\n(.*?)^```/gms);
+  const code = Array.from(codeBlocks, ([, block]) => block).join('');
+  // The guide uses the ports 3001 to 3003.
   const contents = code
     .replace(/localhost:300(\d)/g, (_, n: string) => peers[Number(n) - 1]?.url ?? '')
     .replaceAll("'seats'", "'default'");
-  await (createRequire(import.meta.url)('esbuild') as typeof Esbuild).build({
+  const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
+  await esbuild.build({
     stdin: { contents, resolveDir: ROOT },
     alias: { 'rumeur/client': `${ROOT}/src/client/connect.ts` },
     banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },
@@ -259,7 +281,8 @@ test('the failover code of docs/guides/client.md runs, prints what its comments 
     outfile: `${folder}/guide.mjs`,
   });
   const { stdout } = await promisify(execFile)(process.execPath, [`${folder}/guide.mjs`]);
-  expect(stdout.trimEnd().split('\n')).toEqual(
-    [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, line]) => line),
-  );
+  // A comment after each `console.log` shows its output.
+  const comments = code.matchAll(/console\.log\(.*\); \/\/ (.*)/g);
+  const expectedLines = Array.from(comments, ([, line]) => line);
+  expect(stdout.trimEnd().split('\n')).toEqual(expectedLines);
 });

@@ -11,7 +11,9 @@ import { getOutcomeCode } from '../../tools/voters.js';
 
 jest.setTimeout(60_000);
 let peers: TestCluster;
-beforeEach(() => void (peers = new TestCluster()));
+beforeEach(() => {
+  peers = new TestCluster();
+});
 afterEach(() => peers.close());
 
 const CLIENTS: [string, (url: string) => Promise<Database>][] = [
@@ -28,9 +30,10 @@ test('connect refuses two clusters, although one of them misses a peer', async (
   const stranger = await peers.open('stranger');
   await waitUntilLinked(a, b);
   await b.close();
-  await waitForCode('CLUSTER_MISMATCH', async () =>
-    (await connect({ endpoints: [a.url, stranger.url] })).close(),
-  );
+  await waitForCode('CLUSTER_MISMATCH', async () => {
+    const db = await connect({ endpoints: [a.url, stranger.url] });
+    await db.close();
+  });
 });
 
 test.each(CLIENTS)(
@@ -70,7 +73,8 @@ test('peers that were started apart refuse the tokens of each other, until addPe
     return b.session(db.sessionToken()).get('k');
   });
   await a.addPeer(b.url);
-  expect(await eventually('b serves the token', () => b.session(db.sessionToken()).get('k'))).toBe(1);
+  const value = await eventually('b serves the token', () => b.session(db.sessionToken()).get('k'));
+  expect(value).toBe(1);
   await eventually('the client uses b', async () => (await db.endpoints())[1]?.state === 'healthy');
   await a.close();
   expect(await db.get('k')).toBe(1);

@@ -4,7 +4,8 @@ import { eventually } from '../../tools/eventually.js';
 /** Waits until the endpoints of a client have the given states, in order. */
 export const waitForStates = (db: ClusterDatabase, ...states: EndpointInfo['state'][]): Promise<unknown> =>
   eventually(`the endpoints are ${states.join(', ')}`, async () => {
-    const found = (await db.endpoints()).map(({ state }) => state).join(', ');
+    const endpoints = await db.endpoints();
+    const found = endpoints.map(({ state }) => state).join(', ');
     if (found !== states.join(', ')) throw new Error(found);
     return true;
   });

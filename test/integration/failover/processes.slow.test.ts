@@ -47,10 +47,9 @@ test('a frozen peer fails its write, and never applies that write over a later o
 test('streams, scans, locks and idempotent writes continue after kill -9 of the leader', async () => {
   const leader = await cluster.findLeader();
   await db.close();
-  const endpoints = [...new Set([leader.url, ...cluster.endpoints])].map((url, i) => ({
-    url,
-    weight: i === 0 ? 1e6 : 1,
-  }));
+  // Nearly every call goes to the leader.
+  const followerUrls = cluster.endpoints.filter((url) => url !== leader.url);
+  const endpoints = [{ url: leader.url, weight: 1e6 }, ...followerUrls.map((url) => ({ url, weight: 1 }))];
   db = await connect({ endpoints, balance: 'weighted', discover: false, timeoutMs: 20_000 });
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
   const watch = collect(db.watch({ prefix: 'w:' }));
@@ -65,10 +64,10 @@ test('streams, scans, locks and idempotent writes continue after kill -9 of the 
   await db.locks.request('job', { ttlMs: 30_000 }, async ({ signal, fencingToken }) => {
     leader.front.hold('back');
     const write = db.incr('taken', 1, { bucket: 'seats', idempotencyKey: 'once' });
-    const other = cluster.peers.find((peer) => peer !== leader) as ProxiedPeer;
-    await other.process.set('w:during', 2);
+    const follower = cluster.peers.find((peer) => peer !== leader) as ProxiedPeer;
+    await follower.process.set('w:during', 2);
     await eventually('the write is committed', () =>
-      other.process.value('get', 'taken', { bucket: 'seats' }),
+      follower.process.value('get', 'taken', { bucket: 'seats' }),
     );
     await leader.process.kill();
     leader.front.partition();
@@ -79,7 +78,8 @@ test('streams, scans, locks and idempotent writes continue after kill -9 of the 
   expect(await scan.toArray()).toHaveLength(1499);
   await db.set('w:after', 3);
   await eventually('the watch has all changes', () => watch.items.at(-1)?.key === 'w:after');
-  expect([...new Set(watch.items.map(({ key }) => key))]).toEqual(['w:before', 'w:during', 'w:after']);
+  const watchedKeys = new Set(watch.items.map(({ key }) => key));
+  expect([...watchedKeys]).toEqual(['w:before', 'w:during', 'w:after']);
   expect(watch.items.filter((item) => 'cursor' in item)).toEqual([]);
   await eventually('a message arrives', () => db.publish('news', 1).then(() => messages.items.length > 0));
 }, 90_000);
@@ -90,16 +90,17 @@ test('a rolling restart fails no call, and loses no change', async () => {
   const state = { isRunning: true, count: 0 };
   const work = async (): Promise<void> => {
     while (state.isRunning) {
-      const n = ++state.count;
+      state.count++;
+      const n = state.count;
       // The idempotency key covers only an election that a stalled machine may cause.
       const writes = [
         db.set(`r:${n}`, n),
         db.incr('r', 1, { bucket: 'hits' }),
         db.incr('r', 1, { bucket: 'seats', idempotencyKey: `r${n}` }),
       ];
-      await Promise.all(
-        [...writes, db.get('r:1')].map((call) => call.catch((error: unknown) => failures.push(error))),
-      );
+      const calls = [...writes, db.get('r:1')];
+      const recordFailure = (error: unknown) => failures.push(error);
+      await Promise.all(calls.map((call) => call.catch(recordFailure)));
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
   };
@@ -116,10 +117,10 @@ test('a rolling restart fails no call, and loses no change', async () => {
     'all increments are counted',
     async () => (await db.get('r', { bucket: 'hits' })) === state.count,
   );
-  await eventually(
-    'the feed has all keys',
-    () => new Set(feed.items.flatMap(({ key }) => key ?? [])).size === state.count,
-  );
+  await eventually('the feed has all keys', () => {
+    const keys = feed.items.map(({ key }) => key).filter((key) => key !== undefined);
+    return new Set(keys).size === state.count;
+  });
 }, 90_000);
 
 test('a watch leaves a peer that is reachable but cut off from the cluster', async () => {

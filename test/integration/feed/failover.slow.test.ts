@@ -13,11 +13,11 @@ beforeAll(async () => {
   cluster = new Cluster();
   const ports = await findFreePorts(3);
   const all = ports.map((port) => `127.0.0.1:${port}`);
-  peers = await Promise.all(
-    ports.map((port, i) =>
-      cluster.start(`p${i}`, { port, peers: all.filter((_, other) => other !== i), log: { level: 'warn' } }),
-    ),
-  );
+  const starting = ports.map((port, i) => {
+    const seeds = all.toSpliced(i, 1);
+    return cluster.start(`p${i}`, { port, peers: seeds, log: { level: 'warn' } });
+  });
+  peers = await Promise.all(starting);
   await Promise.all(peers.map((peer) => peer.connected(2)));
 });
 afterAll(() => cluster.stop());
@@ -90,7 +90,8 @@ test('a reader that switches peers each time one is killed sees the last value o
   const write = async (): Promise<void> => {
     while (written < WRITES) {
       const changes = Array.from({ length: BATCH_SIZE }, () => {
-        const key = `k${written++ % KEYS}`;
+        const key = `k${written % KEYS}`;
+        written++;
         return written % 7 === 0 ? { key, deleted: true } : { key, value: written };
       });
       // The first peer is never killed, so none of its writes are lost.
@@ -99,13 +100,15 @@ test('a reader that switches peers each time one is killed sees the last value o
   };
   const read = async (): Promise<void> => {
     for (let i = 0; written < WRITES; i++) {
+      // Alternate between the second and the third peer.
       const peer = peers[1 + (i % 2)] as TestPeer;
       const until = mirror.lines + 300;
       const reading = mirror.read(peer.url, () => false);
       while (mirror.lines < until && written < WRITES) await new Promise((resolve) => setTimeout(resolve, 5));
       await peer.kill('SIGKILL');
       await reading;
-      await mirror.read(peers[0]?.url ?? '', () => mirror.lines > until + 100 || written >= WRITES);
+      const hasReadEnough = () => mirror.lines > until + 100 || written >= WRITES;
+      await mirror.read(peers[0]?.url ?? '', hasReadEnough);
       await peer.start();
     }
   };
@@ -113,11 +116,15 @@ test('a reader that switches peers each time one is killed sees the last value o
   await cluster.converged();
   for (const { url } of peers.toReversed()) {
     // The feed reports upToDate only after it has sent all pending changes.
-    let isUpToDate = false;
-    while (!isUpToDate) await mirror.read(url, ({ upToDate }) => (isUpToDate = upToDate === true));
-    const lines = await (
-      await fetch(`${url}/entries`, { headers: { accept: 'application/x-ndjson' } })
-    ).text();
+    const feed = { isUpToDate: false };
+    while (!feed.isUpToDate) {
+      await mirror.read(url, ({ upToDate = false }) => {
+        feed.isUpToDate = upToDate;
+        return upToDate;
+      });
+    }
+    const response = await fetch(`${url}/entries`, { headers: { accept: 'application/x-ndjson' } });
+    const lines = await response.text();
     const entries = lines
       .split('\n')
       .filter(Boolean)

@@ -5,62 +5,61 @@ import { join } from 'node:path';
 import { type FeedItem, type FeedOptions, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 
-let [one, two]: Peer[] = [];
+let one: Peer;
+let two: Peer;
 const buckets = {
   tags: { policy: 'set' },
   carts: { policy: 'siblings' },
   visits: { policy: 'counter' },
 } as const;
 beforeAll(async () => {
-  const own = { port: 0, storage: 'memory', buckets, log: { level: 'silent' } } as const;
-  one = await Peer.open({ ...own, name: 'one' });
-  two = await Peer.open({ ...own, name: 'two', peers: [one.url] });
-  await eventually(
-    'the peers are linked',
-    async () => (await two?.status())?.peers[0]?.state === 'connected',
-  );
+  const config = { port: 0, storage: 'memory', buckets, log: { level: 'silent' } } as const;
+  one = await Peer.open({ ...config, name: 'one' });
+  two = await Peer.open({ ...config, name: 'two', peers: [one.url] });
+  await eventually('the peers are linked', async () => (await two.status()).peers[0]?.state === 'connected');
 });
-afterAll(() => Promise.all([one?.close(), two?.close()]));
+afterAll(() => Promise.all([one.close(), two.close()]));
 
 /** Reads the feed until it is up to date. Returns the items and the last cursor. */
-async function readUntilUpToDate(
-  peer: Peer | undefined,
-  options: FeedOptions,
-): Promise<[FeedItem[], string]> {
+async function readUntilUpToDate(peer: Peer, options: FeedOptions): Promise<[FeedItem[], string]> {
   const items: FeedItem[] = [];
-  for await (const item of peer?.changes(options) ?? []) {
+  for await (const item of peer.changes(options)) {
     if (item.upToDate) return [items, item.cursor];
     items.push(item);
   }
   throw new Error('the feed has ended');
 }
 
+/** Returns `true` for a delete, the new value, or an added or removed set member with its sign. */
+function describeChange({ value, deleted, member, added }: FeedItem): unknown {
+  if (deleted) return true;
+  if (value !== undefined) return value;
+  return added ? `+${member}` : `-${member}`;
+}
+
 const summarize = (items: readonly FeedItem[]): unknown[] =>
-  items.map(({ key, value, deleted, member, added }) => [
-    key,
-    deleted ?? value ?? `${added ? '+' : '-'}${member}`,
-  ]);
+  items.map((item) => [item.key, describeChange(item)]);
 
 describe('change feed', () => {
   test('starts with the existing data, and resumes on another peer without gaps or duplicates', async () => {
-    await one?.setMany([
+    await one.setMany([
       ['f/a', 1],
       ['f/b', 2],
       ['f/c', 3],
       ['other', 4],
     ]);
-    await one?.delete('f/c');
-    await one?.set('f/a', 10);
+    await one.delete('f/c');
+    await one.set('f/a', 10);
     const [first, since] = await readUntilUpToDate(one, { prefix: 'f/', since: 'start' });
     expect(summarize(first)).toEqual([
       ['f/b', 2],
       ['f/a', 10],
     ]);
     expect(since.length).toBeLessThan(150);
-    await one?.set('f/b', 20);
-    await one?.set('f/b', 21);
-    await one?.delete('f/a');
-    await one?.set('f/d', 4);
+    await one.set('f/b', 20);
+    await one.set('f/b', 21);
+    await one.delete('f/a');
+    await one.set('f/d', 4);
     const [next, later] = await readUntilUpToDate(two, { prefix: 'f/', since });
     // Writes that peer two had not yet received appear in the next read.
     const [rest, last] = await readUntilUpToDate(one, { prefix: 'f/', since: later });
@@ -69,7 +68,9 @@ describe('change feed', () => {
       ['f/a', true],
       ['f/d', 4],
     ]);
-    expect(await readUntilUpToDate(two, { prefix: 'f/', since: last })).toEqual([[], last]);
+    const [nothing, unchanged] = await readUntilUpToDate(two, { prefix: 'f/', since: last });
+    expect(nothing).toEqual([]);
+    expect(unchanged).toBe(last);
   });
 
   test('never goes back in time: a lagging peer returns nothing until it has caught up', async () => {
@@ -78,12 +79,14 @@ describe('change feed', () => {
     const [here, there] = await Promise.all([open('here'), open('there')]);
     try {
       const { timestamp } = await there.set('k', 'old');
-      while ((await here.set('k', 'new')).timestamp <= timestamp);
+      let newer = await here.set('k', 'new');
+      while (newer.timestamp <= timestamp) newer = await here.set('k', 'new');
       const [, since] = await readUntilUpToDate(here, { since: 'start' });
       const next = readUntilUpToDate(there, { since });
       await there.set('k2', 'later');
       await there.addPeer(here.url);
-      expect(summarize((await next)[0])).toEqual([['k2', 'later']]);
+      const [items] = await next;
+      expect(summarize(items)).toEqual([['k2', 'later']]);
       expect(await there.get('k')).toBe('new');
     } finally {
       await Promise.all([here.close(), there.close()]);
@@ -91,10 +94,10 @@ describe('change feed', () => {
   });
 
   test('streams changes from any peer, and ends when the reader returns or the peer closes', async () => {
-    const feed = two?.changes({ prefix: 'live/' }) as AsyncIterableIterator<FeedItem>;
+    const feed = two.changes({ prefix: 'live/' });
     expect((await feed.next()).value).toEqual({ upToDate: true, cursor: expect.any(String) });
     for (const [i, peer] of [one, two, one].entries()) {
-      await peer?.set('live/k', i);
+      await peer.set('live/k', i);
       expect((await feed.next()).value).toMatchObject({
         key: 'live/k',
         value: i,
@@ -102,7 +105,7 @@ describe('change feed', () => {
       });
     }
     const waiting = feed.next();
-    await feed.return?.();
+    await feed.return();
     expect(await waiting).toEqual({ done: true, value: undefined });
     const third = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
     const open = third.changes({ since: 'start' });
@@ -113,39 +116,45 @@ describe('change feed', () => {
   });
 
   test('reports the current state of a key under every policy', async () => {
-    const start = async (bucket: string): Promise<unknown[]> =>
-      summarize((await readUntilUpToDate(one, { bucket, since: 'start' }))[0]);
-    await one?.sadd('t', ['x', 'y'], { bucket: 'tags' });
-    await one?.srem('t', ['x'], { bucket: 'tags' });
-    expect(await start('tags')).toEqual([['t', '+y']]);
-    await one?.incr('v', 2, { bucket: 'visits' });
+    const readFromStart = async (bucket: string): Promise<unknown[]> => {
+      const [items] = await readUntilUpToDate(one, { bucket, since: 'start' });
+      return summarize(items);
+    };
+    await one.sadd('t', ['x', 'y'], { bucket: 'tags' });
+    await one.srem('t', ['x'], { bucket: 'tags' });
+    expect(await readFromStart('tags')).toEqual([['t', '+y']]);
+    await one.incr('v', 2, { bucket: 'visits' });
     await eventually(
       'peer two has the increment',
-      async () => (await two?.get('v', { bucket: 'visits' })) === 2,
+      async () => (await two.get('v', { bucket: 'visits' })) === 2,
     );
-    await two?.incr('v', 3, { bucket: 'visits' });
+    await two.incr('v', 3, { bucket: 'visits' });
     await eventually(
       'peer one has the increment',
-      async () => (await one?.get('v', { bucket: 'visits' })) === 5,
+      async () => (await one.get('v', { bucket: 'visits' })) === 5,
     );
-    expect(await start('visits')).toEqual([['v', 5]]);
-    await one?.set('c', 'milk', { bucket: 'carts' });
-    expect(await start('carts')).toEqual([['c', 'milk']]);
+    expect(await readFromStart('visits')).toEqual([['v', 5]]);
+    await one.set('c', 'milk', { bucket: 'carts' });
+    expect(await readFromStart('carts')).toEqual([['c', 'milk']]);
   });
 
   test('returns many keys in pages, and stays correct when writes happen between pages', async () => {
     const changes = Array.from({ length: 5000 }, (_, i) => [`many/${i}`, i] as const);
-    for (let i = 0; i < 5; i++) await one?.setMany(changes.slice(i * 1000, i * 1000 + 1000));
+    for (let i = 0; i < 5; i++) await one.setMany(changes.slice(i * 1000, i * 1000 + 1000));
     const state = new Map<string, unknown>();
     let items = 0;
-    for await (const { key, value, upToDate } of one?.changes({ prefix: 'many/', since: 'start' }) ?? []) {
+    for await (const { key, value, upToDate } of one.changes({ prefix: 'many/', since: 'start' })) {
       if (upToDate) break;
       // Repeatedly overwrite the same few keys during the read.
-      if (items++ % 500 === 0) await one?.set(`many/${4999 - (items % 7)}`, 'new');
+      items++;
+      if (items % 500 === 1) {
+        const nearEnd = 4999 - (items % 7);
+        await one.set(`many/${nearEnd}`, 'new');
+      }
       state.set(key, value);
     }
     for (const [key, value] of state) {
-      const stored = await one?.get(key);
+      const stored = await one.get(key);
       expect({ key, value: stored }).toEqual({ key, value });
     }
     expect(state.size).toBe(5000);
@@ -177,7 +186,8 @@ describe('change feed', () => {
         ['a', true],
         ['b', 3],
       ]);
-      expect((await readUntilUpToDate(peer, { since: later }))[0]).toEqual([]);
+      const [laterItems] = await readUntilUpToDate(peer, { since: later });
+      expect(laterItems).toEqual([]);
       // A new peer never receives the garbage-collected tombstone, only the GC watermark. A reader that
       // starts from the beginning of the new peer's feed therefore sees no delete.
       const newcomer = await Peer.open({
@@ -204,9 +214,9 @@ describe('change feed', () => {
 
   test('rejects an invalid cursor or an unknown bucket', async () => {
     for (const since of ['', 'begin', 'AAAAAAAAAA', 'x'.repeat(2_000_000)]) {
-      await expect(one?.changes({ since }).next()).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+      await expect(one.changes({ since }).next()).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
-    await expect(one?.changes({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
+    await expect(one.changes({ bucket: 'none' }).next()).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
   });
 });
 
@@ -214,11 +224,12 @@ describe('over HTTP', () => {
   /** Reads a response until the feed is up to date. */
   async function read(query: string, headers: Record<string, string> = {}): Promise<string> {
     const ending = new AbortController();
-    const response = await fetch(`${one?.url}/changes?${query}`, { headers, signal: ending.signal });
+    const response = await fetch(`${one.url}/changes?${query}`, { headers, signal: ending.signal });
     if (!response.ok || !response.body) return `${response.status} ${await response.text()}`;
     let text = '';
     for await (const chunk of response.body) {
       text += Buffer.from(chunk).toString();
+      // The marker is either a line of JSON, or a complete server-sent event.
       if (/"upToDate"|event: up-to-date[^]*id: .+\n\n/.test(text)) break;
     }
     ending.abort();
@@ -226,33 +237,37 @@ describe('over HTTP', () => {
   }
 
   test('sends one change per line, even if a value contains line breaks', async () => {
-    await fetch(`${one?.url}/key/http%2Fa`, {
+    await fetch(`${one.url}/key/http%2Fa`, {
       method: 'PUT',
       headers: { 'content-type': 'application/json' },
       body: '{\n  "n": 1.10\n}',
     });
-    const lines = (await read('prefix=http/&since=start')).trim().split('\n');
+    const text = await read('prefix=http/&since=start');
+    const lines = text.trim().split('\n');
     expect(lines[0]).toMatch(
       /^\{"bucket":"default","key":"http\/a","value":\{ {3}"n": 1.10 \},"version":.*"cursor":/,
     );
     const { cursor } = JSON.parse(lines[1] ?? '') as { cursor: string };
-    await one?.delete('http/a');
+    await one.delete('http/a');
     expect(await read(`prefix=http/&since=${cursor}`)).toMatch(
       /^\{[^\n]*"deleted":true[^\n]*\}\n\{"upToDate"/,
     );
     expect(await read('since=nothing')).toMatch(/^400 .*ARGUMENT_INVALID/);
-    const entries = await fetch(`${one?.url}/entries`, { headers: { accept: 'application/x-ndjson' } });
-    for (const line of (await entries.text()).trim().split('\n')) JSON.parse(line);
+    const entries = await fetch(`${one.url}/entries`, { headers: { accept: 'application/x-ndjson' } });
+    const entriesText = await entries.text();
+    for (const line of entriesText.trim().split('\n')) JSON.parse(line);
   });
 
   test('sends server-sent events, and resumes from Last-Event-ID', async () => {
     const accept = 'text/event-stream';
-    await one?.set('sse/a', 1);
+    await one.set('sse/a', 1);
     const first = await read('prefix=sse/&since=start', { accept });
+    // Three events: the reset, the change, and the up-to-date marker.
     expect(first).toMatch(
       /^event: reset\ndata: \{\}\nid: start\n\ndata: \{.*"key":"sse\/a","value":1.*\}\nid: \S+\n\nevent: up-to-date\ndata: \{\}\nid: \S+\n\n$/,
     );
-    await one?.set('sse/b', 2);
+    await one.set('sse/b', 2);
+    // The response ends with the id of its last event.
     const id = /id: (\S+)\n\n$/.exec(first)?.[1] ?? '';
     const next = await read('prefix=sse/&since=start', { accept, 'last-event-id': id });
     expect(next.match(/"key":"[^"]*"/g)).toEqual(['"key":"sse/b"']);

@@ -9,15 +9,12 @@ beforeAll(async () => {
     Peer.open({ port: 0, name, peers: others, storage: 'memory', log: { level: 'silent' } });
   const first = await open('one', []);
   peers = [first, await open('two', [first.url]), await open('three', [first.url])];
-  await eventually('all are linked', async () =>
-    (
-      await Promise.all(
-        peers.map(
-          async (peer) => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === 2,
-        ),
-      )
-    ).every(Boolean),
-  );
+  for (const peer of peers) {
+    await eventually('a peer is linked to both others', async () => {
+      const links = await peer.getPeers();
+      return links.filter(({ state }) => state === 'connected').length === 2;
+    });
+  }
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
@@ -28,7 +25,8 @@ test('a published message reaches subscribers on all peers, via the library, Soc
   const socket = await connect(three.url);
   expect((await call(socket, 'subscribe', 'orders.*')).ok).toBe(true);
   const lines = await fetch(`${two.url}/topics/orders.*`);
-  const reader = (lines.body as ReadableStream<Uint8Array>).pipeThrough(new TextDecoderStream()).getReader();
+  const body = lines.body as ReadableStream<Uint8Array>;
+  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   expect((await reader.read()).value).toBe('\n');
 
   const event = nextEvent(socket, 'message');
@@ -38,7 +36,8 @@ test('a published message reaches subscribers on all peers, via the library, Soc
   expect((await orders.next()).value).toEqual(expected);
   expect((await own.next()).value).toMatchObject({ topic: 'users.new' });
   expect(await event).toEqual({ id: expect.any(String), ...expected });
-  expect(JSON.parse((await reader.read()).value ?? '')).toEqual(expected);
+  const line = await reader.read();
+  expect(JSON.parse(line.value ?? '')).toEqual(expected);
 
   const nextOrder = orders.next();
   const posted = await fetch(`${three.url}/topics/orders.paid`, { method: 'POST', body: '{"id":43}' });
@@ -46,7 +45,8 @@ test('a published message reaches subscribers on all peers, via the library, Soc
   expect((await nextOrder).value).toMatchObject({ topic: 'orders.paid', from: { name: 'three' } });
   const bytes = orders.next() as Promise<IteratorResult<{ message: unknown }>>;
   await call(socket, 'publish', 'orders.scan', new Uint8Array([1, 2]));
-  expect([...((await bytes).value as { message: Uint8Array }).message]).toEqual([1, 2]);
+  const { message } = (await bytes).value as { message: Uint8Array };
+  expect([...message]).toEqual([1, 2]);
   await reader.cancel();
   await orders.return();
   socket.disconnect();

@@ -25,15 +25,16 @@ async function readKeysUntilUpToDate(items: AsyncIterable<FeedItem>): Promise<st
 test('a watch with since reads the change feed', async () => {
   await peer.set('before', 1);
   expect(await readKeysUntilUpToDate(peer.watch({ since: 'start' }))).toEqual(['before']);
-  expect(await readKeysUntilUpToDate(peer.bucket('default').watch({ since: 'start' }))).toEqual(['before']);
+  const bucketWatch = peer.bucket('default').watch({ since: 'start' });
+  expect(await readKeysUntilUpToDate(bucketWatch)).toEqual(['before']);
 });
 
 test.each([3, 300])('a feed with a prefix misses none of %i changes among other keys', async (count) => {
   const items = peer.changes({ bucket: 'tags', prefix: 'mine', signal: AbortSignal.timeout(10_000) });
   await items.next();
-  const members = Array.from({ length: count }, (_, i) => `m${i}`);
-  for (const key of ['before', 'mine', 'after']) await peer.sadd(key, members, { bucket: 'tags' });
-  for (const member of members) expect((await items.next()).value).toMatchObject({ key: 'mine', member });
+  const setMembers = Array.from({ length: count }, (_, i) => `m${i}`);
+  for (const key of ['before', 'mine', 'after']) await peer.sadd(key, setMembers, { bucket: 'tags' });
+  for (const member of setMembers) expect((await items.next()).value).toMatchObject({ key: 'mine', member });
 });
 
 test('the feed reports an expiry once', async () => {
@@ -42,7 +43,10 @@ test('the feed reports an expiry once', async () => {
   await peer.set('session', 1, { ttlMs: 200 });
   // Skip ahead to the expiry. The write comes first, unless the key has already expired when the feed is
   // read.
-  while (((await items.next()).value as FeedItem).deleted !== true);
+  let item: FeedItem;
+  do {
+    item = (await items.next()).value as FeedItem;
+  } while (!item.deleted);
   await peer.set('later', 2);
   expect((await items.next()).value).toMatchObject({ key: 'later' });
 });
@@ -62,16 +66,19 @@ test('a watch that overflows fails with a cursor, which resumes with no gaps and
   setReading(socket, true);
   const { error } = await failed;
   socket.close();
-  const thrown = await (async () => {
+  const readChanges = async (): Promise<void> => {
     for await (const { key } of changes) inLoop.push(key);
-  })().catch((one: unknown) => one);
+  };
+  const thrown = await readChanges().catch((reason: unknown) => reason);
 
-  for (const [{ code, details }, received] of [
-    [error, byEvent],
-    [thrown as RumeurError, inLoop],
-  ] as const) {
-    expect(code).toBe('WATCH_OVERFLOW');
-    const rest = await readKeysUntilUpToDate(peer.changes({ since: String(details?.['cursor']) }));
+  const watches = [
+    { overflow: error, received: byEvent },
+    { overflow: thrown as RumeurError, received: inLoop },
+  ];
+  for (const { overflow, received } of watches) {
+    expect(overflow.code).toBe('WATCH_OVERFLOW');
+    const since = String(overflow.details?.['cursor']);
+    const rest = await readKeysUntilUpToDate(peer.changes({ since }));
     expect(new Set([...received, ...rest]).size).toBe(1070);
     expect(rest.length).toBeLessThanOrEqual(70);
   }

@@ -29,6 +29,15 @@ import { RawPeer } from '../../tools/raw-peer.js';
 
 const CARTS = 'carts' as BucketName;
 const HOUR = 3_600_000;
+const WRITER_ID_LENGTH = 21;
+
+const getWriterId = (version: string): string => version.slice(0, WRITER_ID_LENGTH);
+
+/** Encodes a push with one write of an unknown writer. */
+function encodePush(seq: number, key: string): Uint8Array {
+  const write = buildWrite(nanoid<WriterId>(), seq, key);
+  return encodeMessage(buildPush([write]));
+}
 
 describe('a hostile peer', () => {
   let fixture: HostilePeerFixture;
@@ -38,6 +47,8 @@ describe('a hostile peer', () => {
   let writerId: WriterId;
   let raw: RawPeer;
   const newLog = (): string => fixture.newLog;
+  const hasPong = (id: number): boolean =>
+    raw.received.some((message) => message.type === 'pong' && message.id === id);
 
   beforeAll(async () => {
     fixture = await HostilePeerFixture.open();
@@ -54,6 +65,7 @@ describe('a hostile peer', () => {
     await fixture.end(['the stored value is not JSON']);
   });
 
+  // In MessagePack, 0xc1 is unused, 0xdd starts a list with a 32-bit length, and 0x91 a list of one item.
   const malformedMessages: [string, () => Uint8Array, RegExp][] = [
     ['random bytes', () => Buffer.concat([Buffer.from([0xc1]), randomBytes(200)]), /malformed/],
     ['an empty message', () => new Uint8Array(0), /truncated/],
@@ -76,7 +88,10 @@ describe('a hostile peer', () => {
     ['a second HELLO', () => encodeMessage(raw.hello()), /duplicate hello/],
     [
       'a block that does not exist',
-      () => encodeMessage(buildCompare([{ ...buildBlock(nanoid<WriterId>()), level: 3 }])),
+      () => {
+        const block = buildBlock(nanoid<WriterId>());
+        return encodeMessage(buildCompare([{ ...block, level: 3 }]));
+      },
       /block level or index is out of range/,
     ],
     [
@@ -98,7 +113,8 @@ describe('a hostile peer', () => {
       () => {
         const context = new VersionVector();
         for (let i = 0; i < 4097; i++) context.add(writerId, 2 * i + 1, 2 * i + 1);
-        return encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'cart', { context })], CARTS));
+        const write = buildWrite(nanoid<WriterId>(), 1, 'cart', { context });
+        return encodeMessage(buildPush([write], CARTS));
       },
       /context has too many intervals/,
     ],
@@ -114,39 +130,24 @@ describe('a hostile peer', () => {
       'a push out of order',
       () => {
         const stranger = nanoid<WriterId>();
-        return encodeMessage(
-          buildPush([1, 5, 4].map((seq, counter) => buildWrite(stranger, seq, 'a', { counter }))),
-        );
+        const writes = [1, 5, 4].map((seq, counter) => buildWrite(stranger, seq, 'a', { counter }));
+        return encodeMessage(buildPush(writes));
       },
       /out of order/,
     ],
     [
       'a push with decreasing timestamps',
-      () =>
-        encodeMessage(
-          buildPush([
-            buildWrite(nanoid<WriterId>(), 1, 'a', { counter: 1 }),
-            buildWrite(nanoid<WriterId>(), 2, 'b', { ms: 5 }),
-          ]),
-        ),
+      () => {
+        const later = buildWrite(nanoid<WriterId>(), 1, 'a', { counter: 1 });
+        const earlier = buildWrite(nanoid<WriterId>(), 2, 'b', { ms: 5 });
+        return encodeMessage(buildPush([later, earlier]));
+      },
       /out of order/,
     ],
-    [
-      'a truncated push',
-      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'a')])).subarray(0, -1),
-      /a wrong length/,
-    ],
-    ['an empty key', () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, '')])), /invalid keys/],
-    [
-      'an oversized key',
-      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 1, 'k'.repeat(1025))])),
-      /invalid keys/,
-    ],
-    [
-      'a seq of zero',
-      () => encodeMessage(buildPush([buildWrite(nanoid<WriterId>(), 0, 'a')])),
-      /an invalid sequence number/,
-    ],
+    ['a truncated push', () => encodePush(1, 'a').subarray(0, -1), /a wrong length/],
+    ['an empty key', () => encodePush(1, ''), /invalid keys/],
+    ['an oversized key', () => encodePush(1, 'k'.repeat(1025)), /invalid keys/],
+    ['a seq of zero', () => encodePush(0, 'a'), /an invalid sequence number/],
   ];
   test.each(malformedMessages)('%s closes the link with a reason', async (_name, bytes, reason) => {
     raw.sendBytes(bytes());
@@ -164,15 +165,14 @@ describe('a hostile peer', () => {
       for (const message of buildValidMessages()) {
         const bytes = Buffer.from(encodeMessage(message));
         const at = Math.floor(Math.random() * bytes.length);
-        bytes[at] = (bytes[at] ?? 0) ^ (1 << Math.floor(Math.random() * 8));
-        raw.sendBytes(round % 3 === 0 ? bytes.subarray(0, at) : bytes);
+        const flippedBit = Math.floor(Math.random() * 8);
+        bytes[at] = (bytes[at] ?? 0) ^ (1 << flippedBit);
+        const damaged = round % 3 === 0 ? bytes.subarray(0, at) : bytes;
+        raw.sendBytes(damaged);
       }
       if (round % 5 > 0) continue;
       raw.send({ type: 'ping', id: round, clock: Date.now() });
-      await eventually(
-        'the victim has processed the messages',
-        () => raw.closed || raw.received.some((m) => m.type === 'pong' && m.id === round),
-      );
+      await eventually('the victim has processed the messages', () => raw.closed || hasPong(round));
       if (!raw.closed) continue;
       raw = await RawPeer.join(victim.url);
       links++;
@@ -181,10 +181,8 @@ describe('a hostile peer', () => {
   });
 
   test('messages before HELLO are rejected', async () => {
-    for (const message of [
-      buildPush([buildWrite(nanoid<WriterId>(), 1, 'too early')]),
-      ...buildValidMessages(),
-    ]) {
+    const write = buildWrite(nanoid<WriterId>(), 1, 'too early');
+    for (const message of [buildPush([write]), ...buildValidMessages()]) {
       const early = await RawPeer.dial(victim.url);
       early.send(message);
       await early.waitForClose();
@@ -261,8 +259,10 @@ describe('a hostile peer', () => {
 
   test('sequence numbers up to 2^53 - 1 and timestamps from 1970 are accepted', async () => {
     const stranger = nanoid<WriterId>();
-    raw.send(buildPush([buildWrite(stranger, 1, 'before', { json: '"from 1970"', ms: 0 })]));
-    raw.send(buildPush([buildWrite(stranger, MAX_SEQ, 'last seq', { json: '"yes"' })]));
+    const oldest = buildWrite(stranger, 1, 'before', { json: '"from 1970"', ms: 0 });
+    raw.send(buildPush([oldest]));
+    const last = buildWrite(stranger, MAX_SEQ, 'last seq', { json: '"yes"' });
+    raw.send(buildPush([last]));
     await eventually(
       'both peers have the write',
       async () => (await victim.get('last seq')) === 'yes' && (await friend.get('last seq')) === 'yes',
@@ -272,14 +272,11 @@ describe('a hostile peer', () => {
   test('timestamps from the far future are deferred', async () => {
     for (const ms of [Date.now() + HOUR, 2 ** 48 - 1]) {
       const stranger = nanoid<WriterId>();
-      raw.send(
-        buildPush([buildWrite(stranger, 1, 'before', { json: '"from the future"', ms, counter: 65_535 })]),
-      );
+      const write = buildWrite(stranger, 1, 'before', { json: '"from the future"', ms, counter: 65_535 });
+      raw.send(buildPush([write]));
     }
     raw.send({ type: 'ping', id: 1, clock: Date.now() });
-    await eventually('the victim has processed the messages', () =>
-      raw.received.some((m) => m.type === 'pong' && m.id === 1),
-    );
+    await eventually('the victim has processed the messages', () => hasPong(1));
     expect(await victim.get('before')).toBe('whole');
   });
 
@@ -287,12 +284,14 @@ describe('a hostile peer', () => {
     const stranger = nanoid<WriterId>();
     const responses: Promise<Ack>[] = [];
     for (let seq = 1; seq <= 300; seq++) {
+      // From 2 ms below the limit of one minute to 1 ms above it, with the largest counter.
       const at = { ms: Date.now() + 60_000 - 2 + (seq % 4), counter: 65_535 };
       raw.send(buildPush([buildWrite(stranger, seq, 'edge', at)]));
       responses.push(victim.call('set', 'mine', seq));
       if (seq % 10 === 0) await Promise.all(responses);
     }
-    const codes = (await Promise.all(responses)).map(({ ok, error }) => (ok ? 'ok' : error?.code));
+    const acks = await Promise.all(responses);
+    const codes = acks.map(({ ok, error }) => (ok ? 'ok' : error?.code));
     expect(codes).toContain('ok');
     expect(codes.filter((code) => code !== 'ok' && code !== 'CLOCK_DRIFT')).toEqual([]);
     await eventually(
@@ -336,15 +335,16 @@ describe('a hostile peer', () => {
       await claim();
       await eventually('the new writer id is logged', () => newLog().includes('switched to a new writer id'));
       const { version } = await victim.set('next', 1);
-      expect(version.slice(0, 21)).not.toBe(writerId);
+      expect(getWriterId(version)).not.toBe(writerId);
       const rows = (await victim.value('entries', { prefix: 'before' })) as { version: string }[];
       expect(rows).toHaveLength(6);
-      for (const row of rows) expect(row.version.slice(0, 21)).toBe(version.slice(0, 21));
+      for (const row of rows) expect(getWriterId(row.version)).toBe(getWriterId(version));
     },
   );
 
   test('a value that is not JSON is either rejected or can be deleted, and the peer keeps running', async () => {
-    raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' })]));
+    const write = buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' });
+    raw.send(buildPush([write]));
     await eventually('the push is processed', async () => {
       const ack = await victim.call('get', 'no json');
       return raw.closed || ack.error?.code === 'INTERNAL';

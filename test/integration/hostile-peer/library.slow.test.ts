@@ -20,7 +20,8 @@ describe('a hostile peer that links to an embedded peer', () => {
 
   test('a value that is not JSON closes the link, and watches keep working', async () => {
     const changes = peer.watch();
-    raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' })]));
+    const write = buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' });
+    raw.send(buildPush([write]));
     expect(await raw.waitFor('goodbye')).toMatchObject({ code: 'PROTOCOL_MISMATCH' });
     await raw.waitForClose();
 

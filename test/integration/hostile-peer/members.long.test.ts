@@ -2,7 +2,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { nanoid } from 'nanoid';
 import type { WriterId, PeerId } from '../../../src/model/base/ids.js';
 import { createStamp } from '../../../src/model/timestamp.js';
-import type { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { eventually } from '../../tools/eventually.js';
@@ -18,7 +17,7 @@ const HOUR = 3_600_000;
 const MAX_RETAINED_BYTES = 16 * 2 ** 20;
 const TIMEOUT_MS = 15_000;
 
-function record(changes: Partial<MemberRecord> = {}): MemberRecord {
+function buildRecord(changes: Partial<MemberRecord> = {}): MemberRecord {
   return {
     peer: nanoid<PeerId>(),
     name: 'made-up',
@@ -49,12 +48,12 @@ describe('a hostile peer that sends member records', () => {
     const records = fixture.raw.received.flatMap((message) =>
       message.type === 'members' ? message.records : [],
     );
-    return new Map(records.map((one) => [one.peer, one]));
+    return new Map(records.map((member) => [member.peer, member]));
   }
 
   test('records or evictions from the far future are ignored and logged', async () => {
-    const future = record({ number: createStamp(Date.now() + HOUR) });
-    const early = record({ number: createStamp(1), evictedUpTo: createStamp(Date.now() + HOUR) });
+    const future = buildRecord({ number: createStamp(Date.now() + HOUR) });
+    const early = buildRecord({ number: createStamp(1), evictedUpTo: createStamp(Date.now() + HOUR) });
     fixture.raw.send({ type: 'members', records: [future, early] });
     await eventually('the rejection is logged', () => fixture.newLog.includes('is from the future'));
     const members = await fetchMembers();
@@ -64,14 +63,15 @@ describe('a hostile peer that sends member records', () => {
 
   test('a forged record about the victim makes the victim announce a newer record at once', async () => {
     const { victim } = fixture;
-    const forged = record({
+    const forged = buildRecord({
       peer: victim.id as PeerId,
       number: createStamp(Date.now() + 1000),
       evictedUpTo: createStamp(Date.now() + 1000),
     });
     fixture.raw.send({ type: 'members', records: [forged] });
     await eventually('the victim has announced itself again', async () => {
-      const own = (await fetchMembers()).get(victim.id as PeerId);
+      const members = await fetchMembers();
+      const own = members.get(victim.id as PeerId);
       return own?.name === 'victim' && own.number > forged.number;
     });
     expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
@@ -79,9 +79,8 @@ describe('a hostile peer that sends member records', () => {
 
   test('a member that claims to have every write does not cause tombstones to be garbage-collected early', async () => {
     const { victim, friend } = fixture;
-    const everything = (writerIds: readonly WriterId[]): VersionVector =>
-      buildVector(...writerIds.map((writerId) => [writerId, 1, MAX_SEQ] as [WriterId, number, number]));
-    const records = [record({ vectors: [[BUCKET, everything([fixture.writerId])]] })];
+    const everything = buildVector([fixture.writerId, 1, MAX_SEQ]);
+    const records = [buildRecord({ vectors: [[BUCKET, everything]] })];
     fixture.raw.send({ type: 'members', records });
     await fixture.drain();
     await victim.set('deleted', 1);
@@ -96,7 +95,7 @@ describe('a hostile peer that sends member records', () => {
 
   const fakeMembers = (): PeerMessage => ({
     type: 'members',
-    records: Array.from({ length: 500 }, () => record()),
+    records: Array.from({ length: 500 }, () => buildRecord()),
   });
 
   longTest('a flood of records is capped, and other peers are still served', async () => {
@@ -111,7 +110,8 @@ describe('a hostile peer that sends member records', () => {
     expect(members.size).toBeLessThanOrEqual(1024);
     expect(members.has(fixture.victim.id as PeerId)).toBe(true);
     expect(members.has(fixture.friend.id as PeerId)).toBe(true);
-    expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+    const growth = (await fixture.retainedMemory()) - before;
+    expect(growth).toBeLessThan(MAX_RETAINED_BYTES);
   });
 
   test('a flood of roster requests is answered only as fast as the attacker reads, and other peers are still served', async () => {
@@ -122,7 +122,8 @@ describe('a hostile peer that sends member records', () => {
     const flood = fixture.flood((): PeerMessage => ({ type: 'roster', full: true, members: [] }), 3000);
     expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
     await flood;
-    expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+    const growth = (await fixture.retainedMemory()) - before;
+    expect(growth).toBeLessThan(MAX_RETAINED_BYTES);
     fixture.raw.resumeReading();
     await fixture.drain();
     // Flow control stops the responses while the attacker is not reading. The send buffer therefore never

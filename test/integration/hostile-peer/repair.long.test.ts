@@ -51,7 +51,8 @@ describe('a hostile peer during repair', () => {
    * tombstones that the victim has not received.
    */
   async function triggerCompare(): Promise<CompareMessage> {
-    fixture.raw.send({ type: 'repairRequired', request: await triggerDeltaRequest() });
+    const request = await triggerDeltaRequest();
+    fixture.raw.send({ type: 'repairRequired', request });
     return fixture.raw.waitFor('compare');
   }
 
@@ -129,7 +130,8 @@ describe('a hostile peer during repair', () => {
   });
 
   test('reporting blocks that were not compared closes the link', async () => {
-    fixture.raw.send(differ(await triggerCompare(), { blocks: [MAX_BLOCKS - 1] }));
+    const compare = await triggerCompare();
+    fixture.raw.send(differ(compare, { blocks: [MAX_BLOCKS - 1] }));
     await fixture.raw.waitForClose();
     expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
       reason: expect.stringMatching(/not queried/),
@@ -191,16 +193,17 @@ describe('a hostile peer during repair', () => {
     expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
     await flood;
     await fixture.drain();
-    expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+    const growth = (await fixture.retainedMemory()) - before;
+    expect(growth).toBeLessThan(MAX_RETAINED_BYTES);
   });
 
   longTest(
     'requests with huge version vectors retain little memory, and other peers are served',
     async () => {
       const before = await fixture.retainedMemory();
-      const huge = new VersionVector([
-        [nanoid<WriterId>(), Array.from({ length: 400_000 }, (_, i) => 3 * i + 1 + (i % 2))],
-      ]);
+      // The bounds of disjoint intervals: 1-5, 7-11, and so on.
+      const bounds = Array.from({ length: 400_000 }, (_, i) => 3 * i + 1 + (i % 2));
+      const huge = new VersionVector([[nanoid<WriterId>(), bounds]]);
       const request = (i: number): PeerMessage => ({
         type: 'deltaRequest',
         request: i,
@@ -214,7 +217,8 @@ describe('a hostile peer during repair', () => {
       expect(await fixture.timeReplication()).toBeLessThan(TIMEOUT_MS);
       await flood;
       await fixture.drain();
-      expect((await fixture.retainedMemory()) - before).toBeLessThan(MAX_RETAINED_BYTES);
+      const growth = (await fixture.retainedMemory()) - before;
+      expect(growth).toBeLessThan(MAX_RETAINED_BYTES);
     },
   );
 });

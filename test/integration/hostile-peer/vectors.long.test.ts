@@ -17,12 +17,15 @@ const TIMEOUT_MS = 15_000;
  * The number of intervals in each forged response. After five such responses, the merged version vector would
  * be too large for one message.
  */
-const MANY = 200_000;
-const TIMES = 6;
+const INTERVALS_PER_RESPONSE = 200_000;
+const RESPONSES = 6;
 
 /** Builds a version vector for an unknown writer, with many gaps in its sequence numbers. */
-const gaps = (count: number): VersionVector =>
-  new VersionVector([[nanoid<WriterId>(), Array.from({ length: 2 * count }, (_, i) => 3 * i + 1 - (i % 2))]]);
+function buildFragmentedVector(count: number): VersionVector {
+  // The bounds of disjoint intervals: 1-3, 7-9, and so on.
+  const bounds = Array.from({ length: 2 * count }, (_, i) => 3 * i + 1 - (i % 2));
+  return new VersionVector([[nanoid<WriterId>(), bounds]]);
+}
 
 describe('a hostile peer that sends fragmented version vectors', () => {
   let fixture: HostilePeerFixture;
@@ -53,7 +56,7 @@ describe('a hostile peer that sends fragmented version vectors', () => {
   }
 
   test('delta responses that advertise many gaps do not stop the victim from syncing with new peers', async () => {
-    for (let i = 0; i < TIMES && !fixture.raw.closed; i++) {
+    for (let i = 0; i < RESPONSES && !fixture.raw.closed; i++) {
       fixture.raw.received.length = 0;
       fixture.raw.send({
         type: 'vectors',
@@ -66,7 +69,7 @@ describe('a hostile peer that sends fragmented version vectors', () => {
         request,
         n: 0,
         frames: [],
-        claims: gaps(MANY),
+        claims: buildFragmentedVector(INTERVALS_PER_RESPONSE),
         exact: false,
         last: true,
         deferredUntil: 0,
@@ -79,7 +82,7 @@ describe('a hostile peer that sends fragmented version vectors', () => {
   });
 
   test('GC watermarks with many gaps do not stop the victim from syncing with new peers', async () => {
-    for (let i = 0; i < TIMES && !fixture.raw.closed; i++) {
+    for (let i = 0; i < RESPONSES && !fixture.raw.closed; i++) {
       fixture.raw.received.length = 0;
       fixture.raw.send({
         type: 'vectors',
@@ -89,7 +92,10 @@ describe('a hostile peer that sends fragmented version vectors', () => {
       const delta = await fixture.raw.waitFor('deltaRequest');
       fixture.raw.send({ type: 'repairRequired', request: delta.request });
       const { request } = await fixture.raw.waitFor('compare');
-      const start = { vector: new VersionVector(), gcWatermark: gaps(MANY) };
+      const start = {
+        vector: new VersionVector(),
+        gcWatermark: buildFragmentedVector(INTERVALS_PER_RESPONSE),
+      };
       fixture.raw.send({ type: 'differ', request, n: 0, blocks: [], start });
       await fixture.drain();
       fixture.raw.send({ type: 'cancel', request: delta.request, reason: '' });

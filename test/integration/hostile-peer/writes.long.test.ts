@@ -25,7 +25,7 @@ const HOUR = 3_600_000;
  * The maximum number of intervals allowed in the victim's version vector. The test checks this limit after
  * sending push messages with gaps in their sequence numbers. The limit includes some slack for other writers.
  */
-const GAPS = 5000;
+const MAX_GAPS = 5000;
 
 describe('a hostile peer that writes', () => {
   let fixture: HostilePeerFixture;
@@ -69,9 +69,8 @@ describe('a hostile peer that writes', () => {
       const context = buildVector([fixture.writerId, 1, MAX_SEQ]);
       for (const bucket of [BUCKET, CARTS, SUMS, TAGS]) {
         for (const key of ['before', 'cart']) {
-          fixture.raw.send(
-            buildPush([buildWrite(nanoid<WriterId>(), 1, key, { json: null, ms, context })], bucket),
-          );
+          const tombstone = buildWrite(nanoid<WriterId>(), 1, key, { json: null, ms, context });
+          fixture.raw.send(buildPush([tombstone], bucket));
         }
       }
     }
@@ -82,13 +81,13 @@ describe('a hostile peer that writes', () => {
 
   test('many writes with contexts of the maximum size do not starve other peers', async () => {
     const stranger = nanoid<WriterId>();
-    const context = new VersionVector([
-      [stranger, Array.from({ length: 8000 }, (_, i) => 3 * i + 100_000 + (i % 2))],
-    ]);
-    await fixture.flood(
-      (i) => buildPush([buildWrite(stranger, i + 1, `large ${i}`, { context, counter: i })], CARTS),
-      300,
-    );
+    // The bounds of 4,000 disjoint intervals, above the sequence numbers of the writes.
+    const bounds = Array.from({ length: 8000 }, (_, i) => 3 * i + 100_000 + (i % 2));
+    const context = new VersionVector([[stranger, bounds]]);
+    await fixture.flood((i) => {
+      const write = buildWrite(stranger, i + 1, `large ${i}`, { context, counter: i });
+      return buildPush([write], CARTS);
+    }, 300);
     await fixture.timeReplication();
     await eventually(
       'all writes have arrived',
@@ -103,23 +102,24 @@ describe('a hostile peer that writes', () => {
   test('a key with an oversized context stays readable and writable', async () => {
     const bucket = CARTS;
     const stranger = nanoid<WriterId>();
-    const context = new VersionVector([
-      [stranger, Array.from({ length: 2 * MAX_CONTEXT_INTERVALS }, (_, i) => 3 * i + 1 - (i % 2))],
-    ]);
+    // The bounds of disjoint intervals: 1-3, 7-9, and so on.
+    const bounds = Array.from({ length: 2 * MAX_CONTEXT_INTERVALS }, (_, i) => 3 * i + 1 - (i % 2));
+    const context = new VersionVector([[stranger, bounds]]);
     await fixture.victim.value('set', 'basket', 'bread', { bucket });
-    fixture.raw.send(
-      buildPush([buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"forged"', context })], bucket),
-    );
+    const forged = buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"forged"', context });
+    fixture.raw.send(buildPush([forged], bucket));
     const read = (peer: TestPeer): Promise<Ack> => peer.call('get', 'basket', { bucket, siblings: true });
-    await eventually('the write has arrived', async () =>
-      String((await read(fixture.friend)).value).includes('forged'),
-    );
+    await eventually('the write has arrived', async () => {
+      const { value } = await read(fixture.friend);
+      return String(value).includes('forged');
+    });
     const ack = await read(fixture.victim);
     expect(ack).toMatchObject({ ok: true, value: expect.arrayContaining(['bread', 'forged']) });
     await fixture.victim.value('set', 'basket', 'milk', { bucket, context: ack.context });
     expect((await read(fixture.victim)).value).toEqual(expect.not.arrayContaining(['bread']));
     await fixture.victim.value('set', 'basket', 'eggs', { bucket });
-    expect(new Set((await read(fixture.victim)).value as string[])).toEqual(new Set(['forged', 'eggs']));
+    const overwritten = await read(fixture.victim);
+    expect(new Set(overwritten.value as string[])).toEqual(new Set(['forged', 'eggs']));
     expect(await fixture.victim.call('delete', 'basket', { bucket })).toMatchObject({
       error: { code: 'INVALID_STATE' },
     });
@@ -138,7 +138,8 @@ describe('a hostile peer that writes', () => {
       '{"total":1}',
     ];
     for (const json of totals) {
-      fixture.raw.send(buildPush([buildWrite(nanoid<WriterId>(), 1, 'sum', { json })], SUMS));
+      const write = buildWrite(nanoid<WriterId>(), 1, 'sum', { json });
+      fixture.raw.send(buildPush([write], SUMS));
     }
     await fixture.drain();
     expect(await fixture.victim.value('get', 'sum', { bucket: SUMS })).toBe(5);
@@ -148,12 +149,8 @@ describe('a hostile peer that writes', () => {
   test('malformed set keys and members can still be read', async () => {
     const stranger = nanoid<WriterId>();
     const keys = ['no separator', '\u0000', 'key\u0000', '\u0000member', 'a\u0000b\u0000c'];
-    fixture.raw.send(
-      buildPush(
-        keys.map((key, i) => buildWrite(stranger, i + 1, key, { counter: i })),
-        TAGS,
-      ),
-    );
+    const writes = keys.map((key, i) => buildWrite(stranger, i + 1, key, { counter: i }));
+    fixture.raw.send(buildPush(writes, TAGS));
     await eventually('the write has arrived', async () => {
       const page = (await fixture.friend.value('entries', { bucket: TAGS })) as { key: string }[];
       return page.some(({ key }) => key === 'a');
@@ -162,7 +159,7 @@ describe('a hostile peer that writes', () => {
   });
 
   test('two peers that receive different contents for one version converge', async () => {
-    const other = await RawPeer.join(fixture.friend.url);
+    const accomplice = await RawPeer.join(fixture.friend.url);
     const stranger = nanoid<WriterId>();
     const ms = Date.now();
     const keys = Array.from({ length: 20 }, (_, i) => `twin ${i}`);
@@ -172,13 +169,13 @@ describe('a hostile peer that writes', () => {
           keys.map((key, i) => buildWrite(stranger, i + 1, key, { json, ms, counter: i })),
           bucket,
         );
-      other.send(twins('"one"'));
+      accomplice.send(twins('"one"'));
       fixture.raw.send(twins('"two"'));
     }
-    await Promise.all([fixture.drain(), fixture.drain(other)]);
+    await Promise.all([fixture.drain(), fixture.drain(accomplice)]);
     await fixture.converged();
     for (const key of keys) expect(await fixture.friend.get(key)).toBe(await fixture.victim.get(key));
-    other.destroy();
+    accomplice.destroy();
   });
 
   test('forged contents for versions that the victim already has are ignored', async () => {
@@ -188,10 +185,10 @@ describe('a hostile peer that writes', () => {
       async () => (await fixture.victim.get('of a friend')) === 'true',
     );
     const [friend = '', seq] = version.split('.');
-    fixture.raw.send(
-      buildPush([buildWrite(friend as WriterId, Number(seq), 'of a friend', { json: '"forged"' })]),
-    );
-    fixture.raw.send(buildPush([buildWrite(fixture.writerId, 1, 'before', { json: '"forged"' })]));
+    const asFriend = buildWrite(friend as WriterId, Number(seq), 'of a friend', { json: '"forged"' });
+    fixture.raw.send(buildPush([asFriend]));
+    const asVictim = buildWrite(fixture.writerId, 1, 'before', { json: '"forged"' });
+    fixture.raw.send(buildPush([asVictim]));
     await fixture.drain();
     expect(await fixture.victim.get('of a friend')).toBe('true');
   });
@@ -199,7 +196,8 @@ describe('a hostile peer that writes', () => {
   test('repeatedly advertising writes that the victim never made under its own writer id closes the link', async () => {
     for (let i = 0; i < 50 && !fixture.raw.closed; i++) {
       const { version } = await fixture.victim.set('mine', i);
-      const covered = buildVector([version.slice(0, 21) as WriterId, 1, MAX_SEQ]);
+      const writerId = version.slice(0, 21) as WriterId;
+      const covered = buildVector([writerId, 1, MAX_SEQ]);
       fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
       await fixture.drain();
     }
@@ -236,15 +234,16 @@ describe('a hostile peer that writes', () => {
 
   longTest('a stream of only even sequence numbers leaves a bounded number of gaps', async () => {
     const stranger = nanoid<WriterId>();
-    for (const times of [1, 2]) {
+    for (const alreadySent of [0, 5000]) {
       await fixture.flood((i) => {
-        const seq = 2 * (i + 5000 * (times - 1)) + 2;
+        const seq = 2 * (alreadySent + i + 1);
         return buildPush([buildWrite(stranger, seq, 'gaps', { ms: 1, counter: seq })]);
       }, 5000);
     }
     await fixture.drain();
-    const intervals = (await fixture.victim.status()).buckets['default']?.vector[stranger] ?? '';
+    const status = await fixture.victim.status();
+    const intervals = status.buckets['default']?.vector[stranger] ?? '';
     expect(intervals.split(',').length).toBeGreaterThan(100);
-    expect(intervals.split(',').length).toBeLessThan(GAPS);
+    expect(intervals.split(',').length).toBeLessThan(MAX_GAPS);
   });
 });

@@ -22,7 +22,7 @@ afterAll(async () => {
 
 /** Opens a connection and sends the given lines. */
 function send(...head: string[]): Socket {
-  const socket = connect(Number(new URL(peer.url).port), '127.0.0.1');
+  const socket = connect(peer.port, '127.0.0.1');
   // The peer may close the connection mid-request.
   socket.on('error', () => socket.destroy());
   socket.write(head.join('\r\n'));
@@ -50,8 +50,10 @@ test('pipelined requests are processed in order', async () => {
     request('GET', '/key/p', '', 'connection: close'),
   ];
   const responses = await text(send(requests.join('')));
-  expect(responses.match(/(?<=HTTP\/1.1 )\d+/g)).toEqual(['200', '200', '200', '200', '200', '404']);
-  expect(responses.match(/(?<="value":)\d/g)).toEqual(['1', '1', '2', '2']);
+  const statusCodes = responses.match(/(?<=HTTP\/1.1 )\d+/g);
+  expect(statusCodes).toEqual(['200', '200', '200', '200', '200', '404']);
+  const values = responses.match(/(?<="value":)\d/g);
+  expect(values).toEqual(['1', '1', '2', '2']);
 });
 
 test('a client that pipelines too many requests is disconnected', async () => {
@@ -101,6 +103,8 @@ test('chunked bodies reserve no memory while small, and are limited by their act
   expect((await chunked('"small"')).status).toBe(200);
   expect(await peer.get('chunked')).toBe('small');
   for (const socket of slow) socket.destroy();
-  expect((await chunked(`"${'x'.repeat(99_000)}"`)).status).toBe(200);
-  expect((await chunked(`"${'x'.repeat(2_000_000)}"`)).status).toBe(413);
+  const belowLimit = await chunked(`"${'x'.repeat(99_000)}"`);
+  expect(belowLimit.status).toBe(200);
+  const aboveLimit = await chunked(`"${'x'.repeat(2_000_000)}"`);
+  expect(aboveLimit.status).toBe(413);
 });

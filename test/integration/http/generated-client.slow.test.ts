@@ -72,7 +72,8 @@ test('a client generated from the OpenAPI document compiles and works', async ()
   const generator = join(packages, 'openapi-typescript/bin/cli.js');
   await node(folder, generator, `${peer.url}/openapi.json`, '--output', 'api.d.ts');
   await node(folder, join(packages, 'typescript-7/bin/tsc'), '-p', '.');
-  expect(JSON.parse(await node(folder, 'program.js', peer.url))).toEqual({
+  const output = await node(folder, 'program.js', peer.url);
+  expect(JSON.parse(output)).toEqual({
     stays: true,
     code: 'PRECONDITION_FAILED',
     rows: [['cities/Lyon', 'Lyon']],

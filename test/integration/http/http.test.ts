@@ -35,22 +35,33 @@ interface HttpResult {
 }
 
 async function send(method: string, path: string, body?: unknown, headers: object = {}): Promise<HttpResult> {
-  const sent = body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) };
+  const payload = typeof body === 'string' ? body : JSON.stringify(body);
   const response = await fetch(peer.url + path, {
     method,
-    ...sent,
+    body: body === undefined ? null : payload,
     headers: { 'content-type': 'application/json', ...headers },
   });
   const text = await response.text();
-  const isJson = response.headers.get('content-type')?.startsWith('application/json') === true && text !== '';
+  const contentType = response.headers.get('content-type') ?? '';
+  const isJson = contentType.startsWith('application/json') && text !== '';
   const parsed: unknown = isJson ? JSON.parse(text) : text;
   // Every JSON response must match the OpenAPI document.
   if (isJson) expect(description.validateResponse(method, path, response.status, parsed)).toBeUndefined();
   return { status: response.status, body: parsed, headers: response.headers };
 }
 
+async function sendForStatus(...request: Parameters<typeof send>): Promise<number> {
+  const { status } = await send(...request);
+  return status;
+}
+
+async function sendForBody(...request: Parameters<typeof send>): Promise<unknown> {
+  const { body } = await send(...request);
+  return body;
+}
+
 /** Sends a GET request with the path exactly as given. It avoids `fetch`, which would normalize the path. */
-const bare = (path: string): Promise<{ status: number; body: string }> =>
+const getVerbatim = (path: string): Promise<{ status: number; body: string }> =>
   new Promise((resolve, reject) => {
     const { hostname, port } = new URL(peer.url);
     httpRequest({ hostname, port, path }, (response) => {
@@ -77,44 +88,45 @@ describe('a key', () => {
     expect(put.body).toEqual({ success: true, key: 'city', value: { name: 'Lyon' }, ...written });
     const got = await send('GET', '/key/city');
     expect(got.body).toEqual({ key: 'city', value: { name: 'Lyon' }, ...written });
-    expect(got.headers.get('etag')).toBe(`"${(put.body as { version: string }).version}"`);
-    expect((await send('HEAD', '/key/city')).status).toBe(200);
+    const { version } = put.body as { version: string };
+    expect(got.headers.get('etag')).toBe(`"${version}"`);
+    expect(await sendForStatus('HEAD', '/key/city')).toBe(200);
     expect(await send('DELETE', '/key/city')).toMatchObject({
       status: 200,
       body: { success: true, key: 'city' },
     });
-    expect((await send('DELETE', '/key/city')).status).toBe(404);
-    expect((await send('HEAD', '/key/city')).status).toBe(404);
+    expect(await sendForStatus('DELETE', '/key/city')).toBe(404);
+    expect(await sendForStatus('HEAD', '/key/city')).toBe(404);
   });
 
   test.each(['a/b', 'a//b', 'a%', 'é 𝄞', 'a?b#c', 'incr', 'x/incr', ' ', '+', '.x', '\n'])(
     'may be %j',
     async (key) => {
       const path = `/key/${encodeURIComponent(key)}`;
-      expect((await send('PUT', path, 1)).body).toMatchObject({ key });
+      expect(await sendForBody('PUT', path, 1)).toMatchObject({ key });
       expect(await peer.get(key)).toBe(1);
-      expect((await send('GET', path)).body).toMatchObject({ key, value: 1 });
-      expect((await send('GET', `/key?key=${encodeURIComponent(key)}`)).body).toMatchObject({ key });
+      expect(await sendForBody('GET', path)).toMatchObject({ key, value: 1 });
+      expect(await sendForBody('GET', `/key?key=${encodeURIComponent(key)}`)).toMatchObject({ key });
     },
   );
 
   test('can be passed as a query parameter when a path cannot express it', async () => {
     for (const key of ['.', '..', 'a/../b']) {
       const query = `/key/?key=${encodeURIComponent(key)}`;
-      expect((await send('PUT', query, JSON.stringify(key))).body).toMatchObject({ key });
-      expect((await send('GET', query)).body).toMatchObject({ key, value: key });
+      expect(await sendForBody('PUT', query, JSON.stringify(key))).toMatchObject({ key });
+      expect(await sendForBody('GET', query)).toMatchObject({ key, value: key });
     }
   });
 
   test('preserves every digit of its value, and returns the raw value on request', async () => {
     await send('PUT', '/key/n', '{"a": 1.10, "b": 123456789012345678901}');
-    expect(await bare('/key/n?raw')).toEqual({
+    expect(await getVerbatim('/key/n?raw')).toEqual({
       status: 200,
       body: '{"a": 1.10, "b": 123456789012345678901}',
     });
-    expect((await bare('/key/n')).body).toContain('"value":{"a": 1.10, "b": 123456789012345678901}');
+    expect((await getVerbatim('/key/n')).body).toContain('"value":{"a": 1.10, "b": 123456789012345678901}');
     await send('POST', '/batch', '[{"key": "n", "value": {"a": 1.10, "b": 123456789012345678901}}]');
-    expect((await bare('/key/n?raw')).body).toBe('{"a": 1.10, "b": 123456789012345678901}');
+    expect((await getVerbatim('/key/n?raw')).body).toBe('{"a": 1.10, "b": 123456789012345678901}');
     await send('PUT', '/key/marked', '\ufeffLyon', { 'content-type': 'text/plain' });
     expect(await peer.get('marked')).toBe('\ufeffLyon');
     await send('PUT', '/key/page', '<script>alert(1)</script>', { 'content-type': 'text/plain' });
@@ -125,47 +137,48 @@ describe('a key', () => {
   });
 
   test('supports conditional requests with ETags', async () => {
-    const etag = (await send('PUT', '/key/stock', 5)).headers.get('etag') ?? '';
-    expect((await send('GET', '/key/stock', undefined, { 'if-none-match': etag })).status).toBe(304);
+    const created = await send('PUT', '/key/stock', 5);
+    const etag = created.headers.get('etag') ?? '';
+    expect(await sendForStatus('GET', '/key/stock', undefined, { 'if-none-match': etag })).toBe(304);
     const next = await send('PUT', '/key/stock', 4, { 'if-match': etag });
     expect(next.status).toBe(200);
     expect(await send('PUT', '/key/stock', 3, { 'if-match': etag })).toMatchObject({
       status: 412,
       body: { code: 'PRECONDITION_FAILED' },
     });
-    expect((await send('DELETE', '/key/stock', undefined, { 'if-match': etag })).status).toBe(412);
-    expect((await send('PUT', '/key/stock', 3, { 'if-none-match': '*' })).status).toBe(412);
-    expect((await send('PUT', '/key/fresh', 3, { 'if-none-match': '*' })).status).toBe(200);
-    expect((await send('PUT', '/key/never', 3, { 'if-match': '*' })).status).toBe(412);
+    expect(await sendForStatus('DELETE', '/key/stock', undefined, { 'if-match': etag })).toBe(412);
+    expect(await sendForStatus('PUT', '/key/stock', 3, { 'if-none-match': '*' })).toBe(412);
+    expect(await sendForStatus('PUT', '/key/fresh', 3, { 'if-none-match': '*' })).toBe(200);
+    expect(await sendForStatus('PUT', '/key/never', 3, { 'if-match': '*' })).toBe(412);
     const weak = { 'if-match': `W/${next.headers.get('etag') ?? ''}` };
-    expect((await send('DELETE', '/key/stock', undefined, weak)).status).toBe(200);
+    expect(await sendForStatus('DELETE', '/key/stock', undefined, weak)).toBe(200);
     for (const invalid of ['unquoted', '']) {
-      expect((await send('PUT', '/key/fresh', 4, { 'if-match': invalid })).status).toBe(400);
+      expect(await sendForStatus('PUT', '/key/fresh', 4, { 'if-match': invalid })).toBe(400);
     }
-    expect((await send('PUT', '/key/fresh', 4, { 'if-match': '', 'if-none-match': '*' })).status).toBe(400);
-    expect((await send('PUT', '/key/fresh', 3, { 'if-match': '"of another server"' })).status).toBe(412);
+    expect(await sendForStatus('PUT', '/key/fresh', 4, { 'if-match': '', 'if-none-match': '*' })).toBe(400);
+    expect(await sendForStatus('PUT', '/key/fresh', 3, { 'if-match': '"of another server"' })).toBe(412);
   });
 
   test('has separate ETags for JSON and plain text, and accepts either ETag for a write', async () => {
     await send('PUT', '/key/form', '"text"');
     const asText = { accept: 'text/plain', origin: 'http://app.example' };
     const json = await send('GET', '/key/form');
-    const bare = await send('GET', '/key/form', undefined, asText);
-    expect(bare.headers.get('vary')).toBe('Origin, accept');
-    const [ofJson, ofBare] = [json, bare].map(({ headers }) => headers.get('etag') ?? '');
-    const known = async (tag = '', headers = {}): Promise<number> =>
-      (await send('GET', '/key/form', undefined, { 'if-none-match': tag, ...headers })).status;
-    expect(await known(ofJson)).toBe(304);
-    expect(await known(ofBare)).toBe(200);
-    expect(await known(ofJson, asText)).toBe(200);
-    expect(await known(ofBare, asText)).toBe(304);
-    expect((await send('PUT', '/key/form', 1, { 'if-match': ofBare ?? '' })).status).toBe(200);
+    const plain = await send('GET', '/key/form', undefined, asText);
+    expect(plain.headers.get('vary')).toBe('Origin, accept');
+    const [jsonTag, plainTag] = [json, plain].map(({ headers }) => headers.get('etag') ?? '');
+    const revalidate = async (tag = '', headers = {}): Promise<number> =>
+      await sendForStatus('GET', '/key/form', undefined, { 'if-none-match': tag, ...headers });
+    expect(await revalidate(jsonTag)).toBe(304);
+    expect(await revalidate(plainTag)).toBe(200);
+    expect(await revalidate(jsonTag, asText)).toBe(200);
+    expect(await revalidate(plainTag, asText)).toBe(304);
+    expect(await sendForStatus('PUT', '/key/form', 1, { 'if-match': plainTag ?? '' })).toBe(200);
   });
 
   test('resolves its siblings when a write passes their combined ETag', async () => {
     const path = '/key/cart?bucket=carts';
-    const milk = await send('PUT', path, '"water"');
-    await send('PUT', path, '"milk"', { 'if-match': milk.headers.get('etag') ?? '' });
+    const water = await send('PUT', path, '"water"');
+    await send('PUT', path, '"milk"', { 'if-match': water.headers.get('etag') ?? '' });
     const { headers } = await send('GET', `${path}&siblings`);
     const seen = { 'if-match': headers.get('etag') ?? '' };
     await send('PUT', path, '"bread"', seen);
@@ -173,34 +186,34 @@ describe('a key', () => {
     const both = await send('GET', `${path}&siblings`);
     expect(both.body).toMatchObject({ key: 'cart', values: [{ value: 'bread' }, { value: 'butter' }] });
     await send('PUT', path, ['bread', 'butter'], { 'if-match': both.headers.get('etag') ?? '' });
-    expect((await send('GET', path)).body).toMatchObject({ value: ['bread', 'butter'] });
+    expect(await sendForBody('GET', path)).toMatchObject({ value: ['bread', 'butter'] });
   });
 
   test('can expire and be renewed', async () => {
     const put = await send('PUT', '/key/session?ttl=600', { user: 'Ada' });
     expect(put.body).toMatchObject({ success: true, value: { user: 'Ada' } });
-    const { expiresAt } = (await send('GET', '/key/session')).body as { expiresAt: number };
+    const { expiresAt } = (await sendForBody('GET', '/key/session')) as { expiresAt: number };
     expect(expiresAt - Date.now()).toBeGreaterThan(590_000);
-    expect((await send('POST', '/key/session/touch')).body).toMatchObject({ success: true, key: 'session' });
-    expect((await send('GET', '/key/session')).body).not.toHaveProperty('expiresAt');
-    expect((await send('POST', '/key/nothing/touch?ttl=1')).status).toBe(404);
+    expect(await sendForBody('POST', '/key/session/touch')).toMatchObject({ success: true, key: 'session' });
+    expect(await sendForBody('GET', '/key/session')).not.toHaveProperty('expiresAt');
+    expect(await sendForStatus('POST', '/key/nothing/touch?ttl=1')).toBe(404);
     for (const ttl of ['0', '-1', 'soon', '1e3', '']) {
-      expect((await send('PUT', `/key/session?ttl=${ttl}`, 1)).status).toBe(400);
+      expect(await sendForStatus('PUT', `/key/session?ttl=${ttl}`, 1)).toBe(400);
     }
   });
 
   test('holds counters and sets', async () => {
-    expect((await send('POST', '/key/a/incr?bucket=visits')).body).toMatchObject({ success: true, value: 1 });
-    expect((await send('POST', '/key/a/incr?bucket=visits', 4)).body).toMatchObject({ value: 5 });
-    expect((await send('POST', '/key/a/decr?bucket=visits', { by: 2 })).body).toMatchObject({ value: 3 });
-    const members = '/key/x/y/members?bucket=tags';
-    expect((await send('POST', members, ['a', 'b', 'c'])).body).toEqual({
+    expect(await sendForBody('POST', '/key/a/incr?bucket=visits')).toMatchObject({ success: true, value: 1 });
+    expect(await sendForBody('POST', '/key/a/incr?bucket=visits', 4)).toMatchObject({ value: 5 });
+    expect(await sendForBody('POST', '/key/a/decr?bucket=visits', { by: 2 })).toMatchObject({ value: 3 });
+    const setUrl = '/key/x/y/members?bucket=tags';
+    expect(await sendForBody('POST', setUrl, ['a', 'b', 'c'])).toEqual({
       success: true,
       key: 'x/y',
       added: 3,
     });
-    expect((await send('POST', members, { members: 'a' })).body).toMatchObject({ added: 0 });
-    expect((await send('POST', '/key/x/y/members/remove?bucket=tags', ['b'])).body).toMatchObject({
+    expect(await sendForBody('POST', setUrl, { members: 'a' })).toMatchObject({ added: 0 });
+    expect(await sendForBody('POST', '/key/x/y/members/remove?bucket=tags', ['b'])).toMatchObject({
       removed: 1,
     });
     const whole = await send('GET', '/key/x/y?bucket=tags');
@@ -216,7 +229,7 @@ describe('a key', () => {
 describe('many keys', () => {
   test('are read atomically, and null differs from a missing key', async () => {
     await send('POST', '/batch', [{ key: 'g/1', value: null }]);
-    expect((await send('POST', '/get-many', ['g/1', 'g/2'])).body).toEqual({
+    expect(await sendForBody('POST', '/get-many', ['g/1', 'g/2'])).toEqual({
       values: [
         { key: 'g/1', found: true, value: null },
         { key: 'g/2', found: false },
@@ -230,7 +243,7 @@ describe('many keys', () => {
       key: `m/${String(i).padStart(4, '0')}`,
       value: i,
     }));
-    expect((await send('POST', '/batch', changes)).body).toEqual({
+    expect(await sendForBody('POST', '/batch', changes)).toEqual({
       success: true,
       count: 1000,
       results: expect.any(Array),
@@ -241,22 +254,20 @@ describe('many keys', () => {
     ]);
     const page = await send('GET', '/keys?prefix=m/&limit=2');
     expect(page.body).toEqual({ keys: ['m/0001', 'm/0002'], more: true, after: 'm/0002' });
-    expect((await send('GET', '/entries?from=m/0998&to=m/1000&reverse')).body).toMatchObject({
+    expect(await sendForBody('GET', '/entries?from=m/0998&to=m/1000&reverse')).toMatchObject({
       entries: [
         { key: 'm/0999', value: 999 },
         { key: 'm/0998', value: 998 },
       ],
     });
     const ndjson = { accept: 'application/x-ndjson' };
-    const lines = String((await send('GET', '/entries?prefix=m/', undefined, ndjson)).body)
-      .trimEnd()
-      .split('\n');
-    expect(lines.map((line) => (JSON.parse(line) as { value: number }).value)).toEqual(
-      Array.from({ length: 1000 }, (_, i) => i + 1),
-    );
+    const streamed = await sendForBody('GET', '/entries?prefix=m/', undefined, ndjson);
+    const lines = String(streamed).trimEnd().split('\n');
+    const entries = lines.map((line) => JSON.parse(line) as { value: number });
+    expect(entries.map(({ value }) => value)).toEqual(Array.from({ length: 1000 }, (_, i) => i + 1));
     const few = await send('GET', '/keys?prefix=m/&limit=3', undefined, ndjson);
     expect(few.body).toBe('"m/0001"\n"m/0002"\n"m/0003"\n');
-    expect((await send('DELETE', '/keys?prefix=m/')).body).toEqual({ success: true, count: 1000 });
+    expect(await sendForBody('DELETE', '/keys?prefix=m/')).toEqual({ success: true, count: 1000 });
   });
 });
 
@@ -268,13 +279,13 @@ describe('status and cluster routes', () => {
     const { totalKeys, keys } = body as { totalKeys: number; keys: string[] };
     expect(keys).toContain('known');
     expect(totalKeys).toBeGreaterThanOrEqual(keys.length);
-    expect((await send('GET', '/buckets')).body).toMatchObject({ tags: { policy: 'set' } });
-    expect((await send('POST', '/peers', { url: '127.0.0.1:1' })).body).toEqual({ success: true });
-    expect((await send('GET', '/peers')).body).toMatchObject([{ url: 'http://127.0.0.1:1' }]);
-    expect((await send('DELETE', '/peers/127.0.0.1:1')).status).toBe(200);
-    expect((await send('DELETE', '/peers/127.0.0.1:1')).status).toBe(404);
-    expect((await send('GET', '/explain/known')).body).toMatchObject({ key: 'known', policy: 'lww' });
-    expect((await send('GET', '/verify')).body).toEqual([]);
+    expect(await sendForBody('GET', '/buckets')).toMatchObject({ tags: { policy: 'set' } });
+    expect(await sendForBody('POST', '/peers', { url: '127.0.0.1:1' })).toEqual({ success: true });
+    expect(await sendForBody('GET', '/peers')).toMatchObject([{ url: 'http://127.0.0.1:1' }]);
+    expect(await sendForStatus('DELETE', '/peers/127.0.0.1:1')).toBe(200);
+    expect(await sendForStatus('DELETE', '/peers/127.0.0.1:1')).toBe(404);
+    expect(await sendForBody('GET', '/explain/known')).toMatchObject({ key: 'known', policy: 'lww' });
+    expect(await sendForBody('GET', '/verify')).toEqual([]);
   });
 
   test('/livez passes, and /readyz passes once the peer has caught up', async () => {
@@ -283,18 +294,18 @@ describe('status and cluster routes', () => {
       status: 200,
       body: '[+]store ok\n[+]sync ok\nreadyz check passed\n',
     });
-    const other = await Peer.open({
+    const joined = await Peer.open({
       port: 0,
       storage: 'memory',
       peers: [peer.url],
       log: { level: 'silent' },
     });
     try {
-      const status = (): Promise<number> => fetch(`${other.url}/readyz`).then((response) => response.status);
+      const status = (): Promise<number> => fetch(`${joined.url}/readyz`).then((response) => response.status);
       await eventually('the peer is ready', async () => (await status()) === 200);
-      expect(await other.get('known')).toBe(1);
+      expect(await joined.get('known')).toBe(1);
     } finally {
-      await other.close();
+      await joined.close();
     }
   });
 
@@ -305,7 +316,7 @@ describe('status and cluster routes', () => {
     const described = Object.values(paths).flatMap((path) =>
       Object.values(path).map(({ operationId }) => operationId),
     );
-    const operations = OPERATIONS.flatMap(({ http, name }) => (http ? name : []));
+    const operations = OPERATIONS.filter(({ http }) => http).map(({ name }) => name);
     expect(described.sort()).toEqual(
       ['changes', 'livez', 'metrics', 'readyz', 'subscribe', ...operations].sort(),
     );
@@ -361,7 +372,7 @@ describe('invalid requests', () => {
   });
 
   test('get a hint about valid JSON, or a list of the allowed methods', async () => {
-    expect((await send('PUT', '/key/k', 'Lyon')).body).toMatchObject({
+    expect(await sendForBody('PUT', '/key/k', 'Lyon')).toMatchObject({
       error: 'Invalid JSON',
       hint: expect.stringContaining('in double quotes'),
     });

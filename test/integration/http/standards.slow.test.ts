@@ -24,11 +24,6 @@ const sendRaw = (target: Peer, ...lines: string[]): Promise<string> =>
 const send = (method: string, path: string, body?: string | Buffer, headers = {}): Promise<Response> =>
   fetch(peer.url + path, { method, headers, body: body ?? null });
 
-const readOutcome = async (response: Response): Promise<[number, unknown]> => [
-  response.status,
-  ((await response.json()) as { code?: string }).code,
-];
-
 describe('health checks', () => {
   const CHECKS = ['GET /readyz', 'GET /readyz?writes', 'HEAD /livez', 'OPTIONS /', 'OPTIONS *'];
 
@@ -87,10 +82,10 @@ describe('the request target', () => {
     ['PUT', '/key/k?ttl=1&ttl=2', 'ARGUMENT_INVALID'],
     ['DELETE', '/keys?prefix=a&prefix=b', 'ARGUMENT_INVALID'],
   ])('%s %s is rejected with %s', async (method, path, code) => {
-    expect(await readOutcome(await send(method, path, method === 'PUT' ? '1' : undefined))).toEqual([
-      400,
-      code,
-    ]);
+    const body = method === 'PUT' ? '1' : undefined;
+    const response = await send(method, path, body);
+    expect(response.status).toBe(400);
+    expect(await response.json()).toMatchObject({ code });
   });
 });
 
@@ -100,11 +95,12 @@ describe('methods', () => {
     ['/metrics', 'GET, HEAD, OPTIONS'],
     ['/topics/news', 'GET, HEAD, POST, OPTIONS'],
   ])('%s allows %s', async (path, allow) => {
-    const responses = [await send('OPTIONS', path), await send('PATCH', path)];
-    expect(responses.map(({ status, headers }) => [status, headers.get('allow')])).toEqual([
-      [200, allow],
-      [405, allow],
-    ]);
+    const options = await send('OPTIONS', path);
+    expect(options.status).toBe(200);
+    expect(options.headers.get('allow')).toBe(allow);
+    const patch = await send('PATCH', path);
+    expect(patch.status).toBe(405);
+    expect(patch.headers.get('allow')).toBe(allow);
   });
 
   test.each(['/changes', '/topics/news', '/metrics', '/keys'])(
@@ -128,7 +124,8 @@ describe('a body', () => {
     ['application/octet-stream; charset=binary', 'a', expect.objectContaining({ length: 1 })],
   ])('of type %s with %j results in %j', async (type, body, expected) => {
     const { status } = await send('PUT', '/key/text', body, { 'content-type': type });
-    expect(status === 200 ? await peer.get('text') : status).toEqual(expected);
+    const valueOrStatus = status === 200 ? await peer.get('text') : status;
+    expect(valueOrStatus).toEqual(expected);
   });
 
   test('is rejected if it is compressed', async () => {
@@ -152,18 +149,18 @@ describe('a body', () => {
       const headers =
         framing === 'chunked' ? { 'transfer-encoding': 'chunked' } : { 'content-length': body.length };
       const options = { host: '127.0.0.1', path: '/key/big', method: 'PUT', agent: false };
-      const request =
-        transport === 'TLS'
-          ? requestHttps({
-              ...options,
-              port: secure.port,
-              headers: { ...headers, authorization },
-              rejectUnauthorized: false,
-            })
-          : requestHttp({ ...options, port: peer.port, headers });
+      const tlsOptions = {
+        ...options,
+        port: secure.port,
+        headers: { ...headers, authorization },
+        rejectUnauthorized: false,
+      };
+      const plainOptions = { ...options, port: peer.port, headers };
+      const request = transport === 'TLS' ? requestHttps(tlsOptions) : requestHttp(plainOptions);
       // Some clients read the response only after they have sent the whole body. The upload must therefore
       // complete, and the response must still arrive.
-      const [responses] = await Promise.all([once(request, 'response'), once(request.end(body), 'finish')]);
+      request.end(body);
+      const [responses] = await Promise.all([once(request, 'response'), once(request, 'finish')]);
       expect(responses).toMatchObject([{ statusCode: 413 }]);
       request.destroy();
     },
@@ -171,13 +168,15 @@ describe('a body', () => {
 
   test('is requested with 100 Continue only if its size is acceptable', async () => {
     const head = ['PUT /key/k HTTP/1.1', 'host: localhost', 'expect: 100-continue'];
-    for (const [length, status] of [
-      [1, 100],
-      [20e6, 413],
-    ]) {
+    const cases = [
+      { length: 1, status: 100 },
+      { length: 20e6, status: 413 },
+    ];
+    for (const { length, status } of cases) {
       const socket = await open(peer.port);
       socket.write([...head, `content-length: ${length}`, '', ''].join('\r\n'));
-      expect(String(await once(socket, 'data'))).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
+      const response = String(await once(socket, 'data'));
+      expect(response).toMatch(new RegExp(`^HTTP/1.1 ${status} `));
       socket.destroy();
     }
   });
@@ -199,10 +198,10 @@ describe('conditions and caches', () => {
   test('a read checks If-Match', async () => {
     const old = await write('1');
     const current = await write('2');
-    expect((await send('GET', '/key/tagged', undefined, { 'if-match': old })).status).toBe(412);
-    expect((await send('GET', '/key/tagged', undefined, { 'if-match': `${old}, ${current}` })).status).toBe(
-      200,
-    );
+    const withOld = await send('GET', '/key/tagged', undefined, { 'if-match': old });
+    expect(withOld.status).toBe(412);
+    const withBoth = await send('GET', '/key/tagged', undefined, { 'if-match': `${old}, ${current}` });
+    expect(withBoth.status).toBe(200);
   });
 
   test.each(['/key/tagged', '/key/missing', '/keys'])('a cache must revalidate %s', async (path) => {
@@ -214,11 +213,13 @@ test('the keep-alive timeout is longer than the idle timeout of a load balancer'
   for (const { port } of [peer, secure]) {
     const socket = await open(port);
     socket.write('GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n');
-    expect(String(await once(socket, 'data'))).toContain('Keep-Alive: timeout=620');
+    const response = String(await once(socket, 'data'));
+    expect(response).toContain('Keep-Alive: timeout=620');
     socket.destroy();
   }
 });
 
 test('only counters have metric names that end in _total', async () => {
-  expect(await (await send('GET', '/metrics')).text()).not.toMatch(/^# TYPE \S+_total (?!counter)/m);
+  const response = await send('GET', '/metrics');
+  expect(await response.text()).not.toMatch(/^# TYPE \S+_total (?!counter)/m);
 });

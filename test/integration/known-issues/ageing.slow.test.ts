@@ -31,7 +31,8 @@ describeKnownIssue('the number of catalog statements of a deleted bucket', 0, as
   await peer.createBucket('old');
   await peer.deleteBucket('old');
   const response = await fetch(`${peer.url}/metrics`);
-  const match = /rumeur_table_size\{.*"catalog_statements".*\} (\d+)/.exec(await response.text());
+  const metrics = await response.text();
+  const match = /rumeur_table_size\{.*"catalog_statements".*\} (\d+)/.exec(metrics);
   expect(match).not.toBeNull();
   return Number(match?.[1]);
 });

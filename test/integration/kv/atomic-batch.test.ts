@@ -36,7 +36,8 @@ test('a peer never exposes part of a batch, during catch-up or afterwards', asyn
   await eventually('the reader has caught up', async () => (await count()) === 3000);
   await write('d');
   await observed;
-  expect([...counts].filter((keys = 0) => keys % 1000 !== 0)).toEqual([]);
+  const partialCounts = [...counts].filter((keys = 0) => keys % 1000 !== 0);
+  expect(partialCounts).toEqual([]);
 });
 
 test('a batch above the size limit is rejected with BATCH_TOO_LARGE', async () => {
@@ -55,7 +56,8 @@ test('reading a large set over several event loop turns never shows part of a co
   await peer.get('s', options);
   const read = peer.get<string[]>('s', options);
   await peer.sadd('s', ['a', 'z'], options);
-  expect(((await read) ?? []).filter((member) => member.length === 1)).toEqual([]);
+  const setMembers = (await read) ?? [];
+  expect(setMembers.filter((element) => element.length === 1)).toEqual([]);
 });
 
 test('the feed of a leader bucket returns cursors only between transactions', async () => {

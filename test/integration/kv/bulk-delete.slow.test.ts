@@ -17,7 +17,10 @@ afterAll(() => {
   return peer.close();
 });
 beforeEach(async () => {
-  for (const key of KEYS) await peer.set(key, 1, key.endsWith('1') ? { tags: ['first'] } : {});
+  for (const key of KEYS) {
+    const options = key.endsWith('1') ? { tags: ['first'] } : {};
+    await peer.set(key, 1, options);
+  }
 });
 
 type Operation = 'clear' | 'invalidate';
@@ -26,7 +29,8 @@ const listKeys = (): Promise<string[]> => peer.keys().toArray();
 const run = (...args: string[]): ReturnType<typeof cli> => cli(['--url', peer.url, ...args]);
 
 async function request(method: string, path: string): Promise<number | string> {
-  const body = (await (await fetch(peer.url + path, { method })).json()) as { count?: number; code: string };
+  const response = await fetch(peer.url + path, { method });
+  const body = (await response.json()) as { count?: number; code: string };
   return body.count ?? body.code;
 }
 
@@ -42,8 +46,8 @@ const INTERFACES: Record<string, (operation: Operation, options: Options) => Pro
   },
   HTTP: (operation, options) => {
     const query = Object.entries(options).map(([name, value]) => `${name}=${String(value)}`);
-    const [method, path] = operation === 'clear' ? ['DELETE', '/keys'] : ['POST', '/invalidate'];
-    return request(method, `${path}?${query.join('&')}`);
+    if (operation === 'clear') return request('DELETE', `/keys?${query.join('&')}`);
+    return request('POST', `/invalidate?${query.join('&')}`);
   },
 };
 

@@ -41,7 +41,11 @@ test('binary values round-trip unchanged between the CLI, Socket.IO, HTTP and th
 
   expect(await peer.cli('set', 'file', '--file', file)).toMatchObject({ code: 0, stdout: 'OK\n' });
   expect((await call(socket, 'set', 'event', BYTES)).ok).toBe(true);
-  expect((await call(socket, 'setMany', [['pair', BYTES], ['text', 'plain']])).ok).toBe(true); // prettier-ignore
+  const pairs = [
+    ['pair', BYTES],
+    ['text', 'plain'],
+  ];
+  expect((await call(socket, 'setMany', pairs)).ok).toBe(true);
   expect((await call(socket, 'batch', [{ key: 'change', value: BYTES }])).ok).toBe(true);
   const put = await fetch(`${peer.url}/key/http`, { method: 'PUT', body: BYTES, headers });
   expect(await put.json()).toMatchObject({ success: true, key: 'http', bytes: 1000 });
@@ -56,7 +60,8 @@ test('binary values round-trip unchanged between the CLI, Socket.IO, HTTP and th
     expect((await call(socket, 'get', key)).value).toEqual(Buffer.from(BYTES));
     const got = await fetch(`${peer.url}/key/${key}`);
     expect(got.headers.get('content-type')).toBe('application/octet-stream');
-    expect(plain(new Uint8Array(await got.arrayBuffer()))).toEqual([...BYTES]);
+    const body = new Uint8Array(await got.arrayBuffer());
+    expect(plain(body)).toEqual([...BYTES]);
   }
   expect(await neighbour.get('none')).toHaveLength(0);
   await eventually('the peer has the empty value', async () => (await call(socket, 'get', 'none')).found);
@@ -64,7 +69,8 @@ test('binary values round-trip unchanged between the CLI, Socket.IO, HTTP and th
   expect((await call(socket, 'entries', { prefix: 'h' })).value).toMatchObject([
     { key: 'http', bytes: 1000 },
   ]);
-  const listed = (await (await fetch(`${peer.url}/entries?prefix=n`)).json()) as object;
+  const listing = await fetch(`${peer.url}/entries?prefix=n`);
+  const listed = (await listing.json()) as object;
   expect(listed).toMatchObject({ entries: [{ key: 'none', bytes: 0 }] });
 
   const change = nextEvent(socket, 'change');

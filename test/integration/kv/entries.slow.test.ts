@@ -96,6 +96,7 @@ test('large values are replaced by their size, and explain shows the TTL and tag
 
   await one.value('set', 'b', 'ééééx', { ttlMs: 600_000, tags: ['s', 't'] });
   const [write] = (await explain('b', { maxValueBytes: 10 })).writes;
+  // A precision of -5 digits allows a difference of 50 seconds.
   expect(write).toMatchObject({ omitted: 11, tags: 2, ttlMs: expect.closeTo(600_000, -5) });
   expect(write).not.toHaveProperty('value');
 });

@@ -22,6 +22,12 @@ const BUCKETS = {
 
 type Request = (peer: Peer, idempotencyKey: string) => Promise<unknown>;
 
+interface RetryCase {
+  readonly name: string;
+  readonly request: Request;
+  readonly overwrite: (peer: Peer) => Promise<unknown>;
+}
+
 /** Resolves with the result of a request, or with its error code. */
 const settle = (request: Promise<unknown>): Promise<unknown> =>
   request.catch((error: unknown) => (error as { code: string }).code);
@@ -51,8 +57,10 @@ describe('in buckets without a leader', () => {
       log: { level: 'silent' },
     });
 
-  const readVectors = async (peer: Peer): Promise<unknown[]> =>
-    Object.values((await peer.status()).buckets).map(({ vector }) => Object.entries(vector).sort());
+  async function readVectors(peer: Peer): Promise<unknown[]> {
+    const { buckets } = await peer.status();
+    return Object.values(buckets).map(({ vector }) => Object.entries(vector).sort());
+  }
   const waitForSync = (): Promise<unknown> =>
     eventually('both peers cover the same writes', async () => {
       return JSON.stringify(await readVectors(a)) === JSON.stringify(await readVectors(b));
@@ -62,19 +70,70 @@ describe('in buckets without a leader', () => {
    * Each case has a name, a request and a later write. The later write either overwrites the request's value
    * or would change the outcome if the request were executed again.
    */
-  // prettier-ignore
-  const CASES: readonly (readonly [string, Request, (peer: Peer) => Promise<unknown>])[] = [
-    ['set', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, ttlMs: 60_000, tags: ['t'] }), (p) => p.set('k', 2)],
-    ['delete', (p, idempotencyKey) => p.delete('k', { idempotencyKey }), (p) => p.set('k', 3)],
-    ['no-op', (p, idempotencyKey) => p.delete('absent', { idempotencyKey, ifVersion: null }), (p) => p.set('absent', 1)],
-    ['PRECONDITION_FAILED', (p, idempotencyKey) => p.set('k', 4, { idempotencyKey, ifVersion: null }), (p) => p.delete('k')],
-    ['batch', (p, idempotencyKey) => p.setMany([['x', 1], ['y', 1]], { idempotencyKey }), (p) => p.delete('x')],
-    ['fww', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'fww' }), (p) => p.set('l', 1, { bucket: 'fww' })],
-    ['EXISTS', (p, idempotencyKey) => p.set('k', 2, { idempotencyKey, bucket: 'fww' }), (p) => p.set('m', 1, { bucket: 'fww' })],
-    ['siblings', (p, idempotencyKey) => p.set('k', 1, { idempotencyKey, bucket: 'siblings' }), (p) => p.set('k', 2, { bucket: 'siblings' })],
-    ['incr', (p, idempotencyKey) => p.incr('n', 5, { idempotencyKey, ttlMs: 60_000, bucket: 'counter' }), (p) => p.incr('n', 1, { bucket: 'counter' })],
-    ['sadd', (p, idempotencyKey) => p.sadd('s', ['x', 'y'], { idempotencyKey, bucket: 'set' }), (p) => p.srem('s', 'x', { bucket: 'set' })],
-    ['srem', (p, idempotencyKey) => p.srem('s', 'y', { idempotencyKey, bucket: 'set' }), (p) => p.sadd('s', 'y', { bucket: 'set' })],
+  const CASES: readonly RetryCase[] = [
+    {
+      name: 'set',
+      request: (peer, idempotencyKey) => peer.set('k', 1, { idempotencyKey, ttlMs: 60_000, tags: ['t'] }),
+      overwrite: (peer) => peer.set('k', 2),
+    },
+    {
+      name: 'delete',
+      request: (peer, idempotencyKey) => peer.delete('k', { idempotencyKey }),
+      overwrite: (peer) => peer.set('k', 3),
+    },
+    {
+      name: 'no-op',
+      request: (peer, idempotencyKey) => peer.delete('absent', { idempotencyKey, ifVersion: null }),
+      overwrite: (peer) => peer.set('absent', 1),
+    },
+    {
+      name: 'PRECONDITION_FAILED',
+      request: (peer, idempotencyKey) => peer.set('k', 4, { idempotencyKey, ifVersion: null }),
+      overwrite: (peer) => peer.delete('k'),
+    },
+    {
+      name: 'batch',
+      request: (peer, idempotencyKey) =>
+        peer.setMany(
+          [
+            ['x', 1],
+            ['y', 1],
+          ],
+          { idempotencyKey },
+        ),
+      overwrite: (peer) => peer.delete('x'),
+    },
+    {
+      name: 'fww',
+      request: (peer, idempotencyKey) => peer.set('k', 1, { idempotencyKey, bucket: 'fww' }),
+      overwrite: (peer) => peer.set('l', 1, { bucket: 'fww' }),
+    },
+    {
+      name: 'EXISTS',
+      request: (peer, idempotencyKey) => peer.set('k', 2, { idempotencyKey, bucket: 'fww' }),
+      overwrite: (peer) => peer.set('m', 1, { bucket: 'fww' }),
+    },
+    {
+      name: 'siblings',
+      request: (peer, idempotencyKey) => peer.set('k', 1, { idempotencyKey, bucket: 'siblings' }),
+      overwrite: (peer) => peer.set('k', 2, { bucket: 'siblings' }),
+    },
+    {
+      name: 'incr',
+      request: (peer, idempotencyKey) =>
+        peer.incr('n', 5, { idempotencyKey, ttlMs: 60_000, bucket: 'counter' }),
+      overwrite: (peer) => peer.incr('n', 1, { bucket: 'counter' }),
+    },
+    {
+      name: 'sadd',
+      request: (peer, idempotencyKey) => peer.sadd('s', ['x', 'y'], { idempotencyKey, bucket: 'set' }),
+      overwrite: (peer) => peer.srem('s', 'x', { bucket: 'set' }),
+    },
+    {
+      name: 'srem',
+      request: (peer, idempotencyKey) => peer.srem('s', 'y', { idempotencyKey, bucket: 'set' }),
+      overwrite: (peer) => peer.sadd('s', 'y', { bucket: 'set' }),
+    },
   ];
 
   beforeAll(async () => {
@@ -89,7 +148,7 @@ describe('in buckets without a leader', () => {
 
   test('a peer that catches up after an overwrite answers a retry with the original outcome, even after compaction', async () => {
     const outcomes: Record<string, unknown> = {};
-    for (const [name, request, overwrite] of CASES) {
+    for (const { name, request, overwrite } of CASES) {
       outcomes[name] = await settle(request(a, name));
       await overwrite(a);
     }
@@ -102,7 +161,7 @@ describe('in buckets without a leader', () => {
     await waitForSync();
     const vectors = await readVectors(b);
     const expectReplays = async (peer: Peer): Promise<void> => {
-      for (const [name, request] of CASES) {
+      for (const { name, request } of CASES) {
         const outcome = await settle(request(peer, name));
         expect({ name, outcome }).toEqual({ name, outcome: outcomes[name] });
       }
@@ -137,15 +196,15 @@ describe('in buckets without a leader', () => {
     async (changed) => {
       const options = { idempotencyKey: 'terms', ttlMs: 60_000, tags: ['t'] };
       await a.set('terms', 1, options);
-      expect(await getOutcomeCode(a.set('terms', 1, { ...options, ...changed }))).toBe('ARGUMENT_INVALID');
+      const retry = a.set('terms', 1, { ...options, ...changed });
+      expect(await getOutcomeCode(retry)).toBe('ARGUMENT_INVALID');
     },
   );
 
   test('two values with the same CRC-32 are different requests', async () => {
     await a.set('crc', 'plumless', { idempotencyKey: 'crc' });
-    expect(await getOutcomeCode(a.set('crc', 'buckeroo', { idempotencyKey: 'crc' }))).toBe(
-      'ARGUMENT_INVALID',
-    );
+    const collision = a.set('crc', 'buckeroo', { idempotencyKey: 'crc' });
+    expect(await getOutcomeCode(collision)).toBe('ARGUMENT_INVALID');
   });
 
   test('a retry succeeds even if the written key has reached the sibling limit', async () => {
@@ -189,28 +248,27 @@ describe('in buckets without a leader', () => {
 
 describe('in a leader bucket', () => {
   let peers: Peer[];
-  beforeAll(async () => void (peers = await openVoters()));
+  beforeAll(async () => {
+    peers = await openVoters();
+  });
   afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
   test('retrying a rejected write, a no-op or a write with a TTL returns the original outcome on every peer', async () => {
     const leader = await waitForLeader(peers);
     const expiresAt = Date.now() + 60_000;
-    const attempt = async (peer: Peer): Promise<unknown[]> => [
-      await settle(peer.set('seat', 'Bob', { idempotencyKey: 'rejected', ifVersion: null })),
-      await settle(peer.delete('absent', { idempotencyKey: 'no-op' })),
-      await settle(peer.set('session', 1, { idempotencyKey: 'ttl', ttlMs: 60_000 })),
-      await settle(
-        peer.batch([{ key: 'session', value: 2, expiresAt, tags: ['t'] }], { idempotencyKey: 'expiry' }),
-      ),
-    ];
+    const expiring = { key: 'session', value: 2, expiresAt, tags: ['t'] };
+    const attempt = async (peer: Peer) => ({
+      rejected: await settle(peer.set('seat', 'Bob', { idempotencyKey: 'rejected', ifVersion: null })),
+      noOp: await settle(peer.delete('absent', { idempotencyKey: 'no-op' })),
+      withTtl: await settle(peer.set('session', 1, { idempotencyKey: 'ttl', ttlMs: 60_000 })),
+      withExpiry: await settle(peer.batch([expiring], { idempotencyKey: 'expiry' })),
+    });
     await leader.set('seat', 'Ada');
     const first = await attempt(leader);
-    expect(first).toMatchObject([
-      'PRECONDITION_FAILED',
-      { found: false },
-      { version: expect.any(String) },
-      [{ found: true }],
-    ]);
+    expect(first.rejected).toBe('PRECONDITION_FAILED');
+    expect(first.noOp).toMatchObject({ found: false });
+    expect(first.withTtl).toMatchObject({ version: expect.any(String) });
+    expect(first.withExpiry).toMatchObject([{ found: true }]);
     await leader.delete('seat');
     await leader.set('absent', 1);
     for (const peer of peers) expect(await attempt(peer)).toEqual(first);
@@ -237,7 +295,8 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
       return async (key) => {
         const headers = { authorization: `Bearer ${token}`, 'idempotency-key': key };
         const response = await fetch(`${peer.url}/key/${name}/incr`, { method: 'POST', headers });
-        return { status: response.status, ...((await response.json()) as object) };
+        const body = (await response.json()) as object;
+        return { status: response.status, ...body };
       };
     };
     const bank = await createCaller('bank');
@@ -251,7 +310,8 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
     expect(await bank('0')).toEqual(paid);
     expect(await bank('1')).toMatchObject({ status: 200, value: 2 });
     const authorization = `Bearer ${secure.read(peer, 'adminToken')}`;
-    const metrics = await (await fetch(`${peer.url}/metrics`, { headers: { authorization } })).text();
+    const scraped = await fetch(`${peer.url}/metrics`, { headers: { authorization } });
+    const metrics = await scraped.text();
     expect(metrics).toMatch(/^rumeur_table_size\{table="idempotency_bytes"\} 3\d{4}$/m);
     expect(metrics).toMatch(/^rumeur_table_limit\{table="idempotency_bytes"\} 65536$/m);
   });

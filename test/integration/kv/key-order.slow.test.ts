@@ -7,6 +7,8 @@ import { findFreePorts } from '../../tools/ports.js';
 import { temporaryFolder } from '../../unit/storage/folder.js';
 
 const KEYS = Array.from({ length: 30_000 }, (_, i) => `k${String(i).padStart(5, '0')}`);
+/** One step of a build handles 1,024 keys. */
+const STEPS_PER_BUILD = KEYS.length / 1_024;
 const [port = 0] = await findFreePorts(1);
 const buckets = { tags: { policy: 'set' }, locks: { policy: 'leader', voters: [port] } } as const;
 // Registered first, so that the peer closes before its folder is removed.
@@ -48,7 +50,8 @@ async function expectSliced<T>(read: () => Promise<T>): Promise<T> {
   };
   let immediate = setImmediate(sample);
   const result = await read().finally(() => clearImmediate(immediate));
-  expect([...seen].filter((steps) => steps > 0 && steps < KEYS.length / 1_024)).not.toEqual([]);
+  const duringBuild = [...seen].filter((steps) => steps > 0 && steps < STEPS_PER_BUILD);
+  expect(duringBuild).not.toEqual([]);
   return result;
 }
 
@@ -97,11 +100,11 @@ test('the first invalidation by tag lets other work run', async () => {
 });
 
 test('the first read of a set lets other work run, and precedes a later delete', async () => {
-  await fill((members) => peer.sadd('large', members, { bucket: 'tags' }));
+  await fill((setMembers) => peer.sadd('large', setMembers, { bucket: 'tags' }));
   const tags = peer.bucket('tags');
   await tags.sadd('small', 'x');
-  const [members] = await expectSliced(() => Promise.all([tags.get('small'), tags.delete('small')]));
-  expect(members).toEqual(['x']);
+  const [setMembers] = await expectSliced(() => Promise.all([tags.get('small'), tags.delete('small')]));
+  expect(setMembers).toEqual(['x']);
 });
 
 test('a snapshot hides writes made during the build, even if it is closed meanwhile', async () => {
@@ -122,5 +125,5 @@ test('closing the peer stops the build and rejects the scan', async () => {
   const scan = peer.keys().toArray();
   while (countSteps() === 0) await nextTurn();
   await Promise.all([expect(scan).rejects.toMatchObject({ code: 'CLOSED' }), peer.close()]);
-  expect(countSteps()).toBeLessThan(KEYS.length / 1_024);
+  expect(countSteps()).toBeLessThan(STEPS_PER_BUILD);
 });

@@ -21,9 +21,10 @@ beforeAll(async () => {
     seats: { policy: 'leader', forward: true, voters: ports.slice(0, 1) },
   } as const;
   const common = { peers: ports, buckets, log: { level: 'silent' } } as const;
-  peers = (await Promise.all(
-    ports.map((port, i) => Peer.open({ ...common, port, name: `p${i}`, dataDir: join(folder, `p${i}`) })),
-  )) as typeof peers;
+  const opening = ports.map((port, i) =>
+    Peer.open({ ...common, port, name: `p${i}`, dataDir: join(folder, `p${i}`) }),
+  );
+  peers = (await Promise.all(opening)) as typeof peers;
   await eventually('the quorum is three peers', async () => {
     const results = await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
     return results.length > 0;
@@ -83,9 +84,11 @@ describe('explain', () => {
 describe('a write that changes nothing', () => {
   test.each(BUCKETS)('returns the peers that confirmed it in %s', async (bucket) => {
     const deleted = await peers[1].delete('unknown', { bucket, acks: 'all' });
+    const tombstone =
+      bucket === 'default' ? { version: expect.any(String), timestamp: expect.any(String) } : {};
     expect(deleted).toEqual({
       found: false,
-      ...(bucket === 'default' && { version: expect.any(String), timestamp: expect.any(String) }),
+      ...tombstone,
       ackedBy: [expect.anything(), expect.anything(), expect.anything()],
     });
   });
@@ -96,7 +99,8 @@ describe('a write that changes nothing', () => {
     ['deleting a set', 'tags', (peer) => peer.delete('pending', { bucket: 'tags' })],
   ])('%s resolves only after an earlier delete of the same key is durable', async (_name, bucket, repeat) => {
     const [peer] = peers;
-    await (bucket === 'tags' ? peer.sadd('pending', 'a', { bucket }) : peer.set('pending', 1));
+    if (bucket === 'tags') await peer.sadd('pending', 'a', { bucket });
+    else await peer.set('pending', 1);
     const order: string[] = [];
     // The large value keeps the disk busy.
     const large = peer.set('large', 'x'.repeat(500_000));
@@ -110,12 +114,16 @@ describe('a write that changes nothing', () => {
   });
 
   test('rejects the acks option, instead of ignoring it, in operations that cannot wait for a quorum', async () => {
-    const paths = ['POST /key/k/touch?', 'POST /invalidate?tag=t&', 'DELETE /keys?prefix=x&'];
-    for (const [method = '', path] of paths.map((line) => line.split(' '))) {
-      expect((await http(method, `${peers[0].url}${path}acks=all`))[0]).toBe(400);
-    }
-    for (const path of ['members', 'members/remove']) {
-      expect((await http('POST', `${peers[0].url}/key/k/${path}?bucket=tags&acks=all`, ['a']))[0]).toBe(400);
+    const requests = [
+      { method: 'POST', path: '/key/k/touch?acks=all' },
+      { method: 'POST', path: '/invalidate?tag=t&acks=all' },
+      { method: 'DELETE', path: '/keys?prefix=x&acks=all' },
+      { method: 'POST', path: '/key/k/members?bucket=tags&acks=all', body: ['a'] },
+      { method: 'POST', path: '/key/k/members/remove?bucket=tags&acks=all', body: ['a'] },
+    ];
+    for (const { method, path, body } of requests) {
+      const [status] = await http(method, peers[0].url + path, body);
+      expect(status).toBe(400);
     }
   });
 
@@ -129,17 +137,17 @@ describe('a write that changes nothing', () => {
       const options = { bucket, acks: 'all', timeoutMs: 1_500 } as const;
       await peer.delete('gone', { bucket });
       const retried = bucket === 'tags' ? options : { ...options, idempotencyKey: `retry-${bucket}` };
-      return [
-        await getOutcomeCode(peer.delete('gone', retried)),
-        ...(await Promise.all([
-          getOutcomeCode(peer.delete('gone', retried)),
-          getOutcomeCode(peer.delete('unknown', { ...options, acks: 3 })),
-          getOutcomeCode(peer.batch([{ key: 'gone', deleted: true }], options)),
-          getOutcomeCode(peer.batch([], options)),
-        ])),
-      ];
+      const firstCode = await getOutcomeCode(peer.delete('gone', retried));
+      const laterCodes = await Promise.all([
+        getOutcomeCode(peer.delete('gone', retried)),
+        getOutcomeCode(peer.delete('unknown', { ...options, acks: 3 })),
+        getOutcomeCode(peer.batch([{ key: 'gone', deleted: true }], options)),
+        getOutcomeCode(peer.batch([], options)),
+      ]);
+      return [firstCode, ...laterCodes];
     });
-    expect(new Set((await Promise.all(codes)).flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
+    const codesByBucket = await Promise.all(codes);
+    expect(new Set(codesByBucket.flat())).toEqual(new Set(['QUORUM_NOT_REACHED']));
     const [status, body] = await http('POST', `${peer.url}/batch?acks=all&timeoutMs=100`, []);
     expect(status).toBe(202);
     expect(body['hint']).toMatch(/p2 \(.*removePeer <id> --evict/);

@@ -65,7 +65,8 @@ test.each(['default', 'sharded', 'siblings'])(
       ['{a}x', 1],
       ['{a}y', 1],
     ]);
-    await Promise.all(Array.from({ length: 48 }, (_, i) => db.set(`{a}${i}`, 'v'.repeat(64 * 1024))));
+    const filler = 'v'.repeat(64 * 1024);
+    await Promise.all(Array.from({ length: 48 }, (_, i) => db.set(`{a}${i}`, filler)));
     if (stale) await db.set('{a}x', 2, { context: stale.context });
     else await db.touch('{a}x', { ttlMs: 600_000 });
     await using client = await connect(peer.url);
@@ -140,7 +141,8 @@ describe('a repair that removes what a batch has deleted', () => {
 
   beforeEach(async () => {
     neighbour.send(push(op('a', 1, 1, 'cart')));
-    neighbour.send({ type: 'repairRequired', request: await offer(CURRENT) });
+    const request = await offer(CURRENT);
+    neighbour.send({ type: 'repairRequired', request });
     await eventually('the cart is purged', async () => {
       if (!(await peer.has('cart'))) return true;
       answerQueries();

@@ -38,11 +38,11 @@ describe('peers that write concurrently', () => {
    * "c", and so on. The offsets make the order of writes from different peers predictable.
    */
   async function start(name: string, config: Partial<ConfigInput> = {}, now = Date.now): Promise<Peer> {
-    const own = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
+    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
     const gossip = { durableWatermarkIntervalMs: 50, antiEntropyMs: [50, 200] } as const;
     const ahead = 50 * (name.charCodeAt(0) - 'a'.charCodeAt(0));
     const clock = (): number => now() + ahead;
-    const peer = await Peer.open({ ...own, buckets: BUCKETS, gossip, ...config }, { clock });
+    const peer = await Peer.open({ ...defaults, buckets: BUCKETS, gossip, ...config }, { clock });
     open.push(peer);
     return peer;
   }
@@ -50,19 +50,23 @@ describe('peers that write concurrently', () => {
   async function synced(...peers: Peer[]): Promise<void> {
     await eventually('all peers are in sync', async () => {
       await Promise.all(peers.map((peer) => peer.checkSync()));
-      const buckets = await Promise.all(peers.map(async (peer) => (await peer.status()).buckets));
-      const hashes = buckets.map((one) => JSON.stringify(Object.values(one).map(({ hash }) => hash)));
-      return (
-        (await Promise.all(peers.map(async (peer) => (await peer.status()).inSync))).every(Boolean) &&
-        new Set(hashes).size === 1
-      );
+      const statuses = await Promise.all(peers.map((peer) => peer.status()));
+      if (!statuses.every(({ inSync }) => inSync)) return false;
+      const states = statuses.map(({ buckets }) => {
+        const hashes = Object.values(buckets).map(({ hash }) => hash);
+        return hashes.join();
+      });
+      return new Set(states).size === 1;
     });
   }
 
   test('converge according to each policy', async () => {
     const a = await start('a');
     const b = await start('b');
-    const [carts, visits, tags, orders] = ['carts', 'visits', 'tags', 'orders'].map((bucket) => ({ bucket }));
+    const carts = { bucket: 'carts' };
+    const visits = { bucket: 'visits' };
+    const tags = { bucket: 'tags' };
+    const orders = { bucket: 'orders' };
     await a.set('order', 'from a', orders);
     await b.set('order', 'from b', orders);
     await a.set('cart', ['milk'], carts);
@@ -76,16 +80,14 @@ describe('peers that write concurrently', () => {
     await synced(a, b);
     for (const peer of [a, b]) {
       expect(await peer.get('order', orders)).toBe('from a');
-      expect((await peer.siblings('cart', carts)).values.map(({ value }) => value)).toEqual([
-        ['milk'],
-        ['bread'],
-      ]);
+      const siblings = await peer.siblings('cart', carts);
+      expect(siblings.values.map(({ value }) => value)).toEqual([['milk'], ['bread']]);
       expect(await peer.get('cart', carts)).toEqual(['bread']);
       expect(await peer.get('page', visits)).toBe(2);
       expect(await toArray(peer.smembers('article', tags))).toEqual(['x', 'y', 'z']);
     }
     const { context } = await b.siblings<string[]>('cart', carts);
-    await b.set('cart', ['milk', 'bread'], { ...carts, ...(context === undefined ? {} : { context }) });
+    await b.set('cart', ['milk', 'bread'], { ...carts, context });
     await a.srem('article', ['x', 'y'], tags);
     await synced(a, b);
     for (const peer of [a, b]) {
@@ -98,7 +100,8 @@ describe('peers that write concurrently', () => {
     const a = await start('a');
     const b = await start('b');
     await a.set('cart', 'milk', { bucket: 'carts' });
-    const options = { bucket: 'carts', context: (await a.siblings('cart', { bucket: 'carts' })).context };
+    const { context } = await a.siblings('cart', { bucket: 'carts' });
+    const options = { bucket: 'carts', context };
     await expect(b.delete('cart', options)).rejects.toMatchObject({ code: 'CATCHING_UP', retryable: true });
     await Promise.all([b.set('cart', 'bread', options), b.addPeer(a.url)]);
     expect((await b.siblings('cart', { bucket: 'carts' })).values).toMatchObject([{ value: 'bread' }]);
@@ -110,7 +113,7 @@ describe('peers that write concurrently', () => {
     await b.addPeer(a.url);
     await synced(a, b);
     const sums = b.watch({ bucket: 'visits' });
-    const members = b.watch({ bucket: 'tags' });
+    const setMembers = b.watch({ bucket: 'tags' });
     // Wait for each change before making the next write. Otherwise peer b could receive several writes
     // together and report them as one change.
     const next = async (changes: AsyncIterator<PeerChange>): Promise<PeerChange | undefined> => {
@@ -122,9 +125,9 @@ describe('peers that write concurrently', () => {
     await a.incr('page', 3, { bucket: 'visits' });
     expect(await next(sums)).toMatchObject({ value: 5 });
     await a.sadd('article', 'x', { bucket: 'tags' });
-    expect(await next(members)).toMatchObject({ key: 'article', member: 'x', added: true });
+    expect(await next(setMembers)).toMatchObject({ key: 'article', member: 'x', added: true });
     await a.srem('article', 'x', { bucket: 'tags' });
-    expect(await next(members)).toMatchObject({ key: 'article', member: 'x', added: false });
+    expect(await next(setMembers)).toMatchObject({ key: 'article', member: 'x', added: false });
   });
 
   test('explain names the peer that wrote a value and the peer that delivered it', async () => {
@@ -189,15 +192,14 @@ describe('peers that write concurrently', () => {
     const lags = await eventually('both peers know that a is behind', async () => {
       const here = (await a.status()).peers[0];
       const there = (await b.status()).peers[0];
-      return here?.behind === 1 && there?.ahead === 1 && [here.buckets, there.buckets];
+      if (here?.behind !== 1) return undefined;
+      if (there?.ahead !== 1) return undefined;
+      return { atA: here.buckets, atB: there.buckets };
     });
-    expect(lags).toEqual([
-      { visits: { behind: 1, ahead: 0, since } },
-      { visits: { behind: 0, ahead: 1, since } },
-    ]);
-    for (const lag of lags === false ? [] : lags) {
-      expect(lag['visits']?.since).toBeGreaterThanOrEqual(before);
-    }
+    expect(lags?.atA).toEqual({ visits: { behind: 1, ahead: 0, since } });
+    expect(lags?.atB).toEqual({ visits: { behind: 0, ahead: 1, since } });
+    expect(lags?.atA['visits']?.since).toBeGreaterThanOrEqual(before);
+    expect(lags?.atB['visits']?.since).toBeGreaterThanOrEqual(before);
     aheadMs.a = aheadMs.b;
     await synced(a, b);
     expect((await a.status()).peers[0]?.buckets).toEqual({});
@@ -227,9 +229,9 @@ describe('peers that write concurrently', () => {
       ['l', 3],
     ]);
     await eventually('b lacks two writes', async () => (await a.status()).peers[0]?.ahead === 2);
-    const { state, buckets } = (await a.status()).peers[0] ?? {};
-    expect(state === 'connected').toBe(false);
-    expect(buckets).toEqual({ default: { behind: 0, ahead: 2, since: expect.any(Number) } });
+    const [offline] = (await a.status()).peers;
+    expect(offline?.state).not.toBe('connected');
+    expect(offline?.buckets).toEqual({ default: { behind: 0, ahead: 2, since: expect.any(Number) } });
     await a.removePeer(b.id, { evict: true });
     expect((await a.status()).peers).toEqual([]);
   });
@@ -289,8 +291,8 @@ describe('peers that write concurrently', () => {
     await b.close();
     await a.delete('k');
     const held = await eventually('b blocks tombstone collection', async () => {
-      const { gcBlockedBy = [] } = (await a.status()).buckets['default'] ?? {};
-      return gcBlockedBy.find(({ peer }) => peer === gone.id);
+      const { buckets } = await a.status();
+      return buckets['default']?.gcBlockedBy.find(({ peer }) => peer === gone.id);
     });
     expect(held).toEqual({ peer: gone.id, name: 'b', since: expect.any(Number) });
     expect((await a.status()).buckets['default']).toMatchObject({ tombstones: 1, keys: 0 });
@@ -310,8 +312,8 @@ describe('peers that write concurrently', () => {
 
   test('getMany lets the event loop run while it reads many sets', async () => {
     const tags = (await start('a')).bucket('tags');
-    const members = Array.from({ length: 50 }, (_, i) => `member-${i}`.padEnd(100, '.'));
-    await tags.sadd('k', members);
+    const setMembers = Array.from({ length: 50 }, (_, i) => `member-${i}`.padEnd(100, '.'));
+    await tags.sadd('k', setMembers);
     let hasYielded = false;
     const reading = tags.getMany(Array<string>(100).fill('k'));
     setImmediate(() => (hasYielded = true));

@@ -43,9 +43,8 @@ test('a snapshot is unaffected by later writes, deletes and compaction', async (
 
   const expected = [...rows, ['last', 1]];
   expect(await collectRows(snapshot.entries())).toEqual(expected);
-  expect(await collectRows(snapshot.entries({ reverse: true, limit: 2000 }))).toEqual(
-    expected.toReversed().slice(0, 2000),
-  );
+  const reversed = await collectRows(snapshot.entries({ reverse: true, limit: 2000 }));
+  expect(reversed).toEqual(expected.toReversed().slice(0, 2000));
   expect(await snapshot.getMany(['k0000', 'k1000', 'a new one'])).toEqual([0, 1000, undefined]);
   expect(await snapshot.get('set', { bucket: 'tags' })).toEqual(['a', 'b']);
   expect(await snapshot.get('n', { bucket: 'visits' })).toBe(5);

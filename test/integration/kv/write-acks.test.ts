@@ -27,15 +27,12 @@ beforeAll(async () => {
   ports = await findFreePorts(3);
   peers = await Promise.all([0, 1, 2].map(open));
   await Promise.all(peers.map((peer) => peer.whenSynced()));
-  await eventually('all are linked', async () =>
-    (
-      await Promise.all(
-        peers.map(
-          async (peer) => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === 2,
-        ),
-      )
-    ).every(Boolean),
-  );
+  for (const peer of peers) {
+    await eventually('a peer is linked to both others', async () => {
+      const links = await peer.getPeers();
+      return links.filter(({ state }) => state === 'connected').length === 2;
+    });
+  }
   // A linked peer counts towards `all` only once its member record has arrived.
   await Promise.all(peers.map((peer) => peer.set('ready', true, { acks: 3 })));
 });
@@ -50,11 +47,13 @@ const getNames = (held: readonly { name: string | null }[] | undefined): unknown
 describe('a write with acks', () => {
   test('lists the peers that flushed it, via the library, HTTP and Socket.IO', async () => {
     const [peer] = peers as [Peer];
-    expect(getNames((await peer.set('a', 1, { acks: 'all' })).ackedBy)).toEqual(['p0', 'p1', 'p2']);
+    const written = await peer.set('a', 1, { acks: 'all' });
+    expect(getNames(written.ackedBy)).toEqual(['p0', 'p1', 'p2']);
     expect((await peer.incr('n', 2, { bucket: 'visits', acks: 'majority' })).value).toBe(2);
     const put = await fetch(`${peer.url}/key/b?acks=3`, { method: 'PUT', body: '2' });
     expect(put.status).toBe(200);
-    expect(getNames(((await put.json()) as { ackedBy: [] }).ackedBy)).toEqual(['p0', 'p1', 'p2']);
+    const body = (await put.json()) as { ackedBy: [] };
+    expect(getNames(body.ackedBy)).toEqual(['p0', 'p1', 'p2']);
     const socket = await connect(peer.url);
     const { value } = await call(socket, 'delete', 'a', { acks: 2 });
     expect((value as { ackedBy: [] }).ackedBy.length).toBeGreaterThanOrEqual(2);
@@ -63,10 +62,9 @@ describe('a write with acks', () => {
 
   test('can be a batch', async () => {
     const [peer] = peers as [Peer];
-    const written = [
-      ...(await peer.setMany(Object.entries({ x: 1, y: 2 }), { acks: 'all' })),
-      ...(await peer.batch([{ key: 'x', value: 3 }], { acks: 'all' })),
-    ];
+    const fromSetMany = await peer.setMany(Object.entries({ x: 1, y: 2 }), { acks: 'all' });
+    const fromBatch = await peer.batch([{ key: 'x', value: 3 }], { acks: 'all' });
+    const written = [...fromSetMany, ...fromBatch];
     expect(written.map(({ ackedBy }) => ackedBy?.length)).toEqual([3, 3, 3]);
     const batch = { method: 'POST', body: '[{ "key": "x", "value": 4 }]' };
     expect((await fetch(`${peer.url}/batch?acks=3`, batch)).status).toBe(200);
@@ -74,7 +72,7 @@ describe('a write with acks', () => {
   });
 
   test('is not rolled back on a timeout, and the error lists the peers that have the write', async () => {
-    const [peer, other, away] = peers as [Peer, Peer, Peer];
+    const [peer, neighbour, away] = peers as [Peer, Peer, Peer];
     await away.close();
     // The running neighbour must flush both writes before the timeout.
     const timeoutMs = 2500;
@@ -86,12 +84,13 @@ describe('a write with acks', () => {
       details: { version: expect.any(String) },
     });
     expect(await peer.get('c')).toBe(3);
-    await eventually('the write is replicated', async () => (await other.get('c')) === 3);
+    await eventually('the write is replicated', async () => (await neighbour.get('c')) === 3);
     const put = await response;
     expect(put.status).toBe(202);
     expect(await put.json()).toMatchObject({ code: 'QUORUM_NOT_REACHED', details: { ackedBy: [{}, {}] } });
     peers[2] = await open(2);
-    expect(getNames((await peer.set('e', 5, { acks: 'all' })).ackedBy)).toEqual(['p0', 'p1', 'p2']);
+    const afterReturn = await peer.set('e', 5, { acks: 'all' });
+    expect(getNames(afterReturn.ackedBy)).toEqual(['p0', 'p1', 'p2']);
   });
 });
 

@@ -17,12 +17,11 @@ afterEach(() => fixture.close());
 /** Starts two servers. The second reaches the peer of the first through a proxy. */
 async function startAcrossProxy(mode: (typeof MODES)[number]) {
   const peer = await fixture.openPeer({ gossip: GOSSIP });
-  const proxy = await Proxy.to(Number(new URL(peer.url).port));
+  const proxy = await Proxy.to(peer.port);
   fixture.defer(() => proxy.close());
   const url = `127.0.0.1:${proxy.port}`;
-  const db = await (mode === 'remote'
-    ? fixture.connect(url)
-    : fixture.openPeer({ gossip: GOSSIP, peers: [url] }));
+  const db =
+    mode === 'remote' ? await fixture.connect(url) : await fixture.openPeer({ gossip: GOSSIP, peers: [url] });
   const [near, far] = await fixture.startServers([peer, db]);
   return { proxy, near, far };
 }
@@ -43,7 +42,10 @@ test.each(MODES)('requests in flight complete when a server is killed, %s', asyn
     a.io.timeout(PATIENT_MS).emitWithAck('ask'),
   ]);
   child.kill('SIGKILL');
-  expect(await inFlight).toMatchObject([[{ id: socket.id }], ['server'], ['client']]);
+  const [sockets, serverAcks, clientAcks] = await inFlight;
+  expect(sockets).toMatchObject([{ id: socket.id }]);
+  expect(serverAcks).toEqual(['server']);
+  expect(clientAcks).toEqual(['client']);
   expect(await a.io.fetchSockets()).toHaveLength(1);
   await waitForCount([a, b], 2);
 });
@@ -61,14 +63,16 @@ test.each(MODES)('after a partition, servers are counted again and no loss is si
   await new Promise(setImmediate);
   proxy.heal();
   await waitForCount([near, far], 2);
-  for (const [sender, receiver, client] of [
-    [near, far, bob],
-    [far, near, ann],
-  ] as const) {
+  const directions = [
+    { sender: near, receiver: far, client: bob },
+    { sender: far, receiver: near, client: ann },
+  ];
+  for (const { sender, receiver, client } of directions) {
     sender.io.to(client.socket.id).emit('end');
     const names = await readNames(client);
     // The sender resends for 10 seconds, which a stalled machine can exceed.
-    expect(names).toEqual(receiver.errors.some(({ code }) => code === 'MESSAGES_LOST') ? [] : ['during']);
+    const hasReportedLoss = receiver.errors.some(({ code }) => code === 'MESSAGES_LOST');
+    expect(names).toEqual(hasReportedLoss ? [] : ['during']);
   }
   expect(await near.io.fetchSockets()).toHaveLength(2);
 });
@@ -123,9 +127,12 @@ test('the grants in the guide are enough, and a missing grant is reported', asyn
     return fixture.connect(`127.0.0.1:${peer.port}`, { token, tls: { ca: peers.read(peer, 'certificate') } });
   };
   const keys = 'read,write default:socket.io/*';
-  const deaf = await fixture.startServer(await connectWith(keys));
-  await eventually('the error is reported', () => deaf.errors.some(({ code }) => code === 'FORBIDDEN'));
-  const [a, b] = await fixture.startServers([peer, await connectWith(keys, 'read,write @topics:socket.io')]);
+  const withoutTopicGrant = await fixture.startServer(await connectWith(keys));
+  await eventually('the error is reported', () =>
+    withoutTopicGrant.errors.some(({ code }) => code === 'FORBIDDEN'),
+  );
+  const withAllGrants = await connectWith(keys, 'read,write @topics:socket.io');
+  const [a, b] = await fixture.startServers([peer, withAllGrants]);
   await fixture.addClient(a);
   expect((await b.io.fetchSockets()).length).toBe(1);
   expect(b.errors).toEqual([]);
@@ -133,10 +140,8 @@ test('the grants in the guide are enough, and a missing grant is reported', asyn
 
 test.each(MODES)('a server writes its key again after the bucket is cleared, %s', async (mode) => {
   const peer = await fixture.openPeer();
-  const [a, b] = await fixture.startServers([
-    peer,
-    mode === 'remote' ? await fixture.connect(peer.url) : peer,
-  ]);
+  const db = mode === 'remote' ? await fixture.connect(peer.url) : peer;
+  const [a, b] = await fixture.startServers([peer, db]);
   await fixture.addClient(b);
   await peer.clear({ all: true });
   await eventually('the keys return', async () => (await peer.keys().toArray()).length === 2);

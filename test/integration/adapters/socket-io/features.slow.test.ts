@@ -30,11 +30,14 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
   let name = '';
   const readAll = (): Promise<unknown[][]> => Promise.all([ann, bob, cy].map(readNames));
 
-  beforeAll(async () => void (dbs = await shared.openDatabases(mode)));
+  beforeAll(async () => {
+    dbs = await shared.openDatabases(mode);
+  });
   afterAll(() => shared.close());
   afterEach(() => fixture.close());
   beforeEach(async () => {
-    name = `run${++run}`;
+    run++;
+    name = `run${run}`;
     [a, b, c] = await fixture.startServers(dbs, { cleanupEmptyChildNamespaces: true }, { name });
     [ann, bob, cy] = await Promise.all([fixture.addClient(a), fixture.addClient(b), fixture.addClient(c)]);
   });
@@ -66,7 +69,9 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     await a.io.fetchSockets();
     cy.socket.conn.transport.writable = true;
     a.io.emit('end');
-    expect((await readAll()).slice(1)).toEqual([['volatile'], []]);
+    const [, atBob, atCy] = await readAll();
+    expect(atBob).toEqual(['volatile']);
+    expect(atCy).toEqual([]);
   });
 
   test('a client of another server receives the same values as a local client', async () => {
@@ -79,7 +84,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     value.text = 'changed after emit';
     a.io.emit('end');
     const local = await readUntilEnd(ann);
-    expect(local[1]?.[1]).toEqual(Buffer.from(bytes));
+    const [, firstBinaryArgument] = local[1] ?? [];
+    expect(firstBinaryArgument).toEqual(Buffer.from(bytes));
     expect(await readUntilEnd(bob)).toEqual(local);
   });
 
@@ -89,10 +95,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     a.io.emit('end', { n: 1 });
     await readUntilEnd(bob);
     expect(outgoing).toEqual([['end', { n: 1 }]]);
-    const parser = {
-      Decoder,
-      Encoder: Encoder.bind(null, (_name, value: unknown) => (value === 1 ? 'one' : value)),
-    };
+    const replacer = (_name: string, value: unknown): unknown => (value === 1 ? 'one' : value);
+    const parser = { Decoder, Encoder: Encoder.bind(null, replacer) };
     const [sender, receiver] = await fixture.startServers(
       [dbs[0], dbs[1]],
       { parser },
@@ -107,7 +111,9 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
   test('a burst that exceeds the window of a peer link arrives complete and in order', async () => {
     const received: unknown[] = [];
     b.io.on('part', (n: number, text: string) => received.push([n, text.length]));
-    const sent = Array.from({ length: 60 }, (_, n) => [n, n === 30 ? 2 ** 21 : 100_000] as const);
+    const lengths = Array<number>(60).fill(100_000);
+    lengths[30] = 2 ** 21;
+    const sent = [...lengths.entries()];
     for (const [n, length] of sent) a.io.serverSideEmit('part', n, 'x'.repeat(length));
     await eventually('all parts arrive', () => received.length === sent.length);
     expect(received).toEqual(sent);
@@ -177,7 +183,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
       'two clients are disconnected',
       () => ann.client.disconnected && bob.client.disconnected,
     );
-    expect((await a.io.fetchSockets()).map(({ id }) => id)).toEqual([cy.socket.id]);
+    const remaining = await a.io.fetchSockets();
+    expect(remaining.map(({ id }) => id)).toEqual([cy.socket.id]);
   });
 
   test('serverSideEmit reaches the other servers, with or without acknowledgements', async () => {
@@ -187,7 +194,8 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
       io.on('ask', (text: string, ack: Ack) => ack(label + text));
     }
     a.io.serverSideEmit('note', '!');
-    expect(((await a.io.serverSideEmitWithAck('ask', '?')) as string[]).sort()).toEqual(['b?', 'c?']);
+    const responses = (await a.io.serverSideEmitWithAck('ask', '?')) as string[];
+    expect(responses.sort()).toEqual(['b?', 'c?']);
     expect(heard.sort()).toEqual(['b!', 'c!']);
   });
 

@@ -71,7 +71,10 @@ export class AdapterFixture {
   /** Opens three linked peers. In the mode `remote`, it returns one client of each. */
   async openDatabases(mode: (typeof MODES)[number]): Promise<Three<Database>> {
     const peers: Peer[] = [];
-    while (peers.length < 3) peers.push(await this.openPeer({ peers: peers.map(({ url }) => url) }));
+    while (peers.length < 3) {
+      const seeds = peers.map(({ url }) => url);
+      peers.push(await this.openPeer({ peers: seeds }));
+    }
     const dbs = mode === 'embedded' ? peers : await Promise.all(peers.map(({ url }) => this.connect(url)));
     return dbs as Three<Database>;
   }
@@ -79,15 +82,16 @@ export class AdapterFixture {
   async startServer(
     db: Database,
     options: Partial<ServerOptions> = {},
-    own: AdapterOptions = {},
+    adapterOptions: AdapterOptions = {},
   ): Promise<TestServer> {
     const errors: RumeurError[] = [];
     const adapter = createAdapter(db, {
       timeoutMs: PATIENT_MS,
       onError: (error) => errors.push(error),
-      ...own,
+      ...adapterOptions,
     });
-    return { ...(await this.listen({ adapter, ...options })), errors };
+    const server = await this.listen({ adapter, ...options });
+    return { ...server, errors };
   }
 
   /** Starts a server with any adapter. */
@@ -104,9 +108,9 @@ export class AdapterFixture {
   async startServers<D extends Database[]>(
     dbs: [...D],
     options: Partial<ServerOptions> = {},
-    own: AdapterOptions = {},
+    adapterOptions: AdapterOptions = {},
   ) {
-    const servers = await Promise.all(dbs.map((db) => this.startServer(db, options, own)));
+    const servers = await Promise.all(dbs.map((db) => this.startServer(db, options, adapterOptions)));
     await waitForCount(servers, dbs.length);
     return servers as { [K in keyof D]: TestServer };
   }
@@ -123,7 +127,8 @@ export class AdapterFixture {
     const events: unknown[][] = [];
     client.onAny((...event: unknown[]) => events.push(event));
     await new Promise<void>((resolve, reject) => client.on('connect', resolve).on('connect_error', reject));
-    return { client, events, socket: io.of(nsp).sockets.get(client.id ?? '') as Socket };
+    const socket = io.of(nsp).sockets.get(client.id ?? '') as Socket;
+    return { client, events, socket };
   }
 
   async close(): Promise<void> {
@@ -144,7 +149,8 @@ export async function waitForCount(servers: readonly TestServer[], count: number
 export async function readUntilEnd({ events }: Pick<TestClient, 'events'>): Promise<unknown[][]> {
   const findEnd = (): number => events.findIndex(([name]) => name === 'end');
   await eventually('the last event arrives', () => findEnd() >= 0);
-  return events.splice(0, findEnd() + 1).slice(0, -1);
+  const eventsWithEnd = events.splice(0, findEnd() + 1);
+  return eventsWithEnd.slice(0, -1);
 }
 
 export const readNames = async (client: TestClient): Promise<unknown[]> =>

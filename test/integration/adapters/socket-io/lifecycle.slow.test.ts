@@ -68,7 +68,8 @@ test.each(CLIENTS)(
   async (kind) => {
     const peer = await fixture.openPeer();
     const { port, url } = peer;
-    const [early] = await fixture.startServers([await openClient(kind, url), await openClient(kind, url)]);
+    const dbs: [Database, Database] = [await openClient(kind, url), await openClient(kind, url)];
+    const [early] = await fixture.startServers(dbs);
     const db = await openClient(kind, url);
     await peer.close();
     const late = await fixture.startServer(db);
@@ -85,20 +86,21 @@ test('a timeout names the database if this server cannot reach it', async () => 
   const peer = await fixture.openPeer();
   const [a] = await fixture.startServers([await fixture.connect(peer.url), await fixture.connect(peer.url)]);
   await peer.close();
-  await eventually('a timeout names the outage', () =>
-    a.io
-      .timeout(50)
-      .fetchSockets()
-      .then(
-        () => false,
-        (error: unknown) => (error as RumeurError).hint?.includes('access to its database') === true,
-      ),
-  );
+  await eventually('a timeout names the outage', async () => {
+    try {
+      await a.io.timeout(50).fetchSockets();
+      return false;
+    } catch (error) {
+      const { hint = '' } = error as RumeurError;
+      return hint.includes('access to its database');
+    }
+  });
 });
 
 test.each(CLIENTS)(
   'the process exits after close, although the peer of its %s client is gone',
   async (kind) => {
+    const target = kind === 'plain' ? 'peer.url' : `{ endpoints: [peer.url], timeoutMs: ${HOUR_MS} }`;
     const program = `
     import { createServer } from 'node:http';
     import { setTimeout as sleep } from 'node:timers/promises';
@@ -108,7 +110,7 @@ test.each(CLIENTS)(
     import { Server } from 'socket.io';
     const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
     await peer.set('socket.io/silent', 0);
-    const db = await connect(${kind === 'plain' ? 'peer.url' : `{ endpoints: [peer.url], timeoutMs: ${HOUR_MS} }`});
+    const db = await connect(${target});
     const io = new Server(createServer(), { adapter: createAdapter(db, { timeoutMs: ${HOUR_MS} }) });
     while ((await peer.keys().toArray()).length < 2) await sleep(10);
     io.serverSideEmit('unheard', () => {});

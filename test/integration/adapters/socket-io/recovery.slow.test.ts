@@ -23,11 +23,14 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
   let run = 0;
   let name = '';
 
-  beforeAll(async () => void (dbs = await shared.openDatabases(mode)));
+  beforeAll(async () => {
+    dbs = await shared.openDatabases(mode);
+  });
   afterAll(() => shared.close());
   afterEach(() => fixture.close());
   beforeEach(async () => {
-    name = `run${++run}`;
+    run++;
+    name = `run${run}`;
     [a, b, c] = await fixture.startServers(dbs, RECOVERY, { name });
   });
 
@@ -35,7 +38,7 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
   async function readAuth({ client, socket }: TestClient): Promise<{ pid: string; offset: string }> {
     const offset = await new Promise<string>((resolve) => {
       client.once('mark', resolve);
-      return socket.emit('mark');
+      socket.emit('mark');
     });
     return { pid: (client as unknown as { _pid: string })._pid, offset };
   }
@@ -80,7 +83,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
     b.io.emit('end');
     const events = await readUntilEnd(after);
     expect(events.map(([event]) => event)).toEqual(['in flight', 'local', 'red', 'direct']);
-    expect(events[0]?.[1]).toEqual(Buffer.of(2));
+    const [, inFlightArgument] = events[0] ?? [];
+    expect(inFlightArgument).toEqual(Buffer.of(2));
   });
 
   test('a real client recovers repeatedly, and misses nothing that is sent during a middleware', async () => {
@@ -91,13 +95,15 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
       next();
     });
     for (let round = 0; round < 2; round++) {
-      await cut({ ...first, socket: a.io.sockets.sockets.get(first.socket.id) ?? first.socket });
+      const currentSocket = a.io.sockets.sockets.get(first.socket.id) ?? first.socket;
+      await cut({ ...first, socket: currentSocket });
       await eventually('the client notices the disconnection', () => first.client.disconnected);
       first.events.length = 0;
       b.io.emit('missed');
-      const eventsAtConnect = await new Promise<number>((resolve) =>
-        first.client.once('connect', () => resolve(first.events.length)).connect(),
-      );
+      const eventsAtConnect = await new Promise<number>((resolve) => {
+        first.client.once('connect', () => resolve(first.events.length));
+        first.client.connect();
+      });
       expect(eventsAtConnect).toBe(2);
       a.io.emit('end');
       expect(first.client.recovered).toBe(true);
@@ -139,7 +145,8 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
     await waitForCount([late], 4);
     const after = await fixture.addClient(late, '/', auth);
     late.io.emit('end');
-    expect(await readNames(after)).toEqual(after.socket.recovered ? ['missed'] : []);
+    const expected = after.socket.recovered ? ['missed'] : [];
+    expect(await readNames(after)).toEqual(expected);
   });
 
   test('a session is refused if one missed event is unavailable', async () => {
@@ -184,6 +191,7 @@ describe.each(MODES)('connection state recovery, %s', (mode) => {
   test('an expired session is refused', async () => {
     const options = { connectionStateRecovery: { maxDisconnectionDuration: 0 } };
     const [server] = await fixture.startServers([dbs[0]], options, { name: `${name}-short` });
-    expect(await isRecovered(server, await addDisconnected(server))).toBe(false);
+    const auth = await addDisconnected(server);
+    expect(await isRecovered(server, auth)).toBe(false);
   });
 });

@@ -120,8 +120,10 @@ describe('values', () => {
     client.io.engine.close();
     await eventually('the server notices the disconnection', () => socket.disconnected);
     a.io.emit('missed', value);
-    const after = await fixture.addClient(b, '/', { pid: Reflect.get(client, '_pid') as string, offset });
+    const pid = Reflect.get(client, '_pid') as string;
+    const after = await fixture.addClient(b, '/', { pid, offset });
     expect(show(after.socket.data)).toBe(show(value));
-    expect(show(after.events[0]?.[1])).toBe(show(value));
+    const [, missedValue] = after.events[0] ?? [];
+    expect(show(missedValue)).toBe(show(value));
   });
 });

@@ -41,13 +41,13 @@ const ACTIONS = {
   async fetchSockets({ socket, target, data }) {
     socket.data = { data };
     const sockets = await target.fetchSockets();
-    return sockets.map((one): unknown[] => [one.id, one.rooms, one.data, one.handshake.auth]);
+    return sockets.map((found): unknown[] => [found.id, found.rooms, found.data, found.handshake.auth]);
   },
   async allRooms({ io }) {
     const { adapter } = io.sockets;
-    return [
-      ...('allRooms' in adapter ? await (adapter as NamespaceAdapter).allRooms() : adapter.rooms.keys()),
-    ];
+    if (!('allRooms' in adapter)) return [...adapter.rooms.keys()];
+    const rooms = await (adapter as NamespaceAdapter).allRooms();
+    return [...rooms];
   },
 } satisfies Record<string, (step: ScenarioStep) => unknown>;
 
@@ -77,7 +77,8 @@ export async function runScenario(
 ): Promise<string[]> {
   const clients: TestClient[] = [];
   for (let index = 0; index < CLIENTS; index++) {
-    clients.push(await fixture.addClient(servers[index % servers.length] as TestServer, '/', { index }));
+    const server = servers[index % servers.length] as TestServer;
+    clients.push(await fixture.addClient(server, '/', { index }));
   }
   for (const { client } of clients) client.on('echo', echo).on('barrier', echo);
   for (const { io } of servers) io.on('echo', echo);

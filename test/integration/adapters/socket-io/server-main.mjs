@@ -5,9 +5,8 @@ import { createAdapter } from 'rumeur/socket.io';
 import { Server } from 'socket.io';
 
 const [mode, url] = process.argv.slice(2);
-const db = await (mode === 'remote'
-  ? connect(url)
-  : Peer.open({ port: 0, storage: 'memory', peers: [url], log: { level: 'silent' } }));
+const config = { port: 0, storage: 'memory', peers: [url], log: { level: 'silent' } };
+const db = mode === 'remote' ? await connect(url) : await Peer.open(config);
 const io = new Server({ adapter: createAdapter(db) });
 
 // Blocks the event loop for good, so that later requests stay in flight.

@@ -25,7 +25,9 @@ export const ODD_IDS = [
 export function testDifferences(heading: string, tests: Record<string, () => Promise<void> | void>): void {
   test(`the table "${heading}" lists exactly the tested differences`, () => {
     const page = readPage('docs/guides/without-redis.md');
-    const text = page.text.split(/^#+ /m).find((section) => section.startsWith(heading)) ?? '';
+    // Each section starts with the text of its heading.
+    const sections = page.text.split(/^#+ /m);
+    const text = sections.find((section) => section.startsWith(heading)) ?? '';
     const cases = parseTableRows({ ...page, text }, 3).map(([name]) => name);
     expect(cases).toEqual(Object.keys(tests));
   });

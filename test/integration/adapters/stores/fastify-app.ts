@@ -42,7 +42,8 @@ export async function createApp(
     ...options,
   });
   app.get<{ Params: { index: string } }>('/:index', async (request) => {
-    await actions[Number(request.params.index)]?.(request);
+    const action = actions[Number(request.params.index)];
+    await action?.(request);
     const session = request.session as FastifyRequest['session'] | null;
     return session?.user ?? 'anonymous';
   });

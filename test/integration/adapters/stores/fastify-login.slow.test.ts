@@ -49,7 +49,8 @@ const LOGINS: Record<string, (request: FastifyRequest) => Promise<void>> = {
 describe.each([true, false])('the visitor has a session: %s', (hasSession) => {
   test.each(Object.entries(LOGINS))('an in-memory peer waits for %s', async (_name, logIn) => {
     const guest = await app('', (request) => request.session.set('cart', 'a book'));
-    const { cookie } = await app(hasSession ? guest.cookie : '', logIn);
+    const initialCookie = hasSession ? guest.cookie : '';
+    const { cookie } = await app(initialCookie, logIn);
     reads.mockClear();
     const followUp = laggingApp(cookie);
     await eventually('the request has reached the store', () => reads.mock.calls.length > 0);

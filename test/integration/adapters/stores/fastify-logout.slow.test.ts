@@ -57,14 +57,14 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
   afterAll(() => deployment.close());
 
   describe.each([true, false])('rolling: %s', (rolling) => {
-    let a: SessionApp;
-    let b: SessionApp;
+    let appA: SessionApp;
+    let appB: SessionApp;
     beforeAll(async () => {
       const { first, second } = deployment;
       const serve = (source: BucketSource) =>
         createApp('11.2', { rolling, store: new RumeurSessionStore(source, { waitMs: 1 }) });
-      a = await serve(first);
-      b = second === first ? a : await serve(second);
+      appA = await serve(first);
+      appB = second === first ? appA : await serve(second);
     });
 
     test.each(Object.entries(LOGOUTS))(
@@ -72,17 +72,17 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
       async (_how, logOut) => {
         const races = [];
         for (const [name, action] of Object.entries(LATE_ACTIONS)) {
-          const { cookie } = await a('', logIn);
+          const { cookie } = await appA('', logIn);
           races.push({ name, action, cookie, laterCookies: [] as string[] });
         }
         await deployment.sync?.();
-        for (const { cookie } of races) expect((await b(cookie)).body).toBe('ada');
+        for (const { cookie } of races) expect((await appB(cookie)).body).toBe('ada');
 
         deployment.partition?.();
         for (const { action, cookie, laterCookies } of races) {
           let logoutStatus = 0;
-          const late = await b(cookie, async (request) => {
-            const logout = await a(cookie, logOut);
+          const late = await appB(cookie, async (request) => {
+            const logout = await appA(cookie, logOut);
             logoutStatus = logout.status;
             laterCookies.push(logout.cookie);
             await action(request);
@@ -94,7 +94,10 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
 
         for (const { name, cookie, laterCookies } of races) {
           for (const sent of new Set([cookie, ...laterCookies])) {
-            for (const app of [a, b]) expect(`${name}: ${(await app(sent)).body}`).toBe(`${name}: anonymous`);
+            for (const app of [appA, appB]) {
+              const { body } = await app(sent);
+              expect(`${name}: ${body}`).toBe(`${name}: anonymous`);
+            }
           }
         }
       },

@@ -38,7 +38,8 @@ describe('at one peer', () => {
   test('a request that changes nothing keeps a concurrent change', async () => {
     const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
-    await app(cookie, () => app(cookie, (request) => delete request.session.user));
+    const removeUser: RequestAction = (request) => delete request.session.user;
+    await app(cookie, () => app(cookie, removeUser));
     expect((await app(cookie)).body).toBe('anonymous');
   });
 
@@ -67,7 +68,9 @@ describe('at one peer', () => {
   test('a past date ends the session, and leaves no key', async () => {
     const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
-    await app(cookie, (request) => (request.session.cookie.expires = new Date(0)));
+    await app(cookie, (request) => {
+      request.session.cookie.expires = new Date(0);
+    });
     expect(await peer.keys().toArray()).toEqual([]);
   });
 
@@ -96,19 +99,19 @@ test('a concurrent generation stays invalid after the generation of the logout h
   const pair = await openPair();
   const serve = (db: Peer) => createApp('11.2', { store: new RumeurSessionStore(db, { waitMs: 0 }) });
   try {
-    const a = await serve(pair.peers[0]);
-    const b = await serve(pair.peers[1]);
-    const { cookie } = await a('', logIn);
+    const appA = await serve(pair.peers[0]);
+    const appB = await serve(pair.peers[1]);
+    const { cookie } = await appA('', logIn);
     await pair.sync();
     pair.proxy.partition();
-    await a(cookie, (request) => request.session.regenerate());
+    await appA(cookie, (request) => request.session.regenerate());
     clock.advance(0.5 * HOUR_MS);
-    const rotated = await b(cookie, rotate);
+    const rotated = await appB(cookie, rotate);
     expect(rotated.body).toBe('ada');
     pair.proxy.heal();
     await pair.sync();
     clock.advance(0.7 * HOUR_MS);
-    expect((await b(rotated.cookie)).body).toBe('anonymous');
+    expect((await appB(rotated.cookie)).body).toBe('anonymous');
   } finally {
     await pair.close();
   }
@@ -127,9 +130,8 @@ describe('refuses by name', () => {
   });
 
   test('the Express store in 11.2', async () => {
-    await expect(createApp('11.2', { store: new RumeurStore(peer) as never })).rejects.toThrow(
-      'compareAndSet',
-    );
+    const expressStore = new RumeurStore(peer) as never;
+    await expect(createApp('11.2', { store: expressStore })).rejects.toThrow('compareAndSet');
   });
 
   test.each(Object.keys(buckets))('the policy of the bucket %s', async (name) => {

@@ -130,8 +130,10 @@ test.each([
   await Promise.all(keys.map((key) => cache.set(key, key.padEnd(length))));
   await Promise.all(keys.map((key) => level.put(key, key.padEnd(length))));
   const trim = (value: string | undefined) => value?.trim();
-  expect((await cache.getMany<string>(keys)).map(trim)).toEqual(keys);
-  expect((await level.getMany(keys)).map(trim)).toEqual(keys);
+  const fromKeyv = await cache.getMany<string>(keys);
+  expect(fromKeyv.map(trim)).toEqual(keys);
+  const fromLevel = await level.getMany(keys);
+  expect(fromLevel.map(trim)).toEqual(keys);
 });
 
 test.each(['one URL', 'endpoints'])(
@@ -142,9 +144,10 @@ test.each(['one URL', 'endpoints'])(
     const [port = 0] = await findFreePorts(1);
     let cache = await Peer.open({ ...CONFIG, port });
     const options = { timeoutMs: 3000, onWarning: () => undefined };
-    const db = await (kind === 'one URL'
-      ? connect(cache.url, options)
-      : connect({ ...options, endpoints: [cache.url] }));
+    const db =
+      kind === 'one URL'
+        ? await connect(cache.url, options)
+        : await connect({ ...options, endpoints: [cache.url] });
     try {
       const sessions = new RumeurStore(db);
       const limiter = new RateLimiter(db.bucket('limits'), LIMIT);

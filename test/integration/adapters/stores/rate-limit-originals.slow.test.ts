@@ -35,7 +35,8 @@ function createStores(bucket = 'counter') {
 function describeUsage(result: unknown): unknown {
   if (result === undefined) return undefined;
   const { totalHits, resetTime } = result as RateLimitUsage;
-  return { totalHits, hoursLeft: Math.round((resetTime.getTime() - Date.now()) / HOUR_MS) };
+  const msLeft = resetTime.getTime() - Date.now();
+  return { totalHits, hoursLeft: Math.round(msLeft / HOUR_MS) };
 }
 
 const KEYS = [...ODD_IDS, '\ud83d', '\ud83e', 7, NaN, undefined, null, true] as string[];
@@ -67,10 +68,14 @@ test.each(['counter', 'leader'])('random scenarios match the MemoryStore in a %s
       }
       // This is the first deliberate difference.
       if (call === 'decrement' && !(await theirs.get(key))) continue;
-      const run = (store: MemoryStore | RumeurRateLimitStore) =>
-        Promise.all(Array.from({ length: concurrency }, () => store[call](key).then(describeUsage)));
+      const run = (store: MemoryStore | RumeurRateLimitStore) => {
+        const calls = Array.from({ length: concurrency }, () => store[call](key).then(describeUsage));
+        return Promise.all(calls);
+      };
       expect(await run(ours)).toEqual(await run(theirs));
-      expect(describeUsage(await ours.get(key))).toEqual(describeUsage(await theirs.get(key)));
+      const ourUsage = describeUsage(await ours.get(key));
+      const theirUsage = describeUsage(await theirs.get(key));
+      expect(ourUsage).toEqual(theirUsage);
     }
   });
   await fc.assert(property, { seed: SEED, numRuns: scaleRuns(100), endOnFailure: true });
@@ -90,8 +95,10 @@ testDifferences('Migrate from the memory store', {
     expect(await ours.get('7')).toMatchObject({ totalHits: 1 });
   },
   async 'Two stores'() {
-    await new RumeurRateLimitStore(peer.bucket('counter')).increment('a');
-    expect(await new RumeurRateLimitStore(peer.bucket('counter')).get('a')).toMatchObject({ totalHits: 1 });
+    const writer = new RumeurRateLimitStore(peer.bucket('counter'));
+    await writer.increment('a');
+    const reader = new RumeurRateLimitStore(peer.bucket('counter'));
+    expect(await reader.get('a')).toMatchObject({ totalHits: 1 });
   },
   'A `windowMs` of 0, or above ten years'() {
     const { ours } = createStores();
@@ -132,7 +139,8 @@ describe('@fastify/rate-limit', () => {
     addManualRoute('/other-limiter', app.createRateLimit({ max: 4 }));
     return async (url: string) => {
       const { statusCode, headers, body } = await app.inject({ url });
-      const hoursLeft = Math.round((Number(headers['x-ratelimit-reset']) * 1000) / HOUR_MS);
+      const secondsLeft = Number(headers['x-ratelimit-reset']);
+      const hoursLeft = Math.round((secondsLeft * 1000) / HOUR_MS);
       return { statusCode, body, hoursLeft, remaining: headers['x-ratelimit-remaining'] };
     };
   }
@@ -180,10 +188,10 @@ describe('@fastify/rate-limit', () => {
   test('two servers share a limit over openShared', async () => {
     const { first, second, close } = await openSharedTwice();
     try {
-      const a = await serve({ store: createRateLimitStore(first.bucket('limits')) });
-      const b = await serve({ store: createRateLimitStore(second.bucket('limits')) });
-      expect(await a('/own')).toMatchObject({ statusCode: 200 });
-      expect(await b('/own')).toMatchObject({ statusCode: 429 });
+      const sendToA = await serve({ store: createRateLimitStore(first.bucket('limits')) });
+      const sendToB = await serve({ store: createRateLimitStore(second.bucket('limits')) });
+      expect(await sendToA('/own')).toMatchObject({ statusCode: 200 });
+      expect(await sendToB('/own')).toMatchObject({ statusCode: 429 });
     } finally {
       await close();
     }

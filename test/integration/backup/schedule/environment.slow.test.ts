@@ -19,7 +19,9 @@ jest.unstable_mockModule('@aws-sdk/client-s3', () => {
 
 let folder: string;
 let node: PeerNode | undefined;
-beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-schedule-'))));
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'rumeur-schedule-'));
+});
 afterEach(async () => {
   await node?.close();
   node = undefined;

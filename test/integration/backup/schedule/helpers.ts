@@ -9,7 +9,8 @@ export const waitForSuccess = (peer: TestPeer, time = 0): Promise<number> =>
   eventually(
     `${peer.name} reports a new backup`,
     async () => {
-      const at = (await peer.status()).backup?.lastSuccessAt ?? 0;
+      const status = await peer.status();
+      const at = status.backup?.lastSuccessAt ?? 0;
       return at > time ? at : 0;
     },
     { withinMs: 60_000, everyMs: 100 },
@@ -19,8 +20,10 @@ export const waitForFailure = (peer: TestPeer, text: string): Promise<unknown> =
   eventually(
     `${peer.name} reports ${text}`,
     async () => {
-      const message = (await peer.status()).backup?.lastError?.message;
-      if (message?.includes(text) !== true) throw new Error(message ?? 'no failure');
+      const { backup } = await peer.status();
+      const message = backup?.lastError?.message;
+      if (message === undefined) throw new Error('no failure');
+      if (!message.includes(text)) throw new Error(message);
       return true;
     },
     { withinMs: 60_000, everyMs: 100 },
@@ -30,7 +33,9 @@ export const waitForFailure = (peer: TestPeer, text: string): Promise<unknown> =
 export async function verifyAll(location: string): Promise<(number | undefined)[]> {
   const counts = [];
   for (const backup of await listBackups(location)) {
-    counts.push((await verifyBackup((await openSource(backup.location)).read())).buckets['default']?.keys);
+    const source = await openSource(backup.location);
+    const { buckets } = await verifyBackup(source.read());
+    counts.push(buckets['default']?.keys);
   }
   return counts;
 }

@@ -45,10 +45,10 @@ test('a restart and a new peer add no backup, and both peers report the same one
       lastError: null,
     });
   }
-  expect(JSON.parse((await cli(['backup', 'list', to, '--json'])).stdout)).toMatchObject([
-    { createdAt: lastSuccessAt },
-  ]);
-  expect((await cli(['backup', 'list', to])).stdout).toMatch(/^time +size +series +location\n.*\.backup\n$/);
+  const asJson = await cli(['backup', 'list', to, '--json']);
+  expect(JSON.parse(asJson.stdout)).toMatchObject([{ createdAt: lastSuccessAt }]);
+  const asTable = await cli(['backup', 'list', to]);
+  expect(asTable.stdout).toMatch(/^time +size +series +location\n.*\.backup\n$/);
 });
 
 test('a peer waits while another takes the backup, and takes over when that peer dies', async () => {
@@ -79,12 +79,10 @@ test('the log, the status and the metrics show a failure until a backup succeeds
   const a = await cluster.start('a', { port: 0, gossip: SHORT_LEASE, backup: { to, everyMs: 1000 } });
   await waitForFailure(a, 'not a directory');
   await eventually('the failure is logged', () => /"level":50.*"event":"backup-failed"/.test(a.log));
-  expect((await cli(['--url', a.url, 'status'])).stdout).toMatch(
-    /none has succeeded yet.*\nbackup failed .* at a: .*not a directory/,
-  );
-  expect((await cli(['--url', a.url, 'status', '--cluster'])).stdout).toMatch(
-    /The last scheduled backup failed\n.*not a directory/,
-  );
+  const peerStatus = await cli(['--url', a.url, 'status']);
+  expect(peerStatus.stdout).toMatch(/none has succeeded yet.*\nbackup failed .* at a: .*not a directory/);
+  const clusterStatus = await cli(['--url', a.url, 'status', '--cluster']);
+  expect(clusterStatus.stdout).toMatch(/The last scheduled backup failed\n.*not a directory/);
   const metrics = await scrape(a);
   for (const line of ['age_seconds \\+Inf', 'failing 1', 'failures_total [1-9]']) {
     expect(metrics).toMatch(new RegExp(`^rumeur_backup_${line}`, 'm'));
@@ -112,11 +110,15 @@ test('a cluster that lost its data neither hides nor deletes the earlier backups
   expect(await listBackups(to)).toEqual(before);
 
   await a.set('visits', 1);
-  await waitForSuccess(a, await waitForSuccess(a));
+  const firstSuccessAt = await waitForSuccess(a);
+  await waitForSuccess(a, firstSuccessAt);
   await a.kill('SIGTERM');
   const after = await listBackups(to);
   expect(after.slice(0, before.length)).toEqual(before);
-  expect((await verifyAll(to)).slice(before.length - 1, before.length + 1)).toEqual([2, 1]);
+  const keyCounts = await verifyAll(to);
+  const firstNewIndex = before.length;
+  expect(keyCounts[firstNewIndex - 1]).toBe(2);
+  expect(keyCounts[firstNewIndex]).toBe(1);
 });
 
 test('kill -9 leaves only whole backups, and a later backup removes the partial file', async () => {
@@ -131,7 +133,8 @@ test('kill -9 leaves only whole backups, and a later backup removes the partial 
   } while (listPartial(to).length === 0);
   const partial = listPartial(to);
   expect(await listBackups(to)).toEqual(expect.arrayContaining(earlier));
-  expect((await verifyAll(to)).at(-1)).toBe(10);
+  const keyCounts = await verifyAll(to);
+  expect(keyCounts.at(-1)).toBe(10);
 
   const restartedAt = Date.now();
   await a.start();

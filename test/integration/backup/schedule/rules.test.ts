@@ -18,19 +18,23 @@ describe('the schedule', () => {
 
   test('is due at once, and then one interval after the last good backup, even if its pruning failed', () => {
     expect(isDue({}, self, 0)).toBe(true);
-    expect([99, 100].map((ms) => isDue({ success, failure }, self, HOUR_MS + ms))).toEqual([false, true]);
+    const dueAt = success.at + HOUR_MS;
+    expect(isDue({ success, failure }, self, dueAt - 1)).toBe(false);
+    expect(isDue({ success, failure }, self, dueAt)).toBe(true);
   });
 
   test("waits for another peer's lease to expire, but not for its own", () => {
-    expect([109, 110].map((now) => isDue({ lease: { peer: 'b', at: 100 } }, self, now))).toEqual([
-      false,
-      true,
-    ]);
+    const lease = { peer: 'b', at: 100 };
+    const expiresAt = lease.at + self.leaseMs;
+    expect(isDue({ lease }, self, expiresAt - 1)).toBe(false);
+    expect(isDue({ lease }, self, expiresAt)).toBe(true);
     expect(isDue({ lease: { peer: 'a', at: 100 } }, self, 100)).toBe(true);
   });
 
   test('retries after five minutes, or after a restart', () => {
-    expect([300_199, 300_200].map((now) => isDue({ failure }, self, now))).toEqual([false, true]);
+    const retryAt = failure.at + 5 * 60_000;
+    expect(isDue({ failure }, self, retryAt - 1)).toBe(false);
+    expect(isDue({ failure }, self, retryAt)).toBe(true);
     expect(isDue({ failure }, { ...self, startedAt: 201 }, 201)).toBe(true);
   });
 
@@ -38,9 +42,8 @@ describe('the schedule', () => {
     const peers = [self, { ...self, peer: 'b' }, { ...self, peer: 'c', isTemporary: true }];
     expect(peers.map((peer) => getDelayMs({ success }, peer))).toEqual([0, 10, 30]);
     expect(peers.map((peer) => getDelayMs({ success, failure }, peer))).toEqual([10, 0, 20]);
-    expect(peers.map((peer) => getDelayMs({ success: { ...success, peer: 'c' } }, peer))).toEqual([
-      10, 10, 20,
-    ]);
+    const afterTemporaryPeer = { success: { ...success, peer: 'c' } };
+    expect(peers.map((peer) => getDelayMs(afterTemporaryPeer, peer))).toEqual([10, 10, 20]);
   });
 
   test('ignores malformed records and records from the future', () => {
@@ -92,7 +95,8 @@ describe('a series', () => {
     const now = 48 * HOUR_MS;
     const recent = [nameAt(now - HOUR_MS), nameAt(now - 2 * HOUR_MS, '0000bbbb')];
     const kept = [...recent, nameAt(0, OWN, 'blog'), 'notes'].map(toPartial);
-    create(...kept, ...[nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb'), nameAt(2 * now)].map(toPartial));
+    const stale = [nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb'), nameAt(2 * now)].map(toPartial);
+    create(...kept, ...stale);
     await series.removePartial(now, HOUR_MS);
     expectFiles(...kept);
   });

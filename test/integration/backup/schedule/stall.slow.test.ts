@@ -11,10 +11,11 @@ afterEach(async () => {
 });
 
 test('a retry makes no further call to a hung file system, because each call blocks a pool thread', async () => {
-  const start = setTimeout;
-  jest
-    .spyOn(globalThis, 'setTimeout')
-    .mockImplementation((run, ms, ...args) => start(run, ms === MAX_STALL_MS ? 1 : ms, ...args));
+  const realSetTimeout = setTimeout;
+  jest.spyOn(globalThis, 'setTimeout').mockImplementation((run, ms, ...args) => {
+    const delayMs = ms === MAX_STALL_MS ? 1 : ms;
+    return realSetTimeout(run, delayMs, ...args);
+  });
   const hung = jest.spyOn(DirectoryTarget.prototype, 'list').mockReturnValue(new Promise(() => undefined));
   const peer = await peers.open('a', {
     gossip: { pingMs: 1000, pingTimeoutMs: 3000 },
@@ -24,11 +25,14 @@ test('a retry makes no further call to a hung file system, because each call blo
     eventually(
       'the backup times out',
       async () => {
-        const { at = 0, message = '' } = (await peer.status()).backup?.lastError ?? {};
-        return at > after && message.startsWith('TIMEOUT') ? at : 0;
+        const { backup } = await peer.status();
+        const error = backup?.lastError;
+        if (!error?.message.startsWith('TIMEOUT')) return 0;
+        return error.at > after ? error.at : 0;
       },
       { withinMs: 50_000, everyMs: 100 },
     );
-  await waitForTimeout(await waitForTimeout(0));
+  const firstTimeoutAt = await waitForTimeout(0);
+  await waitForTimeout(firstTimeoutAt);
   expect(hung).toHaveBeenCalledTimes(1);
 }, 120_000);

@@ -7,7 +7,8 @@ import { AtomicFile } from '../../../../src/backup/targets/atomic-file.js';
 let path: string;
 let file: AtomicFile;
 beforeEach(async () => {
-  path = join(await mkdtemp(join(tmpdir(), 'rumeur-atomic-')), 'output');
+  const folder = await mkdtemp(join(tmpdir(), 'rumeur-atomic-'));
+  path = join(folder, 'output');
   await writeFile(path, 'old');
   file = await AtomicFile.create(path);
   await file.write('new');
@@ -22,7 +23,8 @@ async function failNextFlush(code: string): Promise<void> {
   const handle = await open(path);
   await handle.close();
   const prototype = Object.getPrototypeOf(handle) as FileHandle;
-  jest.spyOn(prototype, 'sync').mockRejectedValueOnce(Object.assign(new Error(code), { code }));
+  const error = Object.assign(new Error(code), { code });
+  jest.spyOn(prototype, 'sync').mockRejectedValueOnce(error);
 }
 
 test.each(['EACCES', 'EPERM', 'EBADF'])('a flush that fails with %s keeps the old file', async (code) => {

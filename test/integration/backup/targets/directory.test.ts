@@ -17,16 +17,21 @@ import { listBackups, openDestination, openSource } from '../../../../src/backup
 import { streamBytes } from '../../../tools/backup.js';
 
 let folder: string;
-beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'))));
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'rumeur-targets-'));
+});
 afterEach(() => rmSync(folder, { recursive: true }));
+
+const readPermissions = (path: string): number => statSync(path).mode & 0o777;
 
 const addBackup = (cluster: string, createdAt: number): void =>
   writeFileSync(join(folder, createBackupName({ cluster, createdAt })), `${cluster} ${createdAt}`);
 
 test('a backup in a new directory is private, listed, and readable twice', async () => {
   const directory = join(folder, 'a/b/');
-  const location = await (await openDestination(directory, 'shop')).write(streamBytes('data'));
-  expect(statSync(location).mode & 0o777).toBe(0o600);
+  const destination = await openDestination(directory, 'shop');
+  const location = await destination.write(streamBytes('data'));
+  expect(readPermissions(location)).toBe(0o600);
   expect(await listBackups(directory)).toMatchObject([{ location, cluster: 'shop', size: 4 }]);
   const source = await openSource(location);
   expect(await text(source.read())).toBe('data');
@@ -36,8 +41,9 @@ test('a backup in a new directory is private, listed, and readable twice', async
 test('a backup that replaces a readable file is private', async () => {
   const file = join(folder, 'nightly');
   writeFileSync(file, 'old', { mode: 0o644 });
-  await (await openDestination(file)).write(streamBytes('a private key'));
-  expect(statSync(file).mode & 0o777).toBe(0o600);
+  const destination = await openDestination(file);
+  await destination.write(streamBytes('a private key'));
+  expect(readPermissions(file)).toBe(0o600);
 });
 
 test('a failed write keeps the existing file and leaves no other', async () => {
@@ -47,7 +53,8 @@ test('a failed write keeps the existing file and leaves no other', async () => {
     yield* streamBytes('new');
     throw new Error('the peer stopped');
   }
-  await expect((await openDestination(file)).write(fail())).rejects.toThrow('the peer stopped');
+  const destination = await openDestination(file);
+  await expect(destination.write(fail())).rejects.toThrow('the peer stopped');
   expect(readdirSync(folder)).toEqual(['nightly']);
   expect(readFileSync(file, 'utf8')).toBe('old');
 });
@@ -56,10 +63,12 @@ test('a directory means its newest backup, and never that of an arbitrary cluste
   writeFileSync(join(folder, 'notes.backup'), '');
   await expect(openSource(folder)).rejects.toMatchObject({ code: 'NOT_FOUND' });
   for (const time of [2000, 3000, 1000]) addBackup('shop', time);
-  expect(await text((await openSource(folder)).read())).toBe('shop 3000');
+  const newest = await openSource(folder);
+  expect(await text(newest.read())).toBe('shop 3000');
   addBackup('blog', 4000);
   await expect(openSource(folder)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
-  expect(await text((await openSource(folder, 'shop')).read())).toBe('shop 3000');
+  const newestOfShop = await openSource(folder, 'shop');
+  expect(await text(newestOfShop.read())).toBe('shop 3000');
 });
 
 test('a name records any cluster name without leaving the directory', () => {
@@ -73,7 +82,8 @@ const DAY_MS = 86_400_000;
 test('a backup from the future is taken only by its full path', async () => {
   addBackup('shop', Date.now() + DAY_MS);
   addBackup('shop', Date.now());
-  const [present = '', future = ''] = (await listBackups(folder)).map(({ location }) => location);
+  const backups = await listBackups(folder);
+  const [present = '', future = ''] = backups.map(({ location }) => location);
   await expect(openSource(folder)).rejects.toMatchObject({
     code: 'CLOCK_DRIFT',
     message: expect.stringContaining(future),
@@ -86,7 +96,8 @@ test('a backup with an earlier date that was stored last causes a warning', asyn
   addBackup('shop', DAY_MS);
   addBackup('shop', 2 * DAY_MS);
   expect((await openSource(folder)).warning).toBeUndefined();
-  const [earlier = '', later = ''] = (await listBackups(folder)).map(({ location }) => location);
+  const backups = await listBackups(folder);
+  const [earlier = '', later = ''] = backups.map(({ location }) => location);
   utimesSync(later, 1, 1);
   expect((await openSource(folder)).warning).toContain(`${earlier} was stored after it`);
 });

@@ -49,18 +49,23 @@ test('a peer, a backup and an export work without them, but an I/O error fails',
   const backUp = ['--url', peer.url, 'backup', 'create'];
   expect(await cli([...backUp, file], { env, cwd: folder })).toMatchObject({ code: 0 });
   expect(await cli(['--url', peer.url, 'export', file], { env, cwd: folder })).toMatchObject({ code: 0 });
-  expect((await fs.stat(file)).mode & 0o777).toBe(0o600);
-  const failed = await cli([...backUp, folder], { env: await failOptionalCalls('EIO'), cwd: folder });
+  const stats = await fs.stat(file);
+  const permissions = stats.mode & 0o777;
+  expect(permissions).toBe(0o600);
+  const failingEnv = await failOptionalCalls('EIO');
+  const failed = await cli([...backUp, folder], { env: failingEnv, cwd: folder });
   expect(failed.stderr).toContain('DISK_FAILED');
 }, 90_000);
 
 test('without hard links, all creators of a key file get the same content', async () => {
-  const link = jest.fn(() => Promise.reject(Object.assign(new Error('no links'), { code: 'EPERM' })));
+  const error = Object.assign(new Error('no links'), { code: 'EPERM' });
+  const link = jest.fn(() => Promise.reject(error));
   jest.resetModules();
   jest.unstable_mockModule('node:fs/promises', () => ({ ...fs, link }));
   const { readOrCreate } = await import('../../../../src/security/key-files.js');
   const creators = Array.from({ length: 20 }, (_, i) => readOrCreate(join(folder, 'key'), () => `key ${i}`));
-  expect(new Set(await Promise.all(creators)).size).toBe(1);
+  const contents = await Promise.all(creators);
+  expect(new Set(contents).size).toBe(1);
   expect(link).toHaveBeenCalled();
   expect(await fs.readdir(folder)).toEqual(['key']);
 });

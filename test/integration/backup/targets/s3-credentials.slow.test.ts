@@ -30,7 +30,7 @@ const server = createServer((request, response) => {
   void text(request).then((body) => {
     if (request.url === '/container') {
       response.end(JSON.stringify(CONTAINER_REPLY));
-    } else if (request.url?.startsWith('/bucket') === true) {
+    } else if (request.url?.startsWith('/bucket')) {
       response.end('<ListBucketResult/>');
     } else if (body.includes('WebIdentityToken=trusted')) {
       response.end(ROLE_REPLY);

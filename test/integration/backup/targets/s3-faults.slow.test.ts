@@ -2,7 +2,7 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type RequestListener } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
@@ -18,6 +18,8 @@ const UPLOAD_STARTED =
 const formatError = (code: string): string =>
   `<Error><Code>${code}</Code><Message>the-token</Message></Error>`;
 const streamZeros = (size: number): Readable => Readable.from([Buffer.alloc(size)]);
+const completesUpload = ({ method, url = '' }: IncomingMessage): boolean =>
+  method === 'POST' && url.includes('uploadId');
 let stop: () => void;
 afterEach(() => stop());
 
@@ -46,10 +48,12 @@ test.each([
 test('retries after a reset and a server error, with a signed session token and a path-style URL', async () => {
   let attempts = 0;
   const target = await serve(({ url, headers, socket }, response) => {
-    if (++attempts === 1) socket.destroy();
+    attempts++;
+    if (attempts === 1) socket.destroy();
     else if (attempts === 2) response.writeHead(503).end();
     else response.end([url, headers['x-amz-security-token'], headers.authorization].join(' '));
   });
+  // The server echoes the path, the token, and the authorization, which lists the signed headers.
   expect(await text(target.read('a'))).toMatch(
     /^\/bucket\/prefix\/a\S* the-token .*;x-amz-security-token[;,]/,
   );
@@ -59,11 +63,11 @@ test('an error in the body of a 200 response fails the upload and aborts it', as
   const methods: unknown[] = [];
   const target = await serve((request, response) => {
     methods.push(request.method);
-    const isCompletion = request.method === 'POST' && request.url?.includes('uploadId') === true;
+    const isCompletion = completesUpload(request);
     const body = isCompletion ? '<Error><Code>InternalError</Code></Error>' : UPLOAD_STARTED;
     request.resume().on('end', () => response.end(body));
   });
-  await expect(target.write('a', Readable.from([Buffer.alloc(PART_BYTES)]))).rejects.toThrow('InternalError');
+  await expect(target.write('a', streamZeros(PART_BYTES))).rejects.toThrow('InternalError');
   expect(methods.at(-1)).toBe('DELETE');
 });
 
@@ -87,7 +91,8 @@ test('a web page does not confirm an upload', async () => {
 test('retries a download that breaks in its body', async () => {
   let attempts = 0;
   const target = await serve(({ socket }, response) => {
-    if (++attempts === 1) response.write('da', () => socket.destroy());
+    attempts++;
+    if (attempts === 1) response.write('da', () => socket.destroy());
     else response.end('data');
   });
   expect(await text(target.read('a'))).toBe('data');
@@ -133,11 +138,12 @@ test('a cancellation ends a stalled part and aborts the upload', async () => {
 test('an upload succeeds if only the reply to its completion is lost', async () => {
   let completions = 0;
   const target = await serve((request, response) => {
-    const isCompletion = request.method === 'POST' && request.url?.includes('uploadId') === true;
+    const isCompletion = completesUpload(request);
     request.resume().on('end', () => {
+      if (isCompletion) completions++;
       if (request.method === 'GET') response.end(Buffer.alloc(PART_BYTES));
       else if (!isCompletion) response.end(UPLOAD_STARTED);
-      else if (++completions === 1) request.socket.destroy();
+      else if (completions === 1) request.socket.destroy();
       else response.writeHead(404).end(formatError('NoSuchUpload'));
     });
   });

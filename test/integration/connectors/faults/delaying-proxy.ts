@@ -24,7 +24,8 @@ export class DelayingProxy {
   }
 
   get heldText(): string {
-    return Buffer.concat(this.#held?.map(({ bytes }) => bytes) ?? []).toString();
+    const chunks = this.#held?.map(({ bytes }) => bytes) ?? [];
+    return Buffer.concat(chunks).toString();
   }
 
   hold(): void {
@@ -50,12 +51,19 @@ export class DelayingProxy {
   #forward(near: Socket): void {
     const far = connect(Number(this.#target.port), '127.0.0.1');
     for (const socket of [near, far]) {
-      this.#sockets.add(socket.setNoDelay());
+      socket.setNoDelay();
+      this.#sockets.add(socket);
       // The `close` event follows.
       socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
     }
-    near.on('data', (bytes: Buffer) => this.#held?.push({ far, bytes }) ?? far.write(bytes));
-    near.on('close', () => this.#held ?? far.end());
-    far.on('data', (bytes: Buffer) => void near.write(bytes)).on('close', () => near.destroy());
+    near.on('data', (bytes: Buffer) => {
+      if (this.#held === undefined) far.write(bytes);
+      else this.#held.push({ far, bytes });
+    });
+    near.on('close', () => {
+      if (this.#held === undefined) far.end();
+    });
+    far.on('data', (bytes: Buffer) => near.write(bytes));
+    far.on('close', () => near.destroy());
   }
 }

@@ -67,20 +67,32 @@ export function createRedisTarget(): RecordedTarget {
       const [, folder = ''] = await server.command<string[]>('CONFIG', 'GET', 'dir');
       const directory = join(folder, 'appendonlydir');
       const files = readdirSync(directory).filter((name) => name.endsWith('.incr.aof'));
-      if (files.join() !== 'appendonly.aof.1.incr.aof') throw new Error('Redis has rewritten its history');
-      return parseCommands(readFileSync(join(directory, files.join()), 'utf8')).flatMap(toChange);
+      const firstFile = 'appendonly.aof.1.incr.aof';
+      if (files.join() !== firstFile) throw new Error('Redis has rewritten its history');
+      const history = readFileSync(join(directory, firstFile), 'utf8');
+      return parseCommands(history).flatMap(toChange);
     },
   };
 }
 
 /** Parses RESP arrays of bulk strings. No argument in this test has a line break or starts with `*`. */
-const parseCommands = (text: string): string[][] =>
-  text.split(/^\*\d+\r\n/m).map((command) => command.split('\r\n').filter((_, i) => i % 2 === 1));
+function parseCommands(text: string): string[][] {
+  // A command starts with `*<count>`. Each argument then has a line for its length and one for its text.
+  const commands = text.split(/^\*\d+\r\n/m);
+  return commands.map((command) => {
+    const lines = command.split('\r\n');
+    return lines.filter((_, i) => i % 2 === 1);
+  });
+}
 
 function toChange([command = '', name = '', value = '']: readonly string[]): TargetChange[] {
   if (!name.startsWith(REDIS_PREFIX)) return [];
   const key = name.slice(REDIS_PREFIX.length);
-  if (/^(DEL|UNLINK)$/i.test(command)) return [{ key }];
-  if (/^SET$/i.test(command)) return [{ key, write: (JSON.parse(value) as { write: number }).write }];
+  const verb = command.toUpperCase();
+  if (verb === 'DEL' || verb === 'UNLINK') return [{ key }];
+  if (verb === 'SET') {
+    const { write } = JSON.parse(value) as { write: number };
+    return [{ key, write }];
+  }
   throw new Error(`unexpected command ${command} for ${name}`);
 }

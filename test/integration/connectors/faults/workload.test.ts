@@ -2,11 +2,13 @@ import { expect, test } from '@jest/globals';
 import { findRegressions } from './workload.js';
 
 /** In timestamp order: a value, a delete, a value, a value with a TTL, and a value without a reply. */
-const writes = [false, true, false, true, false].map((canRemove, i) => ({
-  key: 'k',
-  canRemove,
-  timestamp: i < 4 ? String(i) : undefined,
-}));
+const writes = [
+  { key: 'k', canRemove: false, timestamp: '0' },
+  { key: 'k', canRemove: true, timestamp: '1' },
+  { key: 'k', canRemove: false, timestamp: '2' },
+  { key: 'k', canRemove: true, timestamp: '3' },
+  { key: 'k', canRemove: false, timestamp: undefined },
+];
 const REMOVAL = undefined;
 
 test.each([
@@ -16,12 +18,8 @@ test.each([
   [[4, 2, 4], ['change 2 of k: write 4 has returned']],
   [[2, REMOVAL, 3, REMOVAL, 0], ['change 4 of k: write 0 is older than the previous state']],
 ])('the check of the history %j reports %j', (history, expected) => {
-  expect(
-    findRegressions(
-      writes,
-      history.map((write) => ({ key: 'k', write })),
-    ),
-  ).toEqual(expected);
+  const changes = history.map((write) => ({ key: 'k', write }));
+  expect(findRegressions(writes, changes)).toEqual(expected);
 });
 
 test('the check reports a removal that only an older delete could explain', () => {

@@ -47,9 +47,11 @@ export class SourceWorkload {
       : `hot-${this.#random.integer(0, KEYS)}`;
     const kind = this.#random.pick(['set', 'set', 'set', 'delete', 'expire']);
     const entry: SourceWrite = { key, canRemove: kind !== 'set' };
-    const write = this.writes.push(entry) - 1;
+    const write = this.writes.length;
+    this.writes.push(entry);
     const options = kind === 'expire' ? { ttlMs: this.#random.integer(100, 3000) } : {};
-    const { timestamp } = await (kind === 'delete' ? db.delete(key) : db.set(key, { write }, options));
+    const request = kind === 'delete' ? db.delete(key) : db.set(key, { write }, options);
+    const { timestamp } = await request;
     entry.timestamp = timestamp ?? '';
   }
 
@@ -59,12 +61,13 @@ export class SourceWorkload {
       const entries = keys
         .slice(from, from + 1000)
         .map((key): SourceWrite => ({ key, canRemove: action === 'delete' }));
-      const first = this.writes.push(...entries) - entries.length;
-      const results = await db.batch(
-        entries.map(({ key }, i) =>
-          action === 'delete' ? { key, deleted: true as const } : { key, value: { write: first + i } },
-        ),
-      );
+      const firstWrite = this.writes.length;
+      this.writes.push(...entries);
+      const changes = entries.map(({ key }, i) => {
+        if (action === 'delete') return { key, deleted: true as const };
+        return { key, value: { write: firstWrite + i } };
+      });
+      const results = await db.batch(changes);
       for (const [i, entry] of entries.entries()) entry.timestamp = results[i]?.timestamp ?? '';
     }
   }
@@ -92,7 +95,8 @@ export function findRegressions(writes: readonly SourceWrite[], history: readonl
     state.current = write;
     const report = (problem: string): string[] => [`change ${position} of ${key}: ${problem}`];
     if (write === undefined) {
-      const causes = (removals.get(key) ?? []).map(({ timestamp }) => timestamp ?? state.floor);
+      const removalsOfKey = removals.get(key) ?? [];
+      const causes = removalsOfKey.map(({ timestamp }) => timestamp ?? state.floor);
       const [earliest] = causes.filter((timestamp) => timestamp >= state.floor).sort();
       if (earliest === undefined) return report('no delete or expiry explains the removal');
       state.floor = earliest;

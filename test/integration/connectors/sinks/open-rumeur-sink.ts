@@ -11,7 +11,8 @@ export async function openRumeurSink(fixture: Fixture, source: Database, bucket:
     from: { bucket: 'origin' },
     to: { type: 'rumeur', bucket, acks: 1 },
   });
-  const target = fixture.track(new TargetSession(await loadSink(connector), connector));
+  const sink = await loadSink(connector);
+  const target = fixture.track(new TargetSession(sink, connector));
   await target.open({ source, readSecret: () => Promise.resolve(''), isTakeover: false });
   return target.sink;
 }

@@ -27,16 +27,16 @@ function startRunner(fixture: Fixture, source: Peer, target: Peer) {
 test(
   "a new connector keeps another writer's value in transit",
   withFixture(async (fixture) => {
-    const other = await fixture.open({ dataDir: `${fixture.folder}/other` });
-    await other.set('k', 1);
+    const otherWriter = await fixture.open({ dataDir: `${fixture.folder}/other` });
+    await otherWriter.set('k', 1);
     const target = await fixture.open({ dataDir: `${fixture.folder}/target` });
     const sink = await openRumeurSink(fixture, target, 'default');
     const record = { id: '', bucket: 'origin', key: 'k', version: '', value: undefined };
     await sink.write({ records: [record], checkpoint: '' });
     await target.set('last', 1);
-    await target.addPeer(other.url);
-    await waitForValue(other, 'last', 1);
-    expect(await other.get('k')).toBe(1);
+    await target.addPeer(otherWriter.url);
+    await waitForValue(otherWriter, 'last', 1);
+    expect(await otherWriter.get('k')).toBe(1);
   }),
 );
 

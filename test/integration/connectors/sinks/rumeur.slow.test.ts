@@ -28,10 +28,12 @@ describeSink('rumeur', {
   storesCheckpoint: false,
   canScan: true,
   async createTarget() {
-    const bucket = `copy${count++}`;
+    const bucket = `copy${count}`;
+    count++;
     await secure.createBucket(bucket);
     const grants = [`read,write ${bucket}:*`, 'read @cluster:*'];
-    const tokenFile = peers.write(bucket, (await secure.createToken(bucket, { grants })).token);
+    const created = await secure.createToken(bucket, { grants });
+    const tokenFile = peers.write(bucket, created.token);
     const { fingerprint } = await secure.status();
     const to = { type: 'rumeur', endpoints: [`127.0.0.1:${port}`], bucket, tokenFile, fingerprint };
     return {
@@ -41,30 +43,40 @@ describeSink('rumeur', {
       rejectedValue: 'x'.repeat(600_000),
       async read() {
         const entries = await secure.entries({ bucket }).toArray();
-        return new Map(
-          entries.map(({ key, value, tags = [] }) => {
-            const source = tags[0]?.split(':')[3] ?? '';
-            return [`${source}:${key.replace(`${source}/`, '')}`, value];
-          }),
-        );
+        const state = new Map<string, unknown>();
+        for (const { key, value, tags = [] } of entries) {
+          // The tag is `via:<hop>:<connector>:<bucket>:<holder>`.
+          const sourceBucket = tags[0]?.split(':')[3] ?? '';
+          const sourceKey = key.replace(`${sourceBucket}/`, '');
+          state.set(`${sourceBucket}:${sourceKey}`, value);
+        }
+        return state;
       },
     };
   },
   async interrupt(during) {
     await secure.close();
-    await during().finally(async () => (secure = await openSecure()));
+    try {
+      await during();
+    } finally {
+      secure = await openSecure();
+    }
   },
 });
 
 describe('clusters that are linked by connectors', () => {
-  const running: [AbortController, Promise<void>][] = [];
+  const running: { controller: AbortController; ended: Promise<void> }[] = [];
   afterEach(async () => {
-    for (const [controller] of running) controller.abort();
-    await Promise.all(running.splice(0).map(([, ended]) => ended));
+    const runners = running.splice(0);
+    for (const { controller } of runners) controller.abort();
+    await Promise.all(runners.map(({ ended }) => ended));
   });
 
   /** All clusters have the same name and the same bucket. */
-  const openCluster = (): Promise<Peer> => peers.open(`peer${count++}`, { security: { mode: 'off' } });
+  function openCluster(): Promise<Peer> {
+    count++;
+    return peers.open(`peer${count}`, { security: { mode: 'off' } });
+  }
 
   /** All connectors have the same name too. */
   function link(source: Peer, target: Peer, extra: Partial<ConnectorDefinition> = {}): ConnectorDefinition {
@@ -74,7 +86,8 @@ describe('clusters that are linked by connectors', () => {
       ...extra,
     };
     const controller = new AbortController();
-    running.push([controller, runConnector(source, 'up', definition, { signal: controller.signal })]);
+    const ended = runConnector(source, 'up', definition, { signal: controller.signal });
+    running.push({ controller, ended });
     return definition;
   }
   const waitForValue = (peer: Peer, key: string, value: unknown, bucket = 'default'): Promise<unknown> =>
@@ -82,7 +95,7 @@ describe('clusters that are linked by connectors', () => {
   const waitForError = async (peer: Peer, code: string): Promise<unknown> =>
     eventually(code, async () => {
       const { lastError } = await getConnector(peer, 'up');
-      return lastError?.code === code && lastError.message;
+      return lastError?.code === code ? lastError.message : undefined;
     });
 
   test('form a cascade with a transform at each step, and a loop stops before it writes', async () => {
@@ -95,7 +108,9 @@ describe('clusters that are linked by connectors', () => {
     await shop.set('gone', 1);
     const { version } = await shop.set('total', 2, { ttlMs: 3_600_000 });
     await waitForValue(head, 'total', 200);
-    expect((await head.entry('total'))?.expiresAt).toBe((await shop.entry('total'))?.expiresAt);
+    const copy = await head.entry('total');
+    const original = await shop.entry('total');
+    expect(copy?.expiresAt).toBe(original?.expiresAt);
     await shop.delete('gone');
     await waitForValue(head, 'gone', undefined);
 
@@ -125,7 +140,8 @@ describe('clusters that are linked by connectors', () => {
     link(head, shop, { from: { bucket: 'default', prefix: 'price/' } });
     await waitForValue(shop, 'price/tea', 3);
     await waitForValue(head, 'order/paid', 7);
-    expect((await verifyConnector(shop, 'up', definition, { repair: true })).differences).toEqual([]);
+    const report = await verifyConnector(shop, 'up', definition, { repair: true });
+    expect(report.differences).toEqual([]);
     expect(await head.getMany(['order/manual', 'order/filtered'])).toEqual([1, 1]);
   }, 60_000);
 
@@ -146,7 +162,8 @@ describe('clusters that are linked by connectors', () => {
   test('continue past a single key that loops', async () => {
     const shop = await openCluster();
     const head = await openCluster();
-    await shop.set('a', 1, { tags: [`via:0:up:default:${(await head.status()).id}`] });
+    const headStatus = await head.status();
+    await shop.set('a', 1, { tags: [`via:0:up:default:${headStatus.id}`] });
     link(shop, head);
     await waitForError(shop, 'CONNECTOR_LOOP');
     await shop.set('b', 2);
@@ -160,7 +177,8 @@ describe('clusters that are linked by connectors', () => {
       to: { type: 'rumeur', endpoints: [`https://127.0.0.1:${port}`], bucket: 'default' },
     });
     await waitForError(shop, 'TARGET_INVALID');
-    expect((await getConnector(shop, 'up')).lastError?.hint).toContain('to.fingerprint');
+    const status = await getConnector(shop, 'up');
+    expect(status.lastError?.hint).toContain('to.fingerprint');
   }, 60_000);
 
   test('refuse a target bucket without tags', async () => {

@@ -73,14 +73,10 @@ export const createRecord = (
   key: string,
   value: SinkRecord['value'],
   more: Partial<SinkRecord> = {},
-): SinkRecord => ({
-  bucket: 'suite-a',
-  key,
-  ...toRecordContent(value === undefined ? undefined : encodeExact(value)),
-  id: randomUUID(),
-  version: 'v1',
-  ...more,
-});
+): SinkRecord => {
+  const json = value === undefined ? undefined : encodeExact(value);
+  return { bucket: 'suite-a', key, ...toRecordContent(json), id: randomUUID(), version: 'v1', ...more };
+};
 
 /** Creates a record from JSON text, whose numbers may have any precision. */
 export const createTextRecord = (key: string, json: string): SinkRecord =>
@@ -88,6 +84,13 @@ export const createTextRecord = (key: string, json: string): SinkRecord =>
 
 const toBatch = (checkpoint: string, ...records: SinkRecord[]): SinkBatch => ({ checkpoint, records });
 const toName = ({ bucket, key }: RecordKey): string => `${bucket}:${key}`;
+const toState = (records: readonly SinkRecord[]): Record<string, unknown> =>
+  Object.fromEntries(records.map((record) => [toName(record), record.value]));
+
+async function expectAccepted(sink: Sink, batch: SinkBatch): Promise<void> {
+  const rejected = await sink.write(batch);
+  expect(rejected ?? []).toEqual([]);
+}
 
 /** The source peer, and the target and sinks of the current test. */
 export class SinkFixture {
@@ -141,9 +144,8 @@ export class SinkFixture {
     to = this.target.to,
   ): Promise<{ sink: Sink; checkpoint: string | undefined }> {
     const session = this.createSession(more);
-    const sink = await loadSink(
-      parseConnector(this.connector, { from: session.from, to } as ConnectorDefinition),
-    );
+    const definition = { from: session.from, to } as ConnectorDefinition;
+    const sink = await loadSink(parseConnector(this.connector, definition));
     this.#sinks.push(sink);
     return { sink, checkpoint: await sink.open?.(session) };
   }
@@ -161,7 +163,8 @@ export class SinkFixture {
   }
 
   async expectState(expected: Record<string, unknown>): Promise<void> {
-    expect(Object.fromEntries(await this.target.read())).toEqual(expected);
+    const state = await this.target.read();
+    expect(Object.fromEntries(state)).toEqual(expected);
   }
 }
 
@@ -201,7 +204,7 @@ function testWrites(fixture: SinkFixture, harness: SinkHarness): void {
       createRecord('b', undefined),
       createRecord('absent', undefined, { version: '' }),
     );
-    for (const next of [batch, batch, toBatch('3')]) expect((await sink.write(next)) ?? []).toEqual([]);
+    for (const next of [batch, batch, toBatch('3')]) await expectAccepted(sink, next);
     await fixture.expectState({ 'suite-a:a': 4, 'suite-b:b': 3 });
   });
 
@@ -211,8 +214,8 @@ function testWrites(fixture: SinkFixture, harness: SinkHarness): void {
       ...listKeys(fixture.target).map((key, i) => createRecord(key, i)),
       ...VALUES.map((value, i) => createRecord(`value${i}`, value)),
     ];
-    expect((await sink.write(toBatch('1', ...records))) ?? []).toEqual([]);
-    await fixture.expectState(Object.fromEntries(records.map((record) => [toName(record), record.value])));
+    await expectAccepted(sink, toBatch('1', ...records));
+    await fixture.expectState(toState(records));
   });
 }
 
@@ -227,7 +230,8 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
     for (const { error } of rejected) {
       expect(error).toMatchObject({ code: 'RECORD_REJECTED', hint: expect.any(String) });
     }
-    const rest = records.filter((record) => !rejected.some((one) => one.record.key === record.key));
+    const rejectedKeys = rejected.map(({ record }) => record.key);
+    const rest = records.filter(({ key }) => !rejectedKeys.includes(key));
     expect(rest).toContain(good);
     expect(rest.map(({ key }) => key)).not.toContain('bad');
     if (rejected.length > 0 && harness.storesCheckpoint) {
@@ -235,20 +239,23 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
       expect((await fixture.open()).checkpoint).toBeUndefined();
     }
     if (rejected.length > 0) {
-      expect((await (await fixture.open()).sink.write(toBatch('1', ...rest))) ?? []).toEqual([]);
+      const reopened = await fixture.open();
+      await expectAccepted(reopened.sink, toBatch('1', ...rest));
     }
-    await fixture.expectState(Object.fromEntries(rest.map((record) => [toName(record), record.value])));
+    await fixture.expectState(toState(rest));
   });
 
   test('reports a wrong credential with a hint, and does not reveal it', async () => {
     const to = fixture.target.toWithWrongSecret;
     if (to === undefined) return;
-    const error = await fixture
-      .open({}, to)
-      .then(({ sink }) => sink.write(toBatch('1', createRecord('a', 1))))
-      .catch((thrown: unknown) => thrown);
+    const openAndWrite = async (): Promise<unknown> => {
+      const { sink } = await fixture.open({}, to);
+      return sink.write(toBatch('1', createRecord('a', 1)));
+    };
+    const error = await openAndWrite().catch((thrown: unknown) => thrown);
     expect(error).toMatchObject({ code: 'TARGET_INVALID', hint: expect.any(String) });
-    expect(JSON.stringify((error as RumeurError).toBody())).not.toContain(WRONG_SECRET);
+    const body = (error as RumeurError).toBody();
+    expect(JSON.stringify(body)).not.toContain(WRONG_SECRET);
   });
 
   test('fails while the target is down, and works after it is opened again', async () => {
@@ -259,7 +266,8 @@ function testFailures(fixture: SinkFixture, harness: SinkHarness): void {
     await eventually('the sink delivers the batch', async () => {
       await sink.close?.();
       await sink.open?.(fixture.createSession());
-      return ((await sink.write(batch)) ?? []).length === 0;
+      await expectAccepted(sink, batch);
+      return true;
     });
     await fixture.expectState({ 'suite-a:a': 1, 'suite-a:b': 2 });
   }, 90_000);
@@ -293,7 +301,8 @@ function testDelivery(fixture: SinkFixture, harness: SinkHarness): void {
       await resyncConnector(source, connector);
       await eventually('the runner has copied again', async () => {
         const { copies, state, updatedAt } = await getConnector(source, connector);
-        return updatedAt > requestedAt && copies >= 2 && state === 'streaming';
+        const isRecent = updatedAt > requestedAt;
+        return isRecent && copies >= 2 && state === 'streaming';
       });
       await a.set('last', 6);
       await waitForState({ 'suite-a:kept': 1, 'suite-b:new': 5, 'suite-a:last': 6 });
@@ -314,7 +323,8 @@ function testFencing(fixture: SinkFixture): void {
     await former.sink.write(toBatch('2'));
     const fence = { scope: 'one', token: 10 };
     expect((await fixture.open({ fence })).checkpoint).toBe('2');
-    await expect(former.sink.write(toBatch('3', createRecord('a', 0)))).rejects.toMatchObject(fenced);
+    const lateBatch = toBatch('3', createRecord('a', 0));
+    await expect(former.sink.write(lateBatch)).rejects.toMatchObject(fenced);
     await expect(fixture.open()).rejects.toMatchObject(fenced);
     await fixture.expectState({ 'suite-a:a': 1 });
     expect((await fixture.open({ fence })).checkpoint).toBe('2');
@@ -322,8 +332,10 @@ function testFencing(fixture: SinkFixture): void {
 
   test('refuses a delayed batch from an earlier connection of the same runner', async () => {
     const earlier = await fixture.open();
-    await (await fixture.open()).sink.write(toBatch('2', createRecord('a', 2)));
-    await expect(earlier.sink.write(toBatch('1', createRecord('a', 1)))).rejects.toBeInstanceOf(RumeurError);
+    const later = await fixture.open();
+    await later.sink.write(toBatch('2', createRecord('a', 2)));
+    const delayedBatch = toBatch('1', createRecord('a', 1));
+    await expect(earlier.sink.write(delayedBatch)).rejects.toBeInstanceOf(RumeurError);
     await fixture.expectState({ 'suite-a:a': 2 });
   });
 
@@ -334,7 +346,8 @@ function testFencing(fixture: SinkFixture): void {
     const next = await fixture.open({ fence: { scope: 'two', token: 1 }, isTakeover: true });
     expect(next.checkpoint).toBeUndefined();
     await next.sink.write(toBatch('1', createRecord('a', 1)));
-    await expect(sink.write(toBatch('2', createRecord('a', 0)))).rejects.toMatchObject(fenced);
+    const lateBatch = toBatch('2', createRecord('a', 0));
+    await expect(sink.write(lateBatch)).rejects.toMatchObject(fenced);
     await fixture.expectState({ 'suite-a:a': 1 });
   });
 }
@@ -350,7 +363,8 @@ function testScans(fixture: SinkFixture): void {
     }
     const reader = await fixture.open({ fence: undefined });
     const names = new Set<string>();
-    for await (const page of reader.sink.scan?.() ?? []) {
+    const pages = reader.sink.scan?.() ?? [];
+    for await (const page of pages) {
       for (const key of page) names.add(toName(key));
     }
     expect([...names].sort()).toEqual(records.map(toName).sort());
@@ -381,7 +395,8 @@ function testScans(fixture: SinkFixture): void {
       createTextRecord('rounded', '9007199254740993'),
     ];
     const found = (await sink.compare?.([...equal, ...different])) ?? [];
-    expect(Object.fromEntries(found.map(({ record, isMissing }) => [record.key, isMissing]))).toEqual({
+    const isMissingByKey = Object.fromEntries(found.map(({ record, isMissing }) => [record.key, isMissing]));
+    expect(isMissingByKey).toEqual({
       value: false,
       bytes: false,
       expiry: false,

@@ -52,13 +52,13 @@ export class WebhookReceiver {
     const stale = new Set<string>();
     for (const { type, data } of this.events.values()) {
       const name = `${data.bucket}:${data.key ?? ''}`;
-      const inBucket = (): string[] => [...state.keys()].filter((one) => one.startsWith(name));
+      const inBucket = (): string[] => [...state.keys()].filter((storedName) => storedName.startsWith(name));
       if (type === 'copy.started') {
-        for (const one of inBucket()) stale.add(one);
+        for (const storedName of inBucket()) stale.add(storedName);
       }
       if (type === 'copy.finished') {
-        for (const one of inBucket()) {
-          if (stale.has(one)) state.delete(one);
+        for (const storedName of inBucket()) {
+          if (stale.has(storedName)) state.delete(storedName);
         }
       }
       if (type === 'key.set') state.set(name, data.value);

@@ -22,7 +22,8 @@ afterAll(async () => {
 });
 
 function writeSecret(text: string): string {
-  const path = join(folder, `secret${files++}`);
+  files++;
+  const path = join(folder, `secret${files}`);
   writeFileSync(path, `${text}\n`);
   return path;
 }
@@ -65,7 +66,8 @@ describe('the requests of the webhook sink', () => {
 
   async function openSink(options: object = {}): Promise<{ sink: Sink; receiver: WebhookReceiver }> {
     const { receiver, to } = await startReceiver();
-    const sink = await loadSink(parseConnector('hook', { from: { bucket: 'b' }, to: { ...to, ...options } }));
+    const connector = parseConnector('hook', { from: { bucket: 'b' }, to: { ...to, ...options } });
+    const sink = await loadSink(connector);
     await sink.open?.(createSession());
     return { sink, receiver };
   }
@@ -99,14 +101,19 @@ describe('the requests of the webhook sink', () => {
     const { sink, receiver } = await openSink({ concurrency: 1 });
     const batch = toBatch('a', 'b', 'c', 'd', 'e');
     let requests = 0;
-    receiver.respond = () => (++requests % 3 === 0 ? 429 : 200);
-    for (const [token, accepted] of [
-      [1, 2],
-      [1, 4],
-      [3, 4],
-    ]) {
+    receiver.respond = () => {
+      requests++;
+      return requests % 3 === 0 ? 429 : 200;
+    };
+    const attempts = [
+      { token: 1, accepted: 2 },
+      { token: 1, accepted: 4 },
+      { token: 3, accepted: 4 },
+    ];
+    for (const { token, accepted } of attempts) {
       await sink.open?.(createSession(token));
-      expect((await getError(sink.write(batch))).code).toBe('TARGET_FAILED');
+      const error = await getError(sink.write(batch));
+      expect(error.code).toBe('TARGET_FAILED');
       expect(receiver.events.size).toBe(accepted);
     }
   });
@@ -119,7 +126,7 @@ describe('the requests of the webhook sink', () => {
     expect(receiver.accepted).toBe(2);
   });
 
-  test.each([
+  test.each<[status: number, retryAfter: string, minMs: number, maxMs: number]>([
     [429, '7', 7000, 7000],
     [503, new Date(Date.now() + 1_800_000).toUTCString(), 1_000_000, 1_800_000],
     [429, '9'.repeat(400), 3_600_000, 3_600_000],
@@ -131,7 +138,8 @@ describe('the requests of the webhook sink', () => {
       response.setHeader('retry-after', header);
       return status;
     };
-    const waitMs = (await getError(sink.write(toBatch('a')))).details?.['retryAfterMs'] ?? 0;
+    const error = await getError(sink.write(toBatch('a')));
+    const waitMs = error.details?.['retryAfterMs'] ?? 0;
     expect(waitMs).toBeGreaterThanOrEqual(minMs);
     expect(waitMs).toBeLessThanOrEqual(maxMs);
   });
@@ -144,13 +152,14 @@ describe('the requests of the webhook sink', () => {
 
   test('follow no redirect', async () => {
     const { sink, receiver } = await openSink();
-    const other = await startReceiver();
+    const redirectTarget = await startReceiver();
     receiver.respond = (_, response) => {
-      response.setHeader('location', other.receiver.url);
+      response.setHeader('location', redirectTarget.receiver.url);
       return 307;
     };
-    expect((await getError(sink.write(toBatch('a')))).code).toBe('TARGET_INVALID');
-    expect(other.receiver.accepted).toBe(0);
+    const error = await getError(sink.write(toBatch('a')));
+    expect(error.code).toBe('TARGET_INVALID');
+    expect(redirectTarget.receiver.accepted).toBe(0);
   });
 
   test('time out, and the error omits the path of the URL', async () => {
@@ -163,10 +172,11 @@ describe('the requests of the webhook sink', () => {
   });
 
   test('need a long secret and a URL without a password', async () => {
-    for (const options of [
+    const invalidOptions = [
       { secretFile: writeSecret('whsec_aGlkZGVu') },
       { url: 'http://u:aGlkZGVu@127.0.0.1' },
-    ]) {
+    ];
+    for (const options of invalidOptions) {
       const { code, message } = await getError(openSink(options));
       expect(code).toBe('CONFIG_INVALID');
       expect(message.includes('aGlkZGVu')).toBe(false);
@@ -281,7 +291,10 @@ describe('a failure that either the record or the receiver may cause', () => {
       };
       if (phase === 'a copy') await write('key', 20);
       fixture.run();
-      if (phase === 'the stream') await waitForStatus('streaming', 0).then(() => write('key', 20));
+      if (phase === 'the stream') {
+        await waitForStatus('streaming', 0);
+        await write('key', 20);
+      }
       await eventually('the third attempt has begun', () => requests > 50);
       expect(await listDeadLetters(fixture.source, fixture.connector)).toEqual([]);
       receiver.respond = () => 204;

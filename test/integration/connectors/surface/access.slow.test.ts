@@ -17,8 +17,10 @@ afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 test('only an admin token writes or locks in the state bucket, under any of its names', async () => {
   const peer = await peers.open('one');
   const { id } = await peer.createBucket('connectors', { policy: 'leader' });
-  const open = async (grant: string) =>
-    connect(peer.url, { token: (await peer.createToken('t', { grants: [grant] })).token });
+  const open = async (grant: string) => {
+    const { token } = await peer.createToken('t', { grants: [grant] });
+    return connect(peer.url, { token });
+  };
   const writer = await open('read,write *:*');
   const admin = await open('admin connectors:*');
   try {
@@ -41,7 +43,9 @@ test('a peer with the role "member" does not run connectors', async () => {
   const [port = 0] = await findFreePorts(1);
   const config = { port, security: { mode: 'required' } } as const;
   const joining = await cluster.start('shop', config);
-  expect((await joining.cli('join', (await hq.invite({ role: 'member' })).invitation)).code).toBe(0);
+  const { invitation } = await hq.invite({ role: 'member' });
+  const joined = await joining.cli('join', invitation);
+  expect(joined.code).toBe(0);
   await joining.kill('SIGTERM');
   const to = { type: 'module', module: './sink.mjs' } as const;
   const shop = await cluster.start('shop', {
@@ -57,7 +61,8 @@ test('a peer with the role "member" does not run connectors', async () => {
 test('a peer with the role "member" neither holds nor changes the state bucket', async () => {
   const hq = await peers.open('hq');
   const shop = await peers.open('shop');
-  await shop.join((await hq.invite({ role: 'member' })).invitation);
+  const { invitation } = await hq.invite({ role: 'member' });
+  await shop.join(invitation);
   await hq.createBucket('connectors', { policy: 'leader' });
   await hq.createBucket('shared');
   await hq.set('k', 1, { bucket: 'shared' });

@@ -38,34 +38,33 @@ const FILE = {
 jest.setTimeout(120_000);
 let cluster: Cluster;
 let port: number;
-const at = (name: string): string => join(cluster.folder, name);
+const inFolder = (name: string): string => join(cluster.folder, name);
 beforeEach(async () => {
   cluster = new Cluster();
   [port = 0] = await findFreePorts(1);
-  writeFileSync(at('sink.mjs'), SINK);
-  writeFileSync(at('double.mjs'), 'export default ({ value }) => ({ value: 2 * value });');
-  writeFileSync(at('target.json'), '{}');
+  writeFileSync(inFolder('sink.mjs'), SINK);
+  writeFileSync(inFolder('double.mjs'), 'export default ({ value }) => ({ value: 2 * value });');
+  writeFileSync(inFolder('target.json'), '{}');
 });
 afterEach(() => cluster.stop());
 
 const readTarget = (): Record<string, number> =>
-  JSON.parse(readFileSync(at('target.json'), 'utf8')) as Record<string, number>;
+  JSON.parse(readFileSync(inFolder('target.json'), 'utf8')) as Record<string, number>;
 const waitForTarget = (key: string, value: number): Promise<unknown> =>
   eventually(`the target has ${key}`, () => readTarget()[key] === value, { withinMs: 40_000 });
 const waitForStatus = (peer: TestPeer, name: string, fields: Partial<ConnectorStatus>): Promise<unknown> =>
   eventually(
     `the status of ${name}`,
     async () => {
-      expect(JSON.parse((await peer.cli('connector', 'status', name, '--json')).stdout)).toMatchObject(
-        fields,
-      );
+      const result = await peer.cli('connector', 'status', name, '--json');
+      expect(JSON.parse(result.stdout)).toMatchObject(fields);
       return true;
     },
     { withinMs: 40_000, everyMs: 250 },
   );
 
 test('a peer runs its connectors, and an operator sees and controls them', async () => {
-  writeFileSync(at('strict'), '');
+  writeFileSync(inFolder('strict'), '');
   const peer = await cluster.start('one', { port, connectors: { file: FILE } });
   await peer.set('a', 1);
   await peer.set('bad', 2);
@@ -75,14 +74,13 @@ test('a peer runs its connectors, and an operator sees and controls them', async
   expect((await peer.cli('connector', 'status')).stdout).toMatch(
     /dead letter default bad: .*refuses this key/,
   );
-  expect(await (await fetch(`${peer.url}/metrics`)).text()).toContain(
-    'rumeur_connector_dead_letters{connector="file"} 1',
-  );
+  const metrics = await fetch(`${peer.url}/metrics`);
+  expect(await metrics.text()).toContain('rumeur_connector_dead_letters{connector="file"} 1');
   expect((await peer.cli('doctor')).stdout).toContain('(CONNECTOR_DEAD_LETTERS)');
   expect((await peer.cli('connector', 'remove', 'file')).stderr).toContain('(INVALID_STATE)');
   expect((await peer.cli('connector', 'pause', 'typo')).code).toBe(1);
 
-  rmSync(at('strict'));
+  rmSync(inFolder('strict'));
   await peer.cli('connector', 'retry', 'file');
   await waitForStatus(peer, 'file', { deadLetters: 0 });
   await peer.cli('connector', 'pause', 'file');
@@ -91,7 +89,7 @@ test('a peer runs its connectors, and an operator sees and controls them', async
   await peer.cli('connector', 'resume', 'file');
   await waitForStatus(peer, 'file', { state: 'streaming' });
 
-  writeFileSync(at('target.json'), '{"a":7,"bad":4,"extra":1}');
+  writeFileSync(inFolder('target.json'), '{"a":7,"bad":4,"extra":1}');
   expect(await peer.cli('connector', 'verify', 'file')).toMatchObject({
     code: 4,
     stdout: expect.stringContaining('2 differences'),
@@ -107,17 +105,17 @@ test('a broken connector stops neither the peer nor another connector', async ()
   const peer = await cluster.start('one', { port, connectors: { broken, file: FILE } });
   await peer.set('a', 1);
   await waitForTarget('a', 2);
-  await eventually('doctor names the module', async () =>
-    /absent\.mjs[^]*CONNECTOR_FAILING/.test((await peer.cli('doctor')).stdout),
-  );
+  await eventually('doctor names the module', async () => {
+    const { stdout } = await peer.cli('doctor');
+    return /absent\.mjs[^]*CONNECTOR_FAILING/.test(stdout);
+  });
 });
 
 test('an invalid definition fails at startup, without printing its password', async () => {
   const url = 'postgres://user:s3cr3t@localhost/shop';
   for (const file of [url, { from: {}, to: url }]) {
-    const { code, stderr } = await cluster
-      .configure('one', { port, connectors: { file: file as never } })
-      .cli('start');
+    const peer = cluster.configure('one', { port, connectors: { file: file as never } });
+    const { code, stderr } = await peer.cli('start');
     expect(code).toBe(2);
     expect(stderr.includes('CONFIG_INVALID')).toBe(true);
     expect(stderr.includes('s3cr3t')).toBe(false);
@@ -126,9 +124,9 @@ test('an invalid definition fails at startup, without printing its password', as
 
 test('`connector run` delivers from a secure peer, and `remove` forgets the connector', async () => {
   const peer = await cluster.start('one', { port, security: { mode: 'required' } });
-  writeFileSync(at('connectors.json'), JSON.stringify({ connectors: { file: FILE } }));
+  writeFileSync(inFolder('connectors.json'), JSON.stringify({ connectors: { file: FILE } }));
   expect((await cli(['--url', peer.url, 'connector', 'run'])).stderr).toContain('--file');
-  const runner = spawn(NODE, [CLI, peer.config, 'connector', 'run', '--file', at('connectors.json')], {
+  const runner = spawn(NODE, [CLI, peer.config, 'connector', 'run', '--file', inFolder('connectors.json')], {
     stdio: 'ignore',
   });
   try {
@@ -136,7 +134,8 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
     await waitForTarget('a', 8);
     await waitForStatus(peer, 'file', { state: 'streaming' });
     runner.kill('SIGTERM');
-    expect(await once(runner, 'exit')).toEqual([0, null]);
+    await once(runner, 'exit');
+    expect(runner.exitCode).toBe(0);
   } finally {
     runner.kill('SIGKILL');
   }
@@ -147,7 +146,8 @@ test('`connector run` delivers from a secure peer, and `remove` forgets the conn
 });
 
 test("the CommonJS bundle loads a user's ES modules", async () => {
-  const program = `require(${JSON.stringify(join(ROOT, 'dist/index.cjs'))}).Peer
+  const bundle = join(ROOT, 'dist/index.cjs');
+  const program = `require(${JSON.stringify(bundle)}).Peer
     .open({ port: 0, connectors: { file: ${JSON.stringify(FILE)} } }).then((peer) => peer.set('a', 3));`;
   const child = spawn(NODE, ['-e', program], { cwd: cluster.folder, stdio: 'ignore' });
   await waitForTarget('a', 6).finally(() => child.kill('SIGKILL'));

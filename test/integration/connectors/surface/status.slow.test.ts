@@ -26,7 +26,8 @@ test('the status shows a failing connector, through every interface', async () =
   await publishStatus(peer, FAILING);
   expect(await runStatus()).toContain('Connector orders is retrying. TARGET_FAILED: refused the key secret');
   expect(JSON.parse(await runStatus('--json'))).toMatchObject({ connectors: [FAILING] });
-  expect(await (await fetch(`${peer.url}/status`)).json()).toMatchObject({ connectors: [FAILING] });
+  const response = await fetch(`${peer.url}/status`);
+  expect(await response.json()).toMatchObject({ connectors: [FAILING] });
 });
 
 test('a token that may read only the cluster status sees the failure without its text', async () => {
@@ -60,7 +61,8 @@ test('the size of a shard counts only its current values', async () => {
     peer.set('a', 'x'.repeat(50_000), { bucket: 'events' }),
   );
   await peer.set('a', 'y'.repeat(10_000), { bucket: 'events' });
-  const sizes = (await readCluster()).placement?.['events']?.shardSizes ?? [];
+  const status = await readCluster();
+  const sizes = status.placement?.['events']?.shardSizes ?? [];
   expect(sizes.map(({ shard }) => shard)).toEqual([0, 1]);
   const used = sizes.find(({ keys }) => keys === 1);
   expect(used?.bytes).toBeGreaterThan(10_000);
