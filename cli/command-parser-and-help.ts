@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { RumeurError } from '../src/model/base/errors.js';
 import type { CommandModule, CommandUsage } from './command.js';
 import { listCommands, COMMAND_GROUPS, COMMANDS, STANDALONE, type CommandName } from './command-registry.js';
-import type { GlobalOptions } from './session.js';
+import type { GlobalOptions } from './cli-session.js';
 import { PROGRAM_NAME } from './program-name.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 

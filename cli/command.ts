@@ -1,6 +1,6 @@
 import { RumeurError } from '../src/model/base/errors.js';
 import { PROGRAM_NAME } from './program-name.js';
-import type { CliSession } from './session.js';
+import type { CliSession } from './cli-session.js';
 import { parseDuration } from './format/units.js';
 
 /** The syntax of a command. The parser and the help are generated from it. */
@@ -22,13 +22,13 @@ export interface CommandUsage {
 }
 
 /**
- * The input of a command. `options` contains the command's own options, and `session` contains the global
+ * The input of a command. `options` contains the command's own options, and `cliSession` contains the global
  * options.
  */
 export interface CommandContext {
   readonly arguments: readonly (string | undefined)[];
   readonly options: Readonly<Record<string, unknown>>;
-  readonly session: CliSession;
+  readonly cliSession: CliSession;
 }
 
 export interface CommandModule {
@@ -89,7 +89,7 @@ export function parseCommitFlags(context: CommandContext): object {
   return {
     ...retryOptions,
     acks: isCount ? Number(acks) : acks,
-    timeoutMs: Math.ceil(PEER_TIMEOUT_FRACTION * context.session.options.timeoutMs),
+    timeoutMs: Math.ceil(PEER_TIMEOUT_FRACTION * context.cliSession.options.timeoutMs),
   };
 }
 

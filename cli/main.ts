@@ -6,7 +6,7 @@ import { COMMANDS } from './command-registry.js';
 import { VERSION } from '../src/model/base/package-version.js';
 import { PROGRAM_NAME } from './program-name.js';
 import { buildHelp, parseCommand } from './command-parser-and-help.js';
-import { CliSession } from './session.js';
+import { CliSession } from './cli-session.js';
 import { findConfig } from './target-peer.js';
 import { suggestCommand } from './suggest-command.js';
 import { hasDefaultPeer } from './find-default-config.js';
@@ -53,11 +53,11 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
   }
   const { command } = await COMMANDS[invocation.command].load();
   const { args, options, globals } = parseCommand(invocation.command, command, invocation.rest);
-  const session = new CliSession(invocation.config, globals, defaultUrl);
+  const cliSession = new CliSession(invocation.config, globals, defaultUrl);
   try {
-    return (await command.run({ arguments: args, options, session })) ?? EXIT.done;
+    return (await command.run({ arguments: args, options, cliSession })) ?? EXIT.done;
   } finally {
-    session.close();
+    cliSession.close();
   }
 }
 

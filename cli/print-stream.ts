@@ -3,7 +3,7 @@ import type { Connection } from '../src/client/connection.js';
 import { isRecord } from '../src/client/connection-errors.js';
 import { pauseReading } from './connection.js';
 import { printDiagnostic } from './output.js';
-import type { CliSession } from './session.js';
+import type { CliSession } from './cli-session.js';
 import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.js';
 
 /**
@@ -29,11 +29,11 @@ export interface StreamOptions<N extends StreamName> {
  * connection is lost. While stdout is backed up, the connection is paused and no new subscription is started.
  */
 export async function printStream<N extends StreamName>(
-  session: CliSession,
+  cliSession: CliSession,
   options: StreamOptions<N>,
 ): Promise<void> {
   const { event, subscribe, format, reconnectNote } = options;
-  let client = await session.connect();
+  let client = await cliSession.connect();
   await new Promise<void>((resolve, reject) => {
     process.once('SIGINT', resolve);
     process.once('SIGTERM', resolve);
@@ -74,7 +74,7 @@ export async function printStream<N extends StreamName>(
       client.socket.on<string>(event, onEvent).on('failed', onFailed);
       trySubscribe();
     };
-    const started = session.keepConnected(client, {
+    const started = cliSession.keepConnected(client, {
       onLost: ({ url }) => printDiagnostic(`lost the connection to ${url}; reconnecting`),
       onReconnected: (connection) => {
         client = connection;

@@ -10,17 +10,21 @@ import { getKeyFilePaths, readIfExists } from '../../src/security/key-files.js';
 import { KeyPair } from '../../src/security/key-pair.js';
 import type { BackupPage } from '../../src/services/backup/backup-downloads.js';
 import { printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { FORCED_EXIT_CODE, handleInterrupts } from '../shutdown.js';
 import { printSummary, showProgress } from './summary.js';
 
 type PrivateKey = Parameters<typeof addPrivateKey>[1];
 
 /** Downloads a backup and verifies it on the way, so that only a valid backup gets its final name. */
-export async function createBackup(session: CliSession, to: string, options: BackupOptions): Promise<void> {
+export async function createBackup(
+  cliSession: CliSession,
+  to: string,
+  options: BackupOptions,
+): Promise<void> {
   const { withKeys = false } = options;
-  const client = await session.connect();
-  const key = withKeys ? await readPrivateKey(session) : undefined;
+  const client = await cliSession.connect();
+  const key = withKeys ? await readPrivateKey(cliSession) : undefined;
   const { value } = await client.call('startBackup', options);
   const { id, cluster, startedAt } = value;
   const upload = new AbortController();
@@ -28,7 +32,7 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   // This fails the download and the upload, and the destination then removes its partial file.
   const onStop = (): void => {
     upload.abort(new RumeurError('CLOSED', 'the backup was interrupted'));
-    session.close();
+    cliSession.close();
   };
   handleInterrupts({ onStop, onForce: () => process.exit(FORCED_EXIT_CODE) });
   const bytes = showProgress('backup', download(client, id));
@@ -39,7 +43,7 @@ export async function createBackup(session: CliSession, to: string, options: Bac
   }
   // The name gets the peer's time, because the cluster checks that clock, and nothing checks the local one.
   const location = await destination.write(verify(), startedAt);
-  await printSummary(session, location, summary);
+  await printSummary(cliSession, location, summary);
   if (withKeys && !(PRIVATE_KEY_SECTION in summary.header.sections)) {
     printDiagnostic(
       "warning: the backup has no private key, so a rebuilt cluster gets a new fingerprint. To include the key, run this command on the peer's machine with its config",
@@ -64,10 +68,10 @@ async function* download(client: Connection, id: string): AsyncIterable<Uint8Arr
 }
 
 /** Returns the key in the data directory, if the command names a peer by its config. */
-async function readPrivateKey(session: CliSession): Promise<PrivateKey | undefined> {
-  const { isFromConfig } = await session.target();
+async function readPrivateKey(cliSession: CliSession): Promise<PrivateKey | undefined> {
+  const { isFromConfig } = await cliSession.target();
   if (!isFromConfig) return undefined;
-  const { dataDir } = await session.config();
+  const { dataDir } = await cliSession.config();
   const pem = await readIfExists(getKeyFilePaths(dataDir).key);
   if (pem === undefined) return undefined;
   const { publicKey } = new KeyPair(pem);

@@ -5,7 +5,7 @@ import { formatTable } from '../format/table.js';
 import { formatSize } from '../format/units.js';
 import { TerminalLine } from '../import-export/progress.js';
 import { escapeControlCharacters, print, printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 
 /** Progress appears only after this many milliseconds. */
 const QUIET_MS = 1000;

@@ -1,13 +1,13 @@
 import { verifyBackup } from '../../src/backup/format/read-backup.js';
 import { openSource } from '../../src/backup/targets/locations.js';
 import { formatName, printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { printSummary, showProgress } from './summary.js';
 
 /** Verifies a backup, or the newest backup in a directory. */
-export async function verifySource(session: CliSession, location: string): Promise<void> {
+export async function verifySource(cliSession: CliSession, location: string): Promise<void> {
   const source = await openSource(location);
   if (source.warning !== undefined) printDiagnostic(`warning: ${formatName(source.warning)}`);
   const summary = await verifyBackup(showProgress('verify', source.read(), source.size));
-  await printSummary(session, source.location, summary);
+  await printSummary(cliSession, source.location, summary);
 }

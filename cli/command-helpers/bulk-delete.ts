@@ -10,15 +10,15 @@ export const BULK_DELETE_OPTIONS = [
 /** Sends `clear` or `invalidate` to the peer and prints the number of affected keys. */
 export async function runBulkDelete(
   event: 'clear' | 'invalidate',
-  { session, options }: CommandContext,
+  { cliSession, options }: CommandContext,
   selectors: Readonly<Record<string, string | undefined>>,
 ): Promise<undefined> {
   const { all, dryRun } = options;
   const specified = Object.entries({ ...selectors, all, dryRun }).filter(([, value]) => value !== undefined);
-  const client = await session.connect();
-  const callOptions = session.eventOptions(Object.fromEntries(specified));
+  const client = await cliSession.connect();
+  const callOptions = cliSession.eventOptions(Object.fromEntries(specified));
   const { value } = await client.call(event, callOptions);
-  await printResult(session, value, `${value.count}\n`);
-  if (dryRun === true && !session.json) printDiagnostic('dry run: nothing was deleted');
+  await printResult(cliSession, value, `${value.count}\n`);
+  if (dryRun === true && !cliSession.json) printDiagnostic('dry run: nothing was deleted');
   return undefined;
 }

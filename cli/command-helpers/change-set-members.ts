@@ -6,11 +6,11 @@ import { printResult } from '../output.js';
  * removed.
  */
 export async function changeSetMembers(event: 'sadd' | 'srem', context: CommandContext): Promise<undefined> {
-  const { session } = context;
+  const { cliSession } = context;
   const key = getArgument(context, 0);
-  const client = await session.connect();
-  const { value } = await client.call(event, key, getRestArguments(context, 1), session.eventOptions());
+  const client = await cliSession.connect();
+  const { value } = await client.call(event, key, getRestArguments(context, 1), cliSession.eventOptions());
   const changed = 'added' in value ? value.added : value.removed;
-  await printResult(session, value, `${changed}\n`);
+  await printResult(cliSession, value, `${changed}\n`);
   return undefined;
 }

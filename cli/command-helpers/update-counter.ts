@@ -12,12 +12,12 @@ export const COUNTER_TTL = [
  * value.
  */
 export async function updateCounter(event: 'incr' | 'decr', context: CommandContext): Promise<undefined> {
-  const { session } = context;
+  const { cliSession } = context;
   const key = getArgument(context, 0);
   const by = parseStep(context.arguments[1] ?? '1');
-  const options = session.eventOptions({ ...parseCommitFlags(context), ...parseTtlOption(context) });
-  const { value } = await session.callIdempotent(event, [key, by], options);
-  await printResult(session, value, `${value.value}\n`);
+  const options = cliSession.eventOptions({ ...parseCommitFlags(context), ...parseTtlOption(context) });
+  const { value } = await cliSession.callIdempotent(event, [key, by], options);
+  await printResult(cliSession, value, `${value.value}\n`);
   return undefined;
 }
 

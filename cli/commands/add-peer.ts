@@ -17,19 +17,19 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const url = parseAddedPeer(getArgument(context, 0));
-    const client = await session.connect();
-    const timeoutMs = session.options.timeoutMs + MAX_LINK_WAIT_MS;
+    const client = await cliSession.connect();
+    const timeoutMs = cliSession.options.timeoutMs + MAX_LINK_WAIT_MS;
     const { value: outcome } = await client.callWithin(timeoutMs, 'addPeer', url, { wait: true });
     assert(outcome, 'the option wait makes the peer report an outcome');
     const { connected, failure } = outcome;
-    if (session.json) {
+    if (cliSession.json) {
       await print(`${JSON.stringify({ url, ...outcome })}\n`);
     } else if (connected) {
       await print('OK\n');
     } else {
-      const cause = failure ? formatLinkFailure(failure, session.command) : 'getPeers shows the state';
+      const cause = failure ? formatLinkFailure(failure, cliSession.command) : 'getPeers shows the state';
       printDiagnostic(`${url} was added, but is not connected yet: ${cause}`);
     }
     // An address may be added before its peer starts, so only a refusal is an error.

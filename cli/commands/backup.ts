@@ -31,12 +31,12 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session, options } = context;
+    const { cliSession, options } = context;
     const action = getArgument(context, 0);
     const location = getArgument(context, 1);
     const withKeys = options['withKeys'] === true;
     const allowInconsistent = options['allowInconsistent'] === true;
-    if (session.options.bucket !== undefined) {
+    if (cliSession.options.bucket !== undefined) {
       throw usageError('backup', 'a backup contains all buckets; pass --bucket to restore instead');
     }
     if (withKeys && action !== 'create') throw usageError('backup', '--with-keys applies only to create');
@@ -45,13 +45,13 @@ export const command: CommandModule = {
     }
     if (action === 'create') {
       const { createBackup } = await import('../backup/create.js');
-      await createBackup(session, location, { withKeys, allowInconsistent });
+      await createBackup(cliSession, location, { withKeys, allowInconsistent });
     } else if (action === 'verify') {
       const { verifySource } = await import('../backup/verify.js');
-      await verifySource(session, location);
+      await verifySource(cliSession, location);
     } else if (action === 'list') {
-      const { printBackups } = await import('../backup/list.js');
-      await printBackups(session, location);
+      const { printBackups } = await import('../backup/print-backups.js');
+      await printBackups(cliSession, location);
     } else {
       throw usageError('backup', 'expected create, verify or list, followed by a location');
     }

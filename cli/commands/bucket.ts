@@ -58,19 +58,19 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const action = getArgument(context, 0);
     const name = getArgument(context, 1);
     if (!isAction(action)) {
       throw usageError('bucket', 'expected create, show, update or delete, followed by a name');
     }
     const options = parseOptions(context, action);
-    const client = await session.connect();
+    const client = await cliSession.connect();
     if (action === 'delete') return deleteBucket(context, client, name);
     const { value: details } = await client.call(`${action}Bucket`, name, options);
     const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
-    await printResult(session, details, text);
-    if (!session.json) {
+    await printResult(cliSession, details, text);
+    if (!cliSession.json) {
       for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
     }
     return undefined;
@@ -101,7 +101,7 @@ function parseOptions({ options }: CommandContext, action: string): Record<strin
 }
 
 async function deleteBucket(
-  { session, options }: CommandContext,
+  { cliSession, options }: CommandContext,
   client: Connection,
   name: string,
 ): Promise<number | undefined> {
@@ -109,11 +109,11 @@ async function deleteBucket(
   if (options['acceptDataLoss'] !== true) {
     await client.call('deleteBucket', name, { dryRun: true, force });
     const { value: details } = await client.call('showBucket', name, {});
-    if (session.json) await print(`${JSON.stringify(details)}\n`);
+    if (cliSession.json) await print(`${JSON.stringify(details)}\n`);
     else await print(formatDeletePlan(name, details));
     return EXIT.refused;
   }
   const { value: deleted } = await client.call('deleteBucket', name, { force });
-  await printResult(session, deleted, `deleted ${toQualifiedName(deleted)}\n`);
+  await printResult(cliSession, deleted, `deleted ${toQualifiedName(deleted)}\n`);
   return undefined;
 }

@@ -12,11 +12,11 @@ export const command: CommandModule = {
     examples: ['config1 buckets', 'config1 buckets --json'],
   },
 
-  async run({ session }) {
-    const client = await session.connect();
+  async run({ cliSession }) {
+    const client = await cliSession.connect();
     const { value } = await client.call('buckets', {});
     const rows = Object.entries(value).map(([name, info]) => [name, info.policy, formatKeyCount(info)]);
-    await printResult(session, value, formatTable(['bucket', 'policy', 'keys'], rows));
+    await printResult(cliSession, value, formatTable(['bucket', 'policy', 'keys'], rows));
     return undefined;
   },
 };

@@ -14,11 +14,11 @@ export const command: CommandModule = {
     examples: ['config1 compact', 'config1 compact --json'],
   },
 
-  async run({ session }) {
-    const dataDir = await requireDataDir(session, 'there is nothing to compact');
+  async run({ cliSession }) {
+    const dataDir = await requireDataDir(cliSession, 'there is nothing to compact');
     const { before, after } = await compactStore(dataDir, newId);
     const text = `OK ${formatSize(before.fileBytes)} before, ${formatSize(after.fileBytes)} now\n`;
-    await printResult(session, { before, after }, text);
+    await printResult(cliSession, { before, after }, text);
     return undefined;
   },
 };

@@ -28,7 +28,7 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const action = ACTIONS.find((candidate) => candidate === getArgument(context, 0));
     const name = context.arguments[1];
     const file = getTextOption(context, 'file');
@@ -38,18 +38,18 @@ export const command: CommandModule = {
     if (file !== undefined && action !== 'verify' && action !== 'run') {
       throw usageError('connector', '--file applies only to verify and run');
     }
-    if (session.options.bucket !== undefined) {
+    if (cliSession.options.bucket !== undefined) {
       throw usageError(
         'connector',
         '--bucket does not apply: the definition of a connector names its source',
       );
     }
     const actions = await import('../connector/actions.js');
-    if (action === 'run') await actions.run(session, name, file);
-    else if (action === 'list' || action === 'status') await actions.show(session, name, action);
+    if (action === 'run') await actions.run(cliSession, name, file);
+    else if (action === 'list' || action === 'status') await actions.show(cliSession, name, action);
     else if (name === undefined) throw usageError('connector', `${action} needs the name of a connector`);
-    else if (action === 'verify') return actions.verify(session, name, file, repair);
-    else await actions.request(session, name, action);
+    else if (action === 'verify') return actions.verify(cliSession, name, file, repair);
+    else await actions.request(cliSession, name, action);
     return undefined;
   },
 };

@@ -3,7 +3,7 @@ import type { DecommissionProgress } from '../../src/contract/schemas/lock-and-a
 import { toRumeurError, type RumeurError } from '../../src/model/base/errors.js';
 import type { CommandModule } from '../command.js';
 import { printResult, printDiagnostic } from '../output.js';
-import { CliSession } from '../session.js';
+import { CliSession } from '../cli-session.js';
 import { retry, shouldRetryIdempotent } from '../../src/contract/retry.js';
 
 /** The command gives up when a step has failed with the same message for this long. */
@@ -23,8 +23,8 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session, options } = context;
-    const connection = await session.connect();
+    const { cliSession, options } = context;
+    const connection = await cliSession.connect();
     let [peer] = context.arguments;
     peer ??= (await connection.call('status')).value.id;
     const isDryRun = options['dryRun'] === true;
@@ -32,7 +32,7 @@ export const command: CommandModule = {
       const { url } = toRumeurError(error).details ?? {};
       if (typeof url !== 'string') throw error;
       // The peer is running, so it must retire itself. The admin token of a config is valid at one peer only.
-      const direct = new CliSession(undefined, { ...session.options, url }, undefined);
+      const direct = new CliSession(undefined, { ...cliSession.options, url }, undefined);
       try {
         const directConnection = await direct.connect().catch(() => Promise.reject(toRumeurError(error)));
         return await retire(directConnection, peer, isDryRun);
@@ -43,7 +43,7 @@ export const command: CommandModule = {
     const { name, remaining } = result;
     const text = remaining.length > 0 ? `would decommission ${name}:` : `${name} is decommissioned`;
     const lines = [text, ...remaining.map((step) => `  ${step}`)];
-    await printResult(session, result, `${lines.join('\n')}\n`);
+    await printResult(cliSession, result, `${lines.join('\n')}\n`);
     return undefined;
   },
 };

@@ -23,23 +23,23 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
-    const client = await session.connect();
+    const client = await cliSession.connect();
     const { value } = await client.call(
       'delete',
       key,
-      session.eventOptions({
+      cliSession.eventOptions({
         ...parseContextOption(context),
         ...parseConditionOptions(context),
         ...parseCommitFlags(context),
       }),
     );
-    if (session.json) await print(`${JSON.stringify(value)}\n`);
+    if (cliSession.json) await print(`${JSON.stringify(value)}\n`);
     if (!value.found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
-    if (!session.json) await print('OK\n');
+    if (!cliSession.json) await print('OK\n');
     return undefined;
   },
 };

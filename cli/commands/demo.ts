@@ -92,12 +92,12 @@ async function runDemo(context: CommandContext): Promise<number> {
   const cluster = new DemoCluster(dataFolder);
 
   if (configs) {
-    const { runConfigs } = await import('../demo/run-peers-from-configs.js');
-    return runConfigs(cluster, configs);
+    const { runPeersFromConfigs } = await import('../demo/run-peers-from-configs.js');
+    return runPeersFromConfigs(cluster, configs);
   }
   if (scenario === 'leader') {
-    const { runLeaderScenario } = await import('../demo/interactive-leader-demo.js');
-    return runLeaderScenario(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
+    const { runInteractiveLeaderDemo } = await import('../demo/interactive-leader-demo.js');
+    return runInteractiveLeaderDemo(cluster, await findPorts(LEADER_DEMO.peers, LEADER_DEMO.firstPort));
   }
   if (scenario === 'recovery') {
     const { runRecoveryScenario } = await import('../demo/recovery/scenario.js');
@@ -109,7 +109,7 @@ async function runDemo(context: CommandContext): Promise<number> {
   }
   const peerCount = parse('n', PLAYGROUND.defaultPeers, 1, MAX_DEMO_PEERS);
   const ports = await findPorts(peerCount, PLAYGROUND.firstPort);
-  const { runPlayground } = await import('../demo/playground/scenario.js');
+  const { runPlayground } = await import('../demo/playground/run-playground.js');
   const hasOperations = scenario === 'operations';
-  return runPlayground(cluster, { ports, json: context.session.json, dataFolder, hasOperations });
+  return runPlayground(cluster, { ports, json: context.cliSession.json, dataFolder, hasOperations });
 }

@@ -15,17 +15,17 @@ export const command: CommandModule = {
     examples: ['config1 doctor', '--url localhost:3001 doctor --json'],
   },
 
-  async run({ session }) {
+  async run({ cliSession }) {
     const { gatherFacts } = await import('../doctor/gather-facts.js');
     const { diagnose } = await import('../doctor/diagnose.js');
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
-    const facts = await gatherFacts(session).finally(() => clearTimeout(notice));
+    const facts = await gatherFacts(cliSession).finally(() => clearTimeout(notice));
     const findings = diagnose(facts);
     const passed = CHECKS.filter((name) => !findings.some(({ check }) => check === name));
     const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
     const summary = problems === 0 ? 'no problems found' : `${pluralize(problems, 'problem')} found`;
     await printResult(
-      session,
+      cliSession,
       { healthy: problems === 0, passed, findings },
       `${formatFindings(findings)}\n${summary}\n`,
     );

@@ -18,14 +18,14 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
-    const client = await session.connect();
-    const { value: explained } = await client.call('explain', key, session.rawOptions());
+    const client = await cliSession.connect();
+    const { value: explained } = await client.call('explain', key, cliSession.rawOptions());
     if (explained.writes.length === 0 && explained.replaced.length === 0) {
       throw new RumeurError('NOT_FOUND', `no writes found for key ${JSON.stringify(key)}`);
     }
-    await print(session.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained));
+    await print(cliSession.json ? `${formatExplanationJson(explained)}\n` : formatExplanation(explained));
     return undefined;
   },
 };

@@ -45,11 +45,11 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const file = getArgument(context, 0);
     const format = detectFormat(file, getTextOption(context, 'format'));
-    const client = await session.connect();
-    const { bucket: requestedBucket, consistency } = session.options;
+    const client = await cliSession.connect();
+    const { bucket: requestedBucket, consistency } = cliSession.options;
     const buckets = await selectBuckets(client, requestedBucket, format);
     const selection: ExportSelection = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
@@ -78,7 +78,7 @@ export const command: CommandModule = {
     const exported = `${pluralize(keys, 'key')} exported`;
     const source = `bucket${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
     printDiagnostic(`${exported} in ${formatSeconds(progress.seconds)} from the ${source}`);
-    if (session.json && file !== STDIO) {
+    if (cliSession.json && file !== STDIO) {
       await print(`${JSON.stringify({ exported: keys, buckets: names })}\n`);
     }
     return undefined;

@@ -47,12 +47,12 @@ export const command: CommandModule = {
       throw usageError('fault', `the "${verb}" fault requires exactly one peer`);
     }
     const delay = parseDelay(verb, getTextOption(context, 'by'));
-    const client = await context.session.connect();
+    const client = await context.cliSession.connect();
     const [peer, other] = await Promise.all(words.map((word) => resolvePeerName(client, word)));
     const subject = isPeerFault ? { peer } : { links: await resolveLinks(client, peer, other) };
     // The peer validates the combination of fields.
     const demo = await injectFault(client, { do: verb, ...subject, ...delay } as Fault);
-    await printResult(context.session, demo, `${formatTopology(demo)}\n`);
+    await printResult(context.cliSession, demo, `${formatTopology(demo)}\n`);
     return undefined;
   },
 };

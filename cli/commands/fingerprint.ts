@@ -33,7 +33,7 @@ export const command: CommandModule = {
     ],
   },
 
-  async run({ session, options }) {
+  async run({ cliSession, options }) {
     const requestedForms = (['pem', 'curl'] as const).filter((name) => options[name] === true);
     if (requestedForms.length > 1) throw usageError('fingerprint', 'cannot use both --pem and --curl');
     const form = requestedForms[0] ?? 'fingerprint';
@@ -41,7 +41,7 @@ export const command: CommandModule = {
     if (isForCluster && form === 'pem') {
       throw usageError('fingerprint', 'cannot use both --pem and --cluster');
     }
-    const config = await session.config();
+    const config = await cliSession.config();
     const trustStore = await withKeyring(config, (keyring) => keyring.trustStore);
     const certificate = readOwnCertificate(config);
     const pin = getFingerprint(certificate);
@@ -53,7 +53,7 @@ export const command: CommandModule = {
       pem: certificate.toString().trimEnd(),
       curl: pins.map(toCurlPin).join(';'),
     };
-    await printResult(session, forms, `${forms[form]}\n`);
+    await printResult(cliSession, forms, `${forms[form]}\n`);
     if (!isSecure(config)) {
       printDiagnostic(
         `security is off at ${config.name}: the peer uses this key only once security.mode is "required"`,

@@ -13,15 +13,15 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const name = getArgument(context, 0);
-    const client = await session.connect();
-    const { value } = await client.call('forceUnlock', name, session.eventOptions());
+    const client = await cliSession.connect();
+    const { value } = await client.call('forceUnlock', name, cliSession.eventOptions());
     const { holders } = value;
     const lines = holders.map(
       ({ by, fencingToken }) => `released: token ${fencingToken}, held through ${formatName(by)}\n`,
     );
-    await printResult(session, value, lines.join(''));
+    await printResult(cliSession, value, lines.join(''));
     if (holders.length > 0) return EXIT.done;
     printDiagnostic(`the lock ${formatName(name)} is not held`);
     return EXIT.notFound;

@@ -17,10 +17,10 @@ export const command: CommandModule = {
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 
-  async run({ session }) {
-    const client = await session.connect();
+  async run({ cliSession }) {
+    const client = await cliSession.connect();
     const { value: peers } = await client.call('getPeers', {});
-    if (session.json) {
+    if (cliSession.json) {
       await print(`${JSON.stringify(peers)}\n`);
       return undefined;
     }
@@ -29,7 +29,7 @@ export const command: CommandModule = {
     await print(formatPeers(peers, hasKeys));
     for (const { url, name, failure } of peers) {
       if (failure) {
-        await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, session.command)}\n`);
+        await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, cliSession.command)}\n`);
       }
     }
     return undefined;

@@ -2,7 +2,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { CONSISTENCY, getArgument, type CommandModule } from '../command.js';
 import { printDiagnostic, print } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { formatValue } from '../value-text.js';
 
 export const command: CommandModule = {
@@ -22,16 +22,16 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
-    const client = await session.connect();
-    if (context.options['siblings'] === true) return printSiblings(client, key, session);
-    const { value, found } = await client.call('get', key, session.rawOptions());
-    if (value instanceof Uint8Array) return printBytes(value, session.json);
+    const client = await cliSession.connect();
+    if (context.options['siblings'] === true) return printSiblings(client, key, cliSession);
+    const { value, found } = await client.call('get', key, cliSession.rawOptions());
+    if (value instanceof Uint8Array) return printBytes(value, cliSession.json);
     if (!found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
-    await print(`${session.json ? value : formatValue(value)}\n`);
+    await print(`${cliSession.json ? value : formatValue(value)}\n`);
     return undefined;
   },
 };
@@ -54,10 +54,10 @@ const formatSibling = (value: unknown): string =>
   value instanceof Uint8Array ? `{"bytes":${value.length}}` : String(value);
 
 /** @throws RumeurError `NOT_FOUND` for a key without values */
-async function printSiblings(client: Connection, key: string, session: CliSession): Promise<undefined> {
-  const { value, context } = await client.call('get', key, { ...session.rawOptions(), siblings: true });
+async function printSiblings(client: Connection, key: string, cliSession: CliSession): Promise<undefined> {
+  const { value, context } = await client.call('get', key, { ...cliSession.rawOptions(), siblings: true });
   const values = value.map(formatSibling);
-  if (session.json) {
+  if (cliSession.json) {
     await print(`{"values":[${values.join(',')}],"context":${JSON.stringify(context)}}\n`);
   } else if (values.length > 0) {
     await print(`${values.join('\n')}\ncontext ${String(context)}\n`);

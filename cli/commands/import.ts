@@ -6,7 +6,7 @@ import { getArgument, getTextOption, type CommandContext, type CommandModule } f
 import { mayExceedBytes } from '../bulk-load/size-bounds.js';
 import { EXIT } from '../exit-codes.js';
 import { printDiagnostic, print } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
 import {
   readChunks,
@@ -93,7 +93,7 @@ interface Input {
 }
 
 interface Destination {
-  readonly session: CliSession;
+  readonly cliSession: CliSession;
   readonly client: Connection;
   readonly targets: BucketMapper;
   readonly limits: ValueLimits;
@@ -117,20 +117,20 @@ class Import {
   private constructor(input: Input, to: Destination) {
     this.#input = input;
     this.#to = to;
-    this.#pipeline = createImportPipeline(to.session.options.timeoutMs);
+    this.#pipeline = createImportPipeline(to.cliSession.options.timeoutMs);
   }
 
-  /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `Session.connect` */
+  /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `CliSession.connect` */
   static async open(context: CommandContext, input: Input): Promise<Import> {
-    const { session } = context;
-    const client = await session.connect();
+    const { cliSession } = context;
+    const client = await cliSession.connect();
     const buckets = new Map(await listBuckets(client));
-    const to = session.options.bucket;
+    const to = cliSession.options.bucket;
     if (to !== undefined) buckets.set(to, requireBucket(buckets, to));
     const targets = new BucketMapper(buckets, { from: getTextOption(context, 'fromBucket'), to });
-    const { limits } = await session.target();
+    const { limits } = await cliSession.target();
     const clusterClock = await createClusterClock(client);
-    return new Import(input, { session, client, targets, limits, clusterClock });
+    return new Import(input, { cliSession, client, targets, limits, clusterClock });
   }
 
   /**
@@ -140,7 +140,7 @@ class Import {
    *   may not write to them
    */
   async check(isStrict: boolean): Promise<boolean> {
-    const { session, client, targets } = this.#to;
+    const { cliSession, client, targets } = this.#to;
     const progress = new TransferProgress({ label: 'check', total: this.#input.size });
     const inventory = new CompletenessCheck();
     let lines = 0;
@@ -161,7 +161,7 @@ class Import {
     for (const bucket of targets.check(inventory)) await client.call('setMany', [], { bucket });
     if (this.#invalidCount === 0) return true;
     printDiagnostic(`nothing was written: ${this.#formatInvalidCount()}`);
-    if (session.json) await print(`${JSON.stringify({ written: 0, bad: this.#invalidCount })}\n`);
+    if (cliSession.json) await print(`${JSON.stringify({ written: 0, bad: this.#invalidCount })}\n`);
     return false;
   }
 
@@ -174,7 +174,7 @@ class Import {
       progress.end();
       this.#summarize(progress.seconds);
     }
-    if (this.#to.session.json) {
+    if (this.#to.cliSession.json) {
       const seconds = Math.round(progress.seconds * 1000) / 1000;
       const result = {
         written: this.#written,

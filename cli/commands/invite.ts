@@ -32,16 +32,16 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const { ttlMs } = parseTtlOption(context, 'expires');
     const url = getTextOption(context, 'address');
     // The peer rejects an unknown role.
     const role = getTextOption(context, 'role') as OptionsOf<'invite'>['role'];
     const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
-    const client = await session.connect();
+    const client = await cliSession.connect();
     const { value } = await client.call('invite', { ttlMs, url, role, labels });
     const { invitation } = value;
-    await printResult(session, value, `${invitation}\n`);
+    await printResult(cliSession, value, `${invitation}\n`);
     const validity = ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs);
     printDiagnostic(`(single use, valid for ${validity})`);
     if (isLoopbackUrl(invitation)) {

@@ -30,9 +30,9 @@ export const command: CommandModule = {
     if (!isFromStdin && !mayBeInvitation) return addPeer.run(context);
     const { redeemInvitation } = await import('../security/redeem-invitation.js');
     const invitation = isFromStdin ? await readInvitation() : argument;
-    const { joined, remarks } = await redeemInvitation(context.session, invitation);
+    const { joined, remarks } = await redeemInvitation(context.cliSession, invitation);
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
-    await printResult(context.session, joined, `${text}\n`);
+    await printResult(context.cliSession, joined, `${text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
     if (joined.role !== 'admin' || labels !== '') {
       printDiagnostic(formatName(`role ${joined.role}, labels ${labels || 'none'}`));

@@ -11,10 +11,10 @@ export const command: CommandModule = {
     examples: ['config1 keys', 'config1 keys user:', 'config1 ls --json'],
   },
 
-  async run({ arguments: [prefix], session }) {
-    const client = await session.connect();
-    const options = session.eventOptions({ prefix: prefix ?? '' });
-    const count = await printNames(listPages(client, 'keys', [], options), session.json);
+  async run({ arguments: [prefix], cliSession }) {
+    const client = await cliSession.connect();
+    const options = cliSession.eventOptions({ prefix: prefix ?? '' });
+    const count = await printNames(listPages(client, 'keys', [], options), cliSession.json);
     if (count === 0) warnIfPattern(prefix);
     return undefined;
   },

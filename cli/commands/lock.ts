@@ -38,23 +38,23 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session, options } = context;
+    const { cliSession, options } = context;
     const name = getArgument(context, 0);
     const waiting = new AbortController();
     const { ttlMs = LOCK_TTL_MS } = parseTtlOption(context);
     const { ttlMs: timeoutMs } = parseTtlOption(context, 'wait');
-    let client = await session.connect();
-    const replyMs = session.options.timeoutMs;
+    let client = await cliSession.connect();
+    const replyMs = cliSession.options.timeoutMs;
     const locks: LockClient = {
       retryMs: replyMs,
       async lock(request) {
-        const lockOptions = { ...session.eventOptions(), ...request };
+        const lockOptions = { ...cliSession.eventOptions(), ...request };
         const waitMs = lockOptions.timeoutMs ?? 0;
         const { value } = await client.callWithin(replyMs + waitMs, 'lock', name, lockOptions);
         return value.fencingToken;
       },
-      renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...session.eventOptions(), id }),
-      unlock: (id) => client.callWithin(replyMs, 'unlock', name, { ...session.eventOptions(), id }),
+      renew: (id) => client.callWithin(replyMs, 'renewLock', name, { ...cliSession.eventOptions(), id }),
+      unlock: (id) => client.callWithin(replyMs, 'unlock', name, { ...cliSession.eventOptions(), id }),
     };
     const holder = new LockAcquisition(locks, name, {
       ttlMs,
@@ -66,7 +66,7 @@ export const command: CommandModule = {
     });
     // A held lock is identified by its id and is not tied to the connection, so the holder can reconnect
     // to any peer of its cluster.
-    await session.keepConnected(client, {
+    await cliSession.keepConnected(client, {
       onReconnected: (connection) => {
         client = connection;
       },

@@ -10,9 +10,9 @@ export const command: CommandModule = {
     examples: ['leader1 locks', 'config1 locks --json'],
   },
 
-  async run({ session }) {
-    const client = await session.connect();
-    const { value } = await client.call('locks', session.eventOptions());
+  async run({ cliSession }) {
+    const client = await cliSession.connect();
+    const { value } = await client.call('locks', cliSession.eventOptions());
     const { held, pending } = value;
     const rows = [...held, ...pending].map(({ name, mode, by, fencingToken }) => [
       name,
@@ -20,7 +20,7 @@ export const command: CommandModule = {
       by,
       String(fencingToken ?? 'waiting'),
     ]);
-    await printResult(session, value, formatTable(['lock', 'mode', 'peer', 'token'], rows));
+    await printResult(cliSession, value, formatTable(['lock', 'mode', 'peer', 'token'], rows));
     return undefined;
   },
 };

@@ -15,13 +15,13 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const message = toJsonText(getArgument(context, 1), 'auto');
-    const { limits } = await session.target();
+    const { limits } = await cliSession.target();
     encodeRaw(message, limits);
-    const client = await session.connect();
+    const client = await cliSession.connect();
     await client.call('publish', getArgument(context, 0), message, { raw: true });
-    await print(session.json ? 'null\n' : 'OK\n');
+    await print(cliSession.json ? 'null\n' : 'OK\n');
     return undefined;
   },
 };

@@ -17,15 +17,15 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const peer = getArgument(context, 0);
-    const client = await session.connect();
+    const client = await cliSession.connect();
     const evict = context.options['evict'] === true;
     const { value: lastCopies } = await client.call('removePeer', peer, evict ? { evict } : {});
     const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
-    await printResult(session, json, 'OK\n');
+    await printResult(cliSession, json, 'OK\n');
     if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));
-    if (client.url.startsWith('https:')) printReminder(evict, (await session.target()).secureConfig);
+    if (client.url.startsWith('https:')) printReminder(evict, (await cliSession.target()).secureConfig);
     return undefined;
   },
 };

@@ -43,12 +43,12 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session, options } = context;
+    const { cliSession, options } = context;
     const startedAt = performance.now();
     const plan = await prepare(context);
     const { client, source, header, prefix, replace, dryRun, timeoutMs } = plan;
     const backup = { location: source.location, id: header.id, createdAt: header.createdAt };
-    if (!session.json) {
+    if (!cliSession.json) {
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
     }
     if (header.unreachable.length + header.unconfirmed.length > 0) {
@@ -76,8 +76,8 @@ export const command: CommandModule = {
       ...summarize(job.reports),
       seconds,
     };
-    await printResult(session, result, formatReports(job.reports));
-    if (!session.json) {
+    await printResult(cliSession, result, formatReports(job.reports));
+    if (!cliSession.json) {
       printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
     }
     return countOutcome(job.reports, 'immutable') > 0 ? EXIT.refused : EXIT.done;
@@ -86,15 +86,15 @@ export const command: CommandModule = {
 
 /** Checks the options, and compares the header of the backup with the cluster. */
 async function prepare(context: CommandContext): Promise<RestorePlan> {
-  const { session, options } = context;
+  const { cliSession, options } = context;
   const mode = getTextOption(context, 'mode') ?? 'missing';
   const prefix = getTextOption(context, 'prefix');
   if (mode !== 'missing' && mode !== 'replace') {
     throw usageError('restore', `--mode must be missing or replace, got ${JSON.stringify(mode)}`);
   }
   warnIfPattern(prefix);
-  const { bucket, timeoutMs } = session.options;
-  const client = await session.connect();
+  const { bucket, timeoutMs } = cliSession.options;
+  const client = await cliSession.connect();
   const target = await findTarget(client, { bucket, prefix });
   const peer = await checkRange(client, { bucket: target, prefix });
   const source = await openSource(getArgument(context, 0), peer.cluster);

@@ -57,12 +57,12 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
     const input = await readValue(context);
     const mode = getValueMode(context);
     const value = typeof input === 'string' ? toJsonText(input, mode) : input;
-    const { limits } = await session.target();
+    const { limits } = await cliSession.target();
     checkKey(key, limits);
     encodeRaw(value, limits);
     const tags = getTextOption(context, 'tags')?.split(',');
@@ -73,9 +73,9 @@ export const command: CommandModule = {
       ...parseTtlOption(context),
       ...parseCommitFlags(context),
     };
-    const client = await session.connect();
-    const reply = await client.call('set', key, value, session.rawOptions(writeOptions));
-    await printResult(session, reply.value, 'OK\n');
+    const client = await cliSession.connect();
+    const reply = await client.call('set', key, value, cliSession.rawOptions(writeOptions));
+    await printResult(cliSession, reply.value, 'OK\n');
     if (mode === 'auto' && isQuoted(value) && LOOKS_LIKE_JSON.test(String(input))) {
       printDiagnostic(STORED_AS_TEXT);
     }

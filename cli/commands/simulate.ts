@@ -42,12 +42,12 @@ export const command: CommandModule = {
     ],
   },
 
-  async run({ options, session }) {
+  async run({ options, cliSession }) {
     const { runExperiment } = await import('../../simulator/experiment/experiment.js');
     const clock = new SimulationProgress();
     const result = runExperiment(parseExperimentOptions(options), (progress) => clock.update(progress));
     clock.end();
-    await printResult(session, result, formatReport(result));
+    await printResult(cliSession, result, formatReport(result));
     return result.convergenceMs === null ? EXIT.timedOut : EXIT.done;
   },
 };

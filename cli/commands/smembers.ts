@@ -13,10 +13,10 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
-    const client = await session.connect();
-    await printNames(listPages(client, 'smembers', [key], session.eventOptions()), session.json);
+    const client = await cliSession.connect();
+    await printNames(listPages(client, 'smembers', [key], cliSession.eventOptions()), cliSession.json);
     return undefined;
   },
 };

@@ -34,7 +34,7 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     // Listen for signals first, because Ctrl-C may arrive while the peer is still opening.
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
@@ -42,7 +42,7 @@ export const command: CommandModule = {
     for (const warning of new EnvironmentOverrides(process.env, false).warnings) {
       printDiagnostic(`warning: ${warning}`);
     }
-    const config = await session.config();
+    const config = await cliSession.config();
     if (config.temporary) allowHandover(MAX_DRAIN_MS + config.handoverTimeoutMs);
     const { Peer } = await import('../../src/index.js');
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
@@ -53,9 +53,9 @@ export const command: CommandModule = {
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
     if (isSecure(config)) {
       const { logStartupBanner } = await import('../security/startup-banner.js');
-      await logStartupBanner(config, peer.port, session.self);
+      await logStartupBanner(config, peer.port, cliSession.self);
     }
-    await printResult(session, { ready: true, name, url, id }, `ready ${name} ${url} ${id}\n`);
+    await printResult(cliSession, { ready: true, name, url, id }, `ready ${name} ${url} ${id}\n`);
     await stopped;
     await peer.close();
     return undefined;

@@ -34,22 +34,22 @@ export const command: CommandModule = {
     ],
   },
 
-  async run({ session, options }) {
+  async run({ cliSession, options }) {
     const isCluster = options['cluster'] === true;
-    if (isCluster && session.options.bucket !== undefined) {
+    if (isCluster && cliSession.options.bucket !== undefined) {
       throw usageError('status', '--cluster covers all buckets and does not take --bucket');
     }
-    const client = await session.connect();
+    const client = await cliSession.connect();
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
       const cluster = await fetchClusterStatus(client);
-      await printResult(session, cluster, formatClusterStatus(cluster));
+      await printResult(cliSession, cluster, formatClusterStatus(cluster));
       return undefined;
     }
-    const { value: status } = await client.call('status', session.eventOptions());
-    const hasMembers = status.fingerprint !== undefined && !session.json;
+    const { value: status } = await client.call('status', cliSession.eventOptions());
+    const hasMembers = status.fingerprint !== undefined && !cliSession.json;
     const members = hasMembers ? (await client.call('getPeers', {})).value : [];
-    await printResult(session, status, formatStatus(status, Date.now(), members));
+    await printResult(cliSession, status, formatStatus(status, Date.now(), members));
     return undefined;
   },
 };

@@ -12,9 +12,9 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const pattern = getArgument(context, 0);
-    await printStream<'subscribe'>(session, {
+    await printStream<'subscribe'>(cliSession, {
       event: 'message',
       reconnectNote: 'messages published while disconnected are not shown',
       async subscribe(client) {
@@ -23,7 +23,7 @@ export const command: CommandModule = {
       },
       format({ topic, message, from }) {
         const text = message instanceof Uint8Array ? `{"bytes":${message.length}}` : message;
-        return session.json
+        return cliSession.json
           ? `{"topic":${JSON.stringify(topic)},"message":${text},"from":${JSON.stringify(from)}}\n`
           : `${formatName(topic)} ${text}\n`;
       },

@@ -60,18 +60,18 @@ export const command: CommandModule = {
 };
 
 async function create(context: CommandContext, name: string): Promise<void> {
-  const { session, options } = context;
+  const { cliSession, options } = context;
   const tokenOptions = {
     grants: options['grant'] as string[] | undefined,
     ...parseTtlOption(context, 'expires'),
   };
   const out = getTextOption(context, 'out');
-  const client = await session.connect();
+  const client = await cliSession.connect();
   const { value: buckets } = await client.call('buckets', {});
   const issue = async (): Promise<NewToken> => (await client.call('createToken', name, tokenOptions)).value;
   const created: TokenInfo & { token?: string } =
     out === undefined ? await issue() : await writeTokenFile(out, issue);
-  await printResult(session, created, `${created.token ?? 'OK'}\n`);
+  await printResult(cliSession, created, `${created.token ?? 'OK'}\n`);
   const note = out === undefined ? 'shown only once' : `saved in ${out}`;
   printDiagnostic(`(${note}, valid ${formatExpiry(created.expiresAt)})`);
   // An unknown bucket is a warning and not an error, because the bucket may be added later.
@@ -105,8 +105,8 @@ async function writeTokenFile(path: string, issue: () => Promise<NewToken>): Pro
   }
 }
 
-async function list({ session }: CommandContext): Promise<void> {
-  const client = await session.connect();
+async function list({ cliSession }: CommandContext): Promise<void> {
+  const client = await cliSession.connect();
   const { value: tokens } = await client.call('tokens', {});
   const rows = tokens.map(({ name, id, expiresAt, grants }) => [
     name,
@@ -114,11 +114,11 @@ async function list({ session }: CommandContext): Promise<void> {
     formatExpiry(expiresAt),
     grants.join('; '),
   ]);
-  await printResult(session, tokens, formatTable(['name', 'id', 'valid', 'grants'], rows));
+  await printResult(cliSession, tokens, formatTable(['name', 'id', 'valid', 'grants'], rows));
 }
 
-async function revoke({ session }: CommandContext, name: string): Promise<void> {
-  const client = await session.connect();
+async function revoke({ cliSession }: CommandContext, name: string): Promise<void> {
+  const client = await cliSession.connect();
   const { count } = (await client.call('revokeToken', name, {})).value;
-  await printResult(session, { count }, `${count} revoked\n`);
+  await printResult(cliSession, { count }, `${count} revoked\n`);
 }

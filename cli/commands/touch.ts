@@ -11,16 +11,16 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const key = getArgument(context, 0);
     const ttl = parseTtlOption(context);
-    const client = await session.connect();
-    const { value } = await client.call('touch', key, session.eventOptions(ttl));
-    if (session.json) await print(`${JSON.stringify(value)}\n`);
+    const client = await cliSession.connect();
+    const { value } = await client.call('touch', key, cliSession.eventOptions(ttl));
+    if (cliSession.json) await print(`${JSON.stringify(value)}\n`);
     if (!value.found) {
       throw new RumeurError('NOT_FOUND', `no such key: ${JSON.stringify(key)}`);
     }
-    if (!session.json) await print('OK\n');
+    if (!cliSession.json) await print('OK\n');
     return undefined;
   },
 };

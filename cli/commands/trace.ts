@@ -15,17 +15,17 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
-    const client = await session.connect();
+    const { cliSession } = context;
+    const client = await cliSession.connect();
     const key = getArgument(context, 0);
-    const { bucket, shard, writes } = (await client.call('explain', key, session.eventOptions())).value;
+    const { bucket, shard, writes } = (await client.call('explain', key, cliSession.eventOptions())).value;
     const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write for key ${JSON.stringify(key)}`);
     const [trace, clusterStatus] = await Promise.all([
       client.call('trace', last.version, { bucket, shard }),
       client.call('clusterStatus', {}),
     ]);
-    await printResult(session, trace.value, formatTrace(trace.value, clusterStatus.value));
+    await printResult(cliSession, trace.value, formatTrace(trace.value, clusterStatus.value));
     return undefined;
   },
 };

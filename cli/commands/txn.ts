@@ -20,16 +20,16 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     // The peer validates the items.
     const items = (await readItems(getArgument(context, 0))) as TransactionItem[];
-    const client = await session.connect();
+    const client = await cliSession.connect();
     const { value: result } = await client.call(
       'txn',
       items,
-      session.rawOptions({ ...parseCommitFlags(context) }),
+      cliSession.rawOptions({ ...parseCommitFlags(context) }),
     );
-    if (session.json) await print(`${JSON.stringify(result)}\n`);
+    if (cliSession.json) await print(`${JSON.stringify(result)}\n`);
     else if (result.ok) await print('OK\n');
     if (result.ok) return EXIT.done;
     const keys = result.failed.map(({ bucket, key }) => `${formatName(key)} in bucket ${bucket}`);

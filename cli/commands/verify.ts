@@ -2,7 +2,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { CommandModule } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { printResult } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { comparePeers, formatComparisons } from '../verify/compare-peers.js';
 
 export const command: CommandModule = {
@@ -16,23 +16,23 @@ export const command: CommandModule = {
     examples: ['config1 verify', 'config1 verify localhost:3002 --json', 'config1 verify --store'],
   },
 
-  async run({ session, arguments: [peer], options }) {
-    if (options['store'] === true) return verifyStore(session, peer);
-    const comparisons = await comparePeers(session, peer);
+  async run({ cliSession, arguments: [peer], options }) {
+    if (options['store'] === true) return verifyStore(cliSession, peer);
+    const comparisons = await comparePeers(cliSession, peer);
     const isEqual = comparisons.every(({ result }) => result === 'equal');
-    await printResult(session, { equal: isEqual, comparisons }, formatComparisons(comparisons));
+    await printResult(cliSession, { equal: isEqual, comparisons }, formatComparisons(comparisons));
     return isEqual ? EXIT.done : EXIT.refused;
   },
 };
 
-async function verifyStore(session: CliSession, peer: string | undefined): Promise<number> {
+async function verifyStore(cliSession: CliSession, peer: string | undefined): Promise<number> {
   if (peer !== undefined) {
     const hint = 'use only one of them';
     throw new RumeurError('ARGUMENT_INVALID', `cannot use both --store and a peer (${peer})`, { hint });
   }
   const { checkStore, formatStoreReport } = await import('../verify/check-store.js');
-  const report = await checkStore(session);
+  const report = await checkStore(cliSession);
   const isSound = report.problems.length === 0;
-  await printResult(session, { sound: isSound, ...report }, formatStoreReport(report));
+  await printResult(cliSession, { sound: isSound, ...report }, formatStoreReport(report));
   return isSound ? EXIT.done : EXIT.refused;
 }

@@ -28,7 +28,7 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session, options } = context;
+    const { cliSession, options } = context;
     const [bucket, ...peers] = getRestArguments(context, 0);
     const isRecovery = options['recoverQuorum'] === true;
     const acceptDataLoss = options['acceptDataLoss'] === true;
@@ -40,21 +40,21 @@ export const command: CommandModule = {
         'quorum recovery requires --recover-quorum and a bucket name, and does not accept a list of peers',
       );
     }
-    const client = await session.connect();
+    const client = await cliSession.connect();
     if (acceptDataLoss) {
       const { value } = await client.call('recoverQuorum', { bucket, acceptDataLoss });
-      await printResult(session, value, formatRecoveryResult(String(bucket), value));
+      await printResult(cliSession, value, formatRecoveryResult(String(bucket), value));
       return undefined;
     }
     if (isRecovery) {
       const { value } = await client.call('recoverQuorum', { bucket, dryRun: true });
-      await printResult(session, value, formatRecoveryPlan(String(bucket), value));
+      await printResult(cliSession, value, formatRecoveryPlan(String(bucket), value));
       return EXIT.refused;
     }
     const reply =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await reply).value;
-    await printResult(session, leadership, formatVoters(leadership));
+    await printResult(cliSession, leadership, formatVoters(leadership));
     return undefined;
   },
 };

@@ -3,7 +3,7 @@ import { RumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import type { CommandModule } from '../command.js';
 import { printDiagnostic, printResult } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { retry } from '../../src/contract/retry.js';
 import { pollUntil } from '../../src/contract/poll-until.js';
 
@@ -20,10 +20,10 @@ export const command: CommandModule = {
     examples: ['config1 wait --synced', 'config1 wait --synced --timeout 60000'],
   },
 
-  async run({ session }) {
-    const { timeoutMs } = session.options;
+  async run({ cliSession }) {
+    const { timeoutMs } = cliSession.options;
     const deadline = performance.now() + timeoutMs;
-    const client = await connectBefore(session, deadline);
+    const client = await connectBefore(cliSession, deadline);
     let check: SyncCheck = { inSync: false };
     const isInSync = async (): Promise<boolean> => {
       check = await checkSyncBefore(client, deadline);
@@ -38,13 +38,13 @@ export const command: CommandModule = {
     if (disconnected > 0) {
       printDiagnostic(`${disconnected} of ${peers.length} other peers are not connected and were skipped`);
     }
-    await printResult(session, { inSync: true }, 'in sync\n');
+    await printResult(cliSession, { inSync: true }, 'in sync\n');
     return undefined;
   },
 };
 
 /** Retries until the deadline, because the peer may still be starting. */
-function connectBefore(session: CliSession, deadline: number): Promise<Connection> {
+function connectBefore(cliSession: CliSession, deadline: number): Promise<Connection> {
   let hasReported = false;
   const shouldRetry = ({ code, message }: RumeurError): boolean => {
     if (code !== 'PEER_UNREACHABLE') return false;
@@ -52,7 +52,7 @@ function connectBefore(session: CliSession, deadline: number): Promise<Connectio
     hasReported = true;
     return true;
   };
-  return retry(() => session.connect(), { shouldRetry, delayMs: PAUSE_MS, deadline: deadline - PAUSE_MS });
+  return retry(() => cliSession.connect(), { shouldRetry, delayMs: PAUSE_MS, deadline: deadline - PAUSE_MS });
 }
 
 /**

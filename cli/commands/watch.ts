@@ -19,7 +19,7 @@ export const command: CommandModule = {
   },
 
   async run(context) {
-    const { session } = context;
+    const { cliSession } = context;
     const [prefix = ''] = context.arguments;
     warnIfPattern(prefix);
     const sinceOption = getTextOption(context, 'since');
@@ -29,23 +29,23 @@ export const command: CommandModule = {
     // watch resumes from the last cursor received, and the peer resends all later changes. Without the
     // buffer, those changes would be printed twice.
     let pending = '';
-    await printStream<'watch'>(session, {
+    await printStream<'watch'>(cliSession, {
       event: 'change',
       reconnectNote: 'resuming the watch',
       async subscribe(client) {
         pending = '';
-        await client.call('watch', session.rawOptions({ prefix, since }));
+        await client.call('watch', cliSession.rawOptions({ prefix, since }));
         const subject = prefix === '' ? 'all keys' : `keys that begin with ${formatName(prefix)}`;
         printDiagnostic(`watching ${subject} at ${client.url}`);
       },
       format(change) {
         if (!change.upToDate) {
-          pending += `${session.json ? formatChangeJson(change) : formatChange(change)}\n`;
+          pending += `${cliSession.json ? formatChangeJson(change) : formatChange(change)}\n`;
         }
         const cursor = change.cursor ?? change.partialCursor;
         if (cursor === undefined) return '';
         since = cursor;
-        if (change.upToDate && session.json && sinceOption !== undefined) {
+        if (change.upToDate && cliSession.json && sinceOption !== undefined) {
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         }
         const text = pending;
@@ -65,7 +65,7 @@ export const command: CommandModule = {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
         } else {
           printDiagnostic('the peer cannot resume this watch: printing all values again');
-          process.stdout.write(session.json ? '{"reset":true}\n' : 'reset\n');
+          process.stdout.write(cliSession.json ? '{"reset":true}\n' : 'reset\n');
         }
         return false;
       },

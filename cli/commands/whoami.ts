@@ -9,14 +9,14 @@ export const command: CommandModule = {
     examples: ['config1 whoami', '--url https://db.example --token-file web.token whoami'],
   },
 
-  async run({ session }) {
-    const client = await session.connect();
+  async run({ cliSession }) {
+    const client = await cliSession.connect();
     const { value } = await client.call('whoami', {});
     const { name, grants, expiresAt } = value;
     let identity = name ?? 'anonymous (no token)';
     if (expiresAt !== null) identity += `, ${formatExpiry(expiresAt)}`;
     const lines = [identity, ...grants].map(formatName);
-    await printResult(session, value, `${lines.join('\n  ')}\n`);
+    await printResult(cliSession, value, `${lines.join('\n  ')}\n`);
     return undefined;
   },
 };

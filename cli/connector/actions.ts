@@ -12,7 +12,7 @@ import { EXIT } from '../exit-codes.js';
 import { formatTable } from '../format/table.js';
 import { TerminalLine } from '../import-export/progress.js';
 import { escapeControlCharacters, formatName, print, printResult, printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { waitForShutdown } from '../shutdown.js';
 
 /** Without `--json`, `status` prints at most this many dead letters of each connector. */
@@ -26,37 +26,37 @@ const REQUESTS = {
   remove: connectors.removeConnector,
 };
 
-async function withDatabase<T>(session: CliSession, use: (db: Database) => Promise<T>): Promise<T> {
-  const db = await session.openDatabase();
+async function withDatabase<T>(cliSession: CliSession, use: (db: Database) => Promise<T>): Promise<T> {
+  const db = await cliSession.openDatabase();
   return use(db).finally(() => db.close());
 }
 
 export async function request(
-  session: CliSession,
+  cliSession: CliSession,
   name: string,
   action: keyof typeof REQUESTS,
 ): Promise<void> {
-  await withDatabase(session, async (db) => {
+  await withDatabase(cliSession, async (db) => {
     await REQUESTS[action](db, name);
     const needsRunner = action === 'retry' || action === 'resync';
-    if (session.json || !needsRunner) return;
+    if (cliSession.json || !needsRunner) return;
     const { state } = await connectors.getConnector(db, name);
     if (state === 'paused' || state === 'stopped') {
       printDiagnostic(`connector '${name}' is ${state}; the ${action} starts when it runs again`);
     }
   });
-  await printResult(session, { name, action }, 'OK\n');
+  await printResult(cliSession, { name, action }, 'OK\n');
 }
 
 type ShownConnector = connectors.ConnectorStatus & { readonly deadLetterList?: connectors.DeadLetter[] };
 
 export async function show(
-  session: CliSession,
+  cliSession: CliSession,
   name: string | undefined,
   action: 'list' | 'status',
 ): Promise<void> {
   const isDetailed = action === 'status';
-  const all = await withDatabase(session, async (db): Promise<ShownConnector[]> => {
+  const all = await withDatabase(cliSession, async (db): Promise<ShownConnector[]> => {
     const found =
       name === undefined ? await connectors.listConnectors(db) : [await connectors.getConnector(db, name)];
     if (!isDetailed) return found;
@@ -66,7 +66,7 @@ export async function show(
     });
     return Promise.all(detailed);
   });
-  if (session.json) return print(`${JSON.stringify(name === undefined ? all : all[0])}\n`);
+  if (cliSession.json) return print(`${JSON.stringify(name === undefined ? all : all[0])}\n`);
   if (all.length === 0) {
     printDiagnostic('no connector has run in this cluster; see docs/guides/connectors.md');
     return;
@@ -95,14 +95,14 @@ type NamedDefinition = readonly [name: string, definition: connectors.ConnectorD
 
 /** The cluster stores no definitions, because they contain credentials and name local files. */
 async function loadDefinitions(
-  session: CliSession,
+  cliSession: CliSession,
   name: string | undefined,
   file: string | undefined,
 ): Promise<[NamedDefinition, ...NamedDefinition[]]> {
-  if (file === undefined && !(await session.target()).isFromConfig) {
+  if (file === undefined && !(await cliSession.target()).isFromConfig) {
     throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
   }
-  const all = file === undefined ? (await session.config()).connectors : await loadConnectors(file);
+  const all = file === undefined ? (await cliSession.config()).connectors : await loadConnectors(file);
   let definitions = Object.entries(all ?? {}) as NamedDefinition[];
   if (name !== undefined) definitions = definitions.filter(([connector]) => connector === name);
   const [first, ...others] = definitions;
@@ -114,16 +114,16 @@ async function loadDefinitions(
 }
 
 export async function verify(
-  session: CliSession,
+  cliSession: CliSession,
   name: string,
   file: string | undefined,
   repair: boolean,
 ): Promise<number> {
-  const [named] = await loadDefinitions(session, name, file);
+  const [named] = await loadDefinitions(cliSession, name, file);
   const [, definition] = named;
   const progress = new TerminalLine('verify');
   const onProgress = (checked: number): void => progress.show(() => `checked ${pluralize(checked, 'key')}`);
-  const result = await withDatabase(session, (db) =>
+  const result = await withDatabase(cliSession, (db) =>
     connectors.verifyConnector(db, name, definition, { repair, onProgress }),
   ).finally(() => progress.end());
   const { checked, differences, differenceCount, isRepaired } = result;
@@ -135,23 +135,23 @@ export async function verify(
   ];
   if (rows.length < differenceCount) notes.push(`the first ${rows.length} are listed`);
   if (isRepaired && differenceCount > 0) notes.push('repaired');
-  await printResult(session, result, `${table}${notes.join(', ')}\n`);
+  await printResult(cliSession, result, `${table}${notes.join(', ')}\n`);
   return differenceCount === 0 || isRepaired ? EXIT.done : EXIT.refused;
 }
 
 export async function run(
-  session: CliSession,
+  cliSession: CliSession,
   name: string | undefined,
   file: string | undefined,
 ): Promise<void> {
   const stopping = new AbortController();
   void waitForShutdown().then(() => stopping.abort());
-  const definitions = await loadDefinitions(session, name, file);
+  const definitions = await loadDefinitions(cliSession, name, file);
   const runnerName = `${hostname()}:${process.pid}`;
-  await withDatabase(session, async (db) => {
+  await withDatabase(cliSession, async (db) => {
     const names = definitions.map(([connector]) => connector);
     await printResult(
-      session,
+      cliSession,
       { ready: true, runner: runnerName, connectors: names },
       `ready ${runnerName} ${names.join(' ')}\n`,
     );
@@ -161,7 +161,7 @@ export async function run(
         runnerName,
         onLog: (level, message) =>
           printDiagnostic(
-            session.json
+            cliSession.json
               ? JSON.stringify({ time: Date.now(), level, connector, message })
               : escapeControlCharacters(`${new Date().toISOString()} ${level} ${message}`),
           ),

@@ -26,7 +26,7 @@ ${COMMANDS}
  * only through environment variables. The user types commands on stdin to stop, kill or start a node.
  * @returns the exit code
  */
-export function runLeaderScenario(cluster: DemoCluster, ports: readonly number[]): Promise<number> {
+export function runInteractiveLeaderDemo(cluster: DemoCluster, ports: readonly number[]): Promise<number> {
   let hasShownInstructions = false;
   const nodes = ports.map((port, i) => {
     const name = `node${i + 1}`;

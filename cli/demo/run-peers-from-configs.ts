@@ -17,7 +17,7 @@ const COLORS = [pc.cyan, pc.magenta, pc.yellow, pc.green, pc.blue, pc.red];
  * @returns the exit code
  * @throws RumeurError `CONFIG_INVALID` if a config does not exist
  */
-export function runConfigs(cluster: DemoCluster, configs: readonly string[]): Promise<number> {
+export function runPeersFromConfigs(cluster: DemoCluster, configs: readonly string[]): Promise<number> {
   const names = configs.map((config) => config.replace(FOLDER_OR_EXTENSION, ''));
   const width = Math.max(...names.map((name) => name.length));
   const peers = configs.map((config, i) => {

@@ -21,7 +21,7 @@ import { CHECKUP_TIMEOUT_MS } from '../../src/services/diagnostics/checkup.js';
 import { type DiskCheckup, measureDisk } from '../../src/services/diagnostics/measure-disk.js';
 import { checkStoreOpens } from '../../src/storage/offline-maintenance.js';
 import { fetchClusterStatus } from '../cluster-status.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { buildLocalUrl } from '../target-peer.js';
 
 const HTTP_PORT = 80;
@@ -66,19 +66,19 @@ interface StoppedFacts extends DiskCheckup {
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` if the command line names no peer, or an invalid URL */
-export async function gatherFacts(session: CliSession): Promise<Facts> {
-  const base = { now: Date.now(), command: session.command };
+export async function gatherFacts(cliSession: CliSession): Promise<Facts> {
+  const base = { now: Date.now(), command: cliSession.command };
   let local: LocalFacts | undefined;
   try {
-    const { isFromConfig } = await session.target();
-    if (isFromConfig) local = await readLocalFacts(await session.config());
+    const { isFromConfig } = await cliSession.target();
+    if (isFromConfig) local = await readLocalFacts(await cliSession.config());
   } catch (thrown) {
     const configError = toRumeurError(thrown);
     if (configError.code !== 'CONFIG_INVALID') throw configError;
     return { ...base, configError };
   }
   try {
-    const client = await session.connect();
+    const client = await cliSession.connect();
     const cluster = await fetchClusterStatus(client, { checkup: true });
     const { value: status } = await client.call('status', {});
     const { value: peers } = await client.call('getPeers', {});

@@ -134,13 +134,13 @@ export async function* readJsonPages(
       unreported.delete(field);
     }
     const separator = isEmpty ? '\n' : ',\n';
-    yield { keys: rows.length, text: separator + rows.map(formatMember).join(',\n') };
+    yield { keys: rows.length, text: separator + rows.map(formatProperty).join(',\n') };
     isEmpty = false;
   }
   yield { keys: 0, text: isEmpty ? '}\n' : '\n}\n' };
 }
 
-function formatMember({ key, value }: EntryRow): string {
+function formatProperty({ key, value }: EntryRow): string {
   if (value !== undefined) return `${JSON.stringify(key)}:${removeLineBreaks(value)}`;
   const message = `${JSON.stringify(key)} holds bytes, which the JSON format cannot store`;
   throw new RumeurError('VALUE_INVALID', message, { hint: 'use --format ndjson' });

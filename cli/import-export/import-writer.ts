@@ -13,7 +13,7 @@ import { CallPipeline } from '../bulk-load/call-pipeline.js';
 /** How much of an invalid value an error message quotes. */
 const MAX_QUOTED_CHARACTERS = 60;
 /** The maximum number of set members in one `sadd`. */
-const MAX_MEMBERS_PER_CALL = 1000;
+const MAX_SET_MEMBERS_PER_CALL = 1000;
 /**
  * An empty causal context. A write with this context adds a sibling and does not replace any existing value.
  */
@@ -51,7 +51,7 @@ export class ImportWriter implements BulkWriter<ImportRecord> {
       case 'counter':
         return writeByKey(records, (record) => this.#setCounter(record));
       case 'set':
-        return writeByKey(records, (record) => this.#addMembers(record));
+        return writeByKey(records, (record) => this.#addSetMembers(record));
       case 'siblings':
         return writeByKey(records, (record) => this.#setSibling(record));
       case 'fww':
@@ -126,11 +126,11 @@ export class ImportWriter implements BulkWriter<ImportRecord> {
     await this.#client.call('incr', key, wanted, { bucket, expiresAt });
   }
 
-  async #addMembers({ key, value }: ImportRecord): Promise<void> {
+  async #addSetMembers({ key, value }: ImportRecord): Promise<void> {
     const members: unknown = typeof value === 'string' ? JSON.parse(value) : undefined;
     if (!Array.isArray(members)) throw createValueError('a set value must be an array of strings', value);
-    for (let i = 0; i < members.length; i += MAX_MEMBERS_PER_CALL) {
-      const page = members.slice(i, i + MAX_MEMBERS_PER_CALL) as string[];
+    for (let i = 0; i < members.length; i += MAX_SET_MEMBERS_PER_CALL) {
+      const page = members.slice(i, i + MAX_SET_MEMBERS_PER_CALL) as string[];
       await this.#client.call('sadd', key, page, { bucket: this.#bucket });
     }
   }

@@ -15,7 +15,7 @@ import { parseInvitation } from '../../src/protocol/invitation.js';
 import { printDiagnostic, escapeControlCharacters, formatName } from '../output.js';
 import { findNextFreePort } from '../free-ports.js';
 import { PROGRAM_NAME } from '../program-name.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
 import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
 import { withKeyring } from './with-keyring.js';
@@ -37,14 +37,14 @@ export interface Redemption {
  * config, this function creates a new peer.
  * @throws RumeurError
  */
-export async function redeemInvitation(session: CliSession, invitation: string): Promise<Redemption> {
+export async function redeemInvitation(cliSession: CliSession, invitation: string): Promise<Redemption> {
   // Report a malformed invitation before creating files or contacting a peer.
   parseInvitation(invitation);
-  if (!session.hasPeer) return joinNewPeer(invitation);
-  const { isFromConfig, secureConfig } = await session.target();
+  if (!cliSession.hasPeer) return joinNewPeer(invitation);
+  const { isFromConfig, secureConfig } = await cliSession.target();
   if (isFromConfig && !secureConfig) throw securityOffError();
   try {
-    return await joinRunningPeer(session, invitation);
+    return await joinRunningPeer(cliSession, invitation);
   } catch (error) {
     const isStopped = toRumeurError(error).details?.['absent'] === true;
     if (!secureConfig || !isStopped) throw error;
@@ -55,18 +55,21 @@ export async function redeemInvitation(session: CliSession, invitation: string):
   );
   return {
     joined,
-    remarks: [...listConfigDifferences(secureConfig.buckets, joined), `start it with: ${session.self} start`],
+    remarks: [
+      ...listConfigDifferences(secureConfig.buckets, joined),
+      `start it with: ${cliSession.self} start`,
+    ],
   };
 }
 
 type Policies = Record<string, { readonly policy: string }>;
 
-async function joinRunningPeer(session: CliSession, invitation: string): Promise<Redemption> {
-  const client = await session.connect({ hasSecret: true });
+async function joinRunningPeer(cliSession: CliSession, invitation: string): Promise<Redemption> {
+  const client = await cliSession.connect({ hasSecret: true });
   const buckets = await listConfigBuckets(client);
   // Wait twice as long as usual, because the joining peer is itself waiting for the inviter. If the joining
   // peer's request to the inviter fails, the resulting error is more useful than a timeout in the CLI.
-  const { value: joined } = await client.callWithin(2 * session.options.timeoutMs, 'join', invitation, {});
+  const { value: joined } = await client.callWithin(2 * cliSession.options.timeoutMs, 'join', invitation, {});
   return { joined, remarks: listConfigDifferences(buckets, joined) };
 }
 

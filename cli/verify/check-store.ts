@@ -3,13 +3,13 @@ import { type BucketName, isSystemBucket } from '../../src/model/base/ids.js';
 import { parseStoredName, toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type StoreReport, verifyStore } from '../../src/storage/offline-maintenance.js';
 import { pc } from '../format/colors.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { formatTable } from '../format/table.js';
 import { TransferProgress } from '../import-export/progress.js';
 
 /** Returns the config's data directory. @throws RumeurError `CONFIG_INVALID` for an in-memory peer */
-export async function requireDataDir(session: CliSession, hint: string): Promise<string> {
-  const { name, storage, dataDir } = await session.config();
+export async function requireDataDir(cliSession: CliSession, hint: string): Promise<string> {
+  const { name, storage, dataDir } = await cliSession.config();
   if (storage !== 'memory') return dataDir;
   throw new RumeurError('CONFIG_INVALID', `${name} keeps its data in memory`, { hint });
 }
@@ -19,10 +19,10 @@ export async function requireDataDir(session: CliSession, hint: string): Promise
  * @throws RumeurError `IN_USE` while the peer is running, `CONFIG_INVALID` for an in-memory peer,
  *   `BUCKET_UNKNOWN`, `DISK_FAILED`
  */
-export async function checkStore(session: CliSession): Promise<StoreReport> {
-  const { bucket } = session.options;
+export async function checkStore(cliSession: CliSession): Promise<StoreReport> {
+  const { bucket } = cliSession.options;
   const dataDir = await requireDataDir(
-    session,
+    cliSession,
     'verify without --store compares a running peer with the others',
   );
   const { buckets, problems } = await scanStore(dataDir);

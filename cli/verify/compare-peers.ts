@@ -3,7 +3,7 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import type { Connection } from '../../src/client/connection.js';
 import { pc } from '../format/colors.js';
 import { formatName, printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 import { type TableCell, formatTable } from '../format/table.js';
 import { TransferProgress } from '../import-export/progress.js';
 
@@ -21,13 +21,13 @@ const MAX_LISTED_KEYS = 20;
  *   a named peer
  */
 export async function comparePeers(
-  session: CliSession,
+  cliSession: CliSession,
   peer: string | undefined,
 ): Promise<BucketComparison[]> {
-  const client = await session.connect();
+  const client = await cliSession.connect();
   const peerCount = peer === undefined ? await countLinked(client) : 1;
   const timeoutMs = COMPARISON_MS * peerCount;
-  const buckets = await listBucketNames(client, session.options.bucket);
+  const buckets = await listBucketNames(client, cliSession.options.bucket);
   const progress = new TransferProgress({ label: 'verify', total: buckets.length, unit: 'buckets' });
   const comparisons: BucketComparison[] = [];
   let done = 0;

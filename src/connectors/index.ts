@@ -17,7 +17,7 @@ export type {
   TransformedRecord,
 } from '../contract/connectors/definition.js';
 export type * from '../contract/connectors/sink.js';
-export { runConnector, type RunConnectorOptions } from './runner.js';
+export { runConnector, type RunConnectorOptions } from './run-connector.js';
 export {
   type ConnectorVerification,
   type TargetDifference,

@@ -30,7 +30,7 @@ export interface EntryMeta {
   readonly owner?: Owner;
   /** For the restore of an ephemeral value, the owner's last acknowledged write of that value. */
   readonly follows?: VersionRef;
-  /** Marks a sibling that a restore has written. See `policies/restored-siblings.ts`. */
+  /** Marks a sibling that a restore has written. See `policies/without-restored-copies.ts`. */
   readonly fromBackup?: true;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
   readonly after?: Dependencies;

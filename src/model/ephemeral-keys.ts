@@ -50,7 +50,7 @@ export function getVersionToInvalidate(entry: Entry): Version {
 }
 
 /** The lowest sequence number in the version of a restore. No real write has a number this high. */
-const FIRST_RESTORE_SEQ = 2 ** 52;
+const FIRST_EPHEMERAL_RESTORE_SEQ = 2 ** 52;
 
 /**
  * Returns the version by which a restore ranks. It is above the original write and its earlier restores.
@@ -59,7 +59,7 @@ const FIRST_RESTORE_SEQ = 2 ** 52;
 export const toEphemeralRestoreVersion = ({ stamp, writerId }: Version, now: number): Version => ({
   stamp,
   writerId,
-  seq: FIRST_RESTORE_SEQ + Math.floor(now),
+  seq: FIRST_EPHEMERAL_RESTORE_SEQ + Math.floor(now),
 });
 
 /** Whether the key has no entry that refers to the original write of a restore, or to a later write. */

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer';
 import { type Intervals, NO_INTERVALS, union } from '../model/base/intervals.js';
 import type { Frame } from './frame/frame.js';
-import { FIXED_HEADER_BYTES, LENGTH_OFFSET, readUint32 } from './frame/layout.js';
+import { FIXED_HEADER_BYTES, FRAME_LENGTH_OFFSET, readUint32 } from './frame/layout.js';
 import { MAX_OPERATIONS, MAX_PUSH_FRAMES } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';
 import type { Push } from './messages.js';
@@ -81,6 +81,6 @@ export function decodePush(bytes: Uint8Array, hops: number, open: (frame: Uint8A
 function readFrameLength(bytes: Uint8Array, at: number): number {
   const rest = bytes.length - at;
   if (rest <= FIXED_HEADER_BYTES) return rest;
-  const length = readUint32(bytes, at + LENGTH_OFFSET);
+  const length = readUint32(bytes, at + FRAME_LENGTH_OFFSET);
   return Math.min(length, rest);
 }

@@ -19,7 +19,7 @@ import { ReplicaInspector } from './inspection/replica-inspector.js';
 import { listUserBuckets } from './inspection/bucket-status.js';
 import { closedError, type ReplicaLoop } from './replica-loop.js';
 import type { ReplicaRequest, ReplyTo } from './pending-requests.js';
-import { Supervisor, type SupervisorOptions } from './replica-supervisor.js';
+import { ReplicaSupervisor, type ReplicaSupervisorOptions } from './replica-supervisor.js';
 import { createNotServingError } from '../model/placement/not-serving-error.js';
 import { toUserName } from '../model/placement/stored-names.js';
 import { createStamp, type Stamp } from '../model/timestamp.js';
@@ -28,7 +28,7 @@ import { createStamp, type Stamp } from '../model/timestamp.js';
 const NEW_WRITES: readonly LeaderCommand['do'][] = ['write', 'lock', 'commit', 'prepare'];
 
 export type EngineOptions = Omit<
-  SupervisorOptions,
+  ReplicaSupervisorOptions,
   'onChange' | 'onAbsentDelete' | 'onCopyChange' | 'onRemovals' | 'onDelivery' | 'onLoss'
 >;
 
@@ -37,7 +37,7 @@ export type EngineOptions = Omit<
  * `Incarnation`). Only the composition root uses this class.
  */
 export class LocalEngine implements Engine {
-  readonly supervisor: Supervisor;
+  readonly supervisor: ReplicaSupervisor;
   readonly inspector: ReplicaInspector;
   closedError: RumeurError | undefined;
   writeRefusal: RumeurError | undefined;
@@ -53,7 +53,7 @@ export class LocalEngine implements Engine {
    */
   constructor(first: InitialStore, options: EngineOptions) {
     this.#options = options;
-    this.supervisor = new Supervisor(first, {
+    this.supervisor = new ReplicaSupervisor(first, {
       ...options,
       onChange: (change, at) => this.#emitChange(change, at),
       onAbsentDelete: (bucket, key) => this.#emitAbsentDelete(bucket, key),

@@ -14,7 +14,7 @@ import { type StoreHandle, type Incarnation, createReadOnlyIncarnation } from '.
 import { type RecoveryAction, type RecoveryOutcome, DiskRecovery, type DiskSpace } from './disk-recovery.js';
 import { RunningReplica, type RunningReplicaOptions } from './running-replica.js';
 
-export interface SupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
+export interface ReplicaSupervisorOptions extends Omit<RunningReplicaOptions, 'onFailure' | 'onSalvaged'> {
   readonly opener: StoreOpener;
   /**
    * Called when the store or the replica fails. Unflushed writes must be treated as lost, even if watchers
@@ -43,8 +43,8 @@ export interface DiskState {
  * replica, reopens the store read-only, and starts a new replica once the store is writable. `DiskRecovery`
  * chooses each step, and the supervisor performs it.
  */
-export class Supervisor {
-  readonly #options: SupervisorOptions;
+export class ReplicaSupervisor {
+  readonly #options: ReplicaSupervisorOptions;
   readonly #recovery = new DiskRecovery();
   /** The current store and replica. Only the supervisor assigns this field. */
   incarnation: Incarnation;
@@ -62,7 +62,7 @@ export class Supervisor {
   #closed = false;
   #wakeUp: () => void = () => undefined;
 
-  constructor(first: InitialStore, options: SupervisorOptions) {
+  constructor(first: InitialStore, options: ReplicaSupervisorOptions) {
     this.#options = options;
     const handle: StoreHandle = { closeReason: undefined };
     if ('storage' in first) {

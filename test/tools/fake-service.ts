@@ -166,11 +166,11 @@ export class FakeService {
     return Promise.reject(this.#unsupportedError(bucket));
   }
 
-  addMembers(bucket: string): Promise<never> {
+  addSetMembers(bucket: string): Promise<never> {
     return Promise.reject(this.#unsupportedError(bucket));
   }
 
-  removeMembers(bucket: string): Promise<never> {
+  removeSetMembers(bucket: string): Promise<never> {
     return Promise.reject(this.#unsupportedError(bucket));
   }
 

@@ -11,7 +11,7 @@ import { formatError } from '../../output.js';
 import { FORCED_EXIT_CODE } from '../../shutdown.js';
 import type { DemoCluster } from '../demo-cluster.js';
 import type { DemoProcess } from '../demo-process.js';
-import { type DataSet, loadCities } from './cities-dataset.js';
+import { type DataSet, loadCities } from './load-cities.js';
 import { formatCount, ProgressDisplay } from './progress-display.js';
 import { type ConnectedPeer, SyncMonitor } from './sync-monitor.js';
 

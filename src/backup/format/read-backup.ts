@@ -13,7 +13,7 @@ import type { PolicyName } from '../../model/policies/policy.js';
 import { getPolicy } from '../../model/policies/registry.js';
 import { hashWrite, SetHash } from '../../model/state-hash.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { malformed, readHeaderSize } from '../../protocol/frame/layout.js';
+import { FRAME_LENGTH_OFFSET, malformed, readHeaderSize } from '../../protocol/frame/layout.js';
 import { validateFrame } from '../../protocol/frame/validate.js';
 import { Frame } from '../../protocol/frame/frame.js';
 import { MAX_MESSAGE_BYTES, MAX_OPERATIONS } from '../../protocol/limits.js';
@@ -22,8 +22,6 @@ import { type BackupBucket, type BackupHeader, decodeHeader, getDisplayName } fr
 
 /** The maximum number of entries in a block. It limits the memory that decoding allocates. */
 const MAX_BLOCK_ENTRIES = 2 * MAX_OPERATIONS;
-/** The offset of a frame's total length in the frame's header. */
-const FRAME_LENGTH_AT = 8;
 
 /** Some keys of a bucket, each with all of its entries. The keys of a backup are in no particular order. */
 export interface BackupChunk {
@@ -124,7 +122,7 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
     let entries = 0;
     while (rest.length > 0) {
       if (readHeaderSize(rest) === undefined) throw malformed('a wrong length');
-      const length = rest.readUInt32LE(FRAME_LENGTH_AT);
+      const length = rest.readUInt32LE(FRAME_LENGTH_OFFSET);
       if (length > MAX_MESSAGE_BYTES) throw malformed('a wrong length');
       const frame = Frame.open(rest.subarray(0, length));
       entries += frame.count;

@@ -15,7 +15,7 @@ import {
   selectShape,
   toWideType,
 } from './postgres-columns.js';
-import type { PostgresQuery } from './postgres-query.js';
+import type { PostgresQuery } from './postgres-timed-query.js';
 
 const OPTIONAL_COLUMNS = ['version', 'expires_at'];
 

@@ -18,9 +18,9 @@ import type {
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import { toKeyText } from '../records.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
-import { createTimedQuery, type PostgresQuery } from './postgres-query.js';
+import { createTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
 import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
-import { createRowVerifier } from './postgres-verify.js';
+import { createRowVerifier } from './postgres-row-verifier.js';
 import { explainTlsError, readPem } from './target-tls.js';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */

@@ -50,7 +50,7 @@ export interface Page<T> {
 }
 
 /** A range of the members of a set. */
-export interface MemberRange {
+export interface SetMemberRange {
   /** Only members greater than this one. */
   readonly after?: string;
   /** The maximum number of members. */
@@ -93,7 +93,7 @@ export interface Reads {
    */
   readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown>;
   /** Lists the members of a set in UTF-8 byte order. */
-  members(bucket: string, key: string, range: MemberRange): MaybePromise<Page<string>>;
+  members(bucket: string, key: string, range: SetMemberRange): MaybePromise<Page<string>>;
   /**
    * Lists the keys of a bucket in UTF-8 byte order. @throws `VALUE_TOO_LARGE`, `OVERLOADED`, for sets only
    */

@@ -13,7 +13,7 @@ import {
 import { createOriginCheck, type OriginCheckOptions, type RequestCheckResult } from './origin-check.js';
 import { PEERS_PATH, ATTACHED_PREFIX } from '../url-paths.js';
 import { normalizeTarget } from './request-target.js';
-import { runInRequestOrder } from './pipelining.js';
+import { runInRequestOrder } from './run-in-request-order.js';
 import { unmapIPv4 } from '../../model/base/host-formats.js';
 
 export interface AttachedHttpServerOptions extends OriginCheckOptions, Omit<HttpMuxOptions, 'checkRequest'> {

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { toRumeurError, type ErrorBody, type RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import type { RequestCheckResult } from './origin-check.js';
-import { lingerAfterResponse } from './lingering-close.js';
+import { lingerAfterResponse } from './linger-after-response.js';
 import { CLIENTS_PATH, MEMBERSHIP_PATH, PEERS_PATH, ATTACHED_PREFIX, TLS_UPGRADE } from '../url-paths.js';
 import type { SecureChannelProvider } from '../secure-channel-provider.js';
 import type { ConnectionFilter } from './connection-filter.js';

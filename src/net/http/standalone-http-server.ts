@@ -6,7 +6,7 @@ import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origi
 import { listenError } from './listen-error.js';
 import { normalizeTarget } from './request-target.js';
 import { IdleConnections } from '../idle-connections.js';
-import { runInRequestOrder } from './pipelining.js';
+import { runInRequestOrder } from './run-in-request-order.js';
 import type { ConnectionFilter } from './connection-filter.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 

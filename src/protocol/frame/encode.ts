@@ -19,7 +19,7 @@ import {
   HAS_META,
   HOPS_OFFSET,
   KEYS_END_OFFSET,
-  LENGTH_OFFSET,
+  FRAME_LENGTH_OFFSET,
   LISTED,
   LISTED_ROW_BYTES,
   META_PREFIX,
@@ -100,7 +100,7 @@ export function encodeFrame(
   const bytes = Buffer.allocUnsafe(length);
   bytes.writeUInt32LE(FRAME_KIND, 0);
   bytes[HOPS_OFFSET] = hops;
-  bytes.writeUInt32LE(length, LENGTH_OFFSET);
+  bytes.writeUInt32LE(length, FRAME_LENGTH_OFFSET);
   bytes.writeUInt32LE(valuesAt, VALUES_AT_OFFSET);
   bytes.writeUInt32LE(keysEnd, KEYS_END_OFFSET);
   bytes.writeUInt32LE(count, COUNT_OFFSET);

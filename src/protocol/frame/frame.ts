@@ -22,7 +22,7 @@ import {
   HOPS_OFFSET,
   isHeaderValid,
   KEYS_END_OFFSET,
-  LENGTH_OFFSET,
+  FRAME_LENGTH_OFFSET,
   LISTED,
   LISTED_ROW_BYTES,
   malformed,
@@ -95,7 +95,7 @@ export class Frame {
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.length = bytes.readUInt32LE(LENGTH_OFFSET);
+    this.length = bytes.readUInt32LE(FRAME_LENGTH_OFFSET);
     this.#valuesAt = bytes.readUInt32LE(VALUES_AT_OFFSET);
     this.#flags = bytes[FLAGS_OFFSET] as number;
     this.#keysEnd = bytes.readUInt32LE(KEYS_END_OFFSET);
@@ -155,7 +155,7 @@ export class Frame {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.byteLength);
     const size = readHeaderSize(bytes);
     if (size === undefined || size > bytes.length) throw malformed('a wrong length');
-    if (bytes.readUInt32LE(LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');
+    if (bytes.readUInt32LE(FRAME_LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');
     const frame = Frame.fromHeader(bytes);
     frame.#checkSeqs();
     return frame;

@@ -10,7 +10,7 @@ export const FRAME_KIND = 0x01;
 // The offsets of the fixed header fields. Numbers are little-endian.
 export const HOPS_OFFSET = 1;
 export const CHECKSUM_OFFSET = 4;
-export const LENGTH_OFFSET = 8;
+export const FRAME_LENGTH_OFFSET = 8;
 export const VALUES_AT_OFFSET = 12;
 export const KEYS_END_OFFSET = 16;
 export const COUNT_OFFSET = 20;
@@ -57,7 +57,7 @@ export const FRAME_SPAN = 2 ** 32;
  */
 export function readHeaderSize(bytes: Buffer): number | undefined {
   if (bytes.length <= FIXED_HEADER_BYTES || bytes[0] !== FRAME_KIND) return undefined;
-  const length = bytes.readUInt32LE(LENGTH_OFFSET);
+  const length = bytes.readUInt32LE(FRAME_LENGTH_OFFSET);
   const valuesAt = bytes.readUInt32LE(VALUES_AT_OFFSET);
   return valuesAt > FIXED_HEADER_BYTES && valuesAt <= length ? valuesAt : undefined;
 }

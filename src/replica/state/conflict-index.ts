@@ -1,6 +1,6 @@
 import { copyString } from '../../model/base/bytes.js';
 import { type Cell, EMPTY_CELL, isLive, getCellKey } from '../../model/cell.js';
-import { withoutRestoredCopies } from '../../model/policies/restored-siblings.js';
+import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
 import { SortedKeys } from './sorted-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
 

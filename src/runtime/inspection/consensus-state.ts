@@ -5,7 +5,7 @@ import type { PendingTransaction } from '../../model/transactions/transaction-ty
 import type { Dot } from '../../model/vector/dot.js';
 import type { RaftGroup } from '../../replica/consensus/raft-group.js';
 import { countFailureTolerance } from '../../replica/consensus/voter-health.js';
-import type { Supervisor } from '../replica-supervisor.js';
+import type { ReplicaSupervisor } from '../replica-supervisor.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 
 /**
@@ -13,10 +13,10 @@ import { createNotServingError } from '../../model/placement/not-serving-error.j
  * the peer has dropped its copy.
  */
 export class ConsensusState {
-  readonly #supervisor: Pick<Supervisor, 'incarnation'>;
+  readonly #supervisor: Pick<ReplicaSupervisor, 'incarnation'>;
   readonly #bucket: BucketName;
 
-  constructor(supervisor: Pick<Supervisor, 'incarnation'>, bucket: BucketName) {
+  constructor(supervisor: Pick<ReplicaSupervisor, 'incarnation'>, bucket: BucketName) {
     this.#supervisor = supervisor;
     this.#bucket = bucket;
   }

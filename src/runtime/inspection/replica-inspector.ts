@@ -24,7 +24,7 @@ import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
-import type { Supervisor, DiskState } from '../replica-supervisor.js';
+import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.js';
 import {
   countAhead,
   countBehind,
@@ -50,8 +50,8 @@ import {
   listPeers,
   describeOverlay,
 } from './peer-list.js';
-import { describeCluster } from './cluster-identity.js';
-import { findWriteError } from './write-health.js';
+import { describeCluster } from './describe-cluster.js';
+import { findWriteError } from './find-write-error.js';
 import { findPeerWithWrites } from '../../replica/sync/outdated-neighbours.js';
 
 /** The parts of `Status` that describe replication. */
@@ -83,12 +83,12 @@ export interface KnownPeer extends PeerInfo {
  * store has failed.
  */
 export class ReplicaInspector {
-  readonly #supervisor: Pick<Supervisor, 'incarnation' | 'disk'>;
+  readonly #supervisor: Pick<ReplicaSupervisor, 'incarnation' | 'disk'>;
   readonly #wallClock: () => number;
   readonly #catchUp = new CatchUpTracker();
 
   /** @param wallClock milliseconds since 1970 */
-  constructor(supervisor: Pick<Supervisor, 'incarnation' | 'disk'>, wallClock: () => number) {
+  constructor(supervisor: Pick<ReplicaSupervisor, 'incarnation' | 'disk'>, wallClock: () => number) {
     this.#supervisor = supervisor;
     this.#wallClock = wallClock;
   }

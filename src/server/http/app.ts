@@ -29,7 +29,7 @@ import { type RequestParts, parseRequest, type HttpCall } from './request.js';
 import { addSession, SESSION_HEADER, setSessionHeader } from './session-header.js';
 import { addDocsRoutes } from '../spec/docs-routes.js';
 import { normalizeError } from './errors.js';
-import { addProbes } from './monitoring/health-probes.js';
+import { addHealthProbes } from './monitoring/health-probes.js';
 import { addMetrics, type MetricsOptions } from './monitoring/metrics.js';
 import { addMethodDiscovery, findRoute, normalizeMethod, getPath, PATHS, STREAMS } from './route-matching.js';
 import { checkQueryEncoding, UnsupportedRequest } from './request-encoding-checks.js';
@@ -120,7 +120,7 @@ export async function openApp(dispatcher: Dispatcher, options: HttpOptions): Pro
   for (const { url, items, operation } of STREAMS) {
     app.get(url, (request, reply) => STREAM_SENDERS[items](defaultCaller, operation, request, reply));
   }
-  addProbes(app, services);
+  addHealthProbes(app, services);
   addMetrics(app, services, { ...options, meter });
   addDocsRoutes(app, services, options.name);
   await app.ready();

@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import { findCopyError } from '../kv/reads/serving-copy.js';
+import { findCopyError } from '../kv/reads/find-copy-error.js';
 
 /**
  * Gives access to one leader bucket: this peer's Raft role, proposals and read barriers. The object stays

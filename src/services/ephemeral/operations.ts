@@ -9,7 +9,11 @@ import { type Caller, defineOperation, type Operation } from '../define-operatio
 import { getBucket, pickOptions } from '../../contract/shared-options.js';
 import { callHolder, definePeerOperation } from '../placement/peer-operation.js';
 import { MAX_CLAIMS } from './remote-keys.js';
-import { formatRestoreToken, parseRestoreToken, type RestoreToken } from './restore-token.js';
+import {
+  formatEphemeralRestoreToken,
+  parseEphemeralRestoreToken,
+  type EphemeralRestoreToken,
+} from './ephemeral-restore-token.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The options that `set` has for ephemeral keys. */
@@ -51,35 +55,37 @@ export function writeEphemeral(
       hint: 'write it with the library or over Socket.IO. Over HTTP, set a TTL and renew it with touch',
     });
   }
-  const token = restores === undefined ? undefined : parseRestoreToken(restores);
-  if (token) checkRestore(caller, bucket, op.key, token);
+  const token = restores === undefined ? undefined : parseEphemeralRestoreToken(restores);
+  if (token) checkEphemeralRestore(caller, bucket, op.key, token);
   const target = { bucket: bucket as BucketName, key: op.key, restores: token?.original };
   return caller.services.ephemeral.write(caller.getOwner(), target, async (fields) => {
     const reply = await write({ ...op, ...fields, lastWrite: token?.lastWrite });
     const written = reply.value;
-    return { value: { ...written, restoreToken: formatRestoreToken(bucket, written, token?.original) } };
+    return {
+      value: { ...written, restoreToken: formatEphemeralRestoreToken(bucket, written, token?.original) },
+    };
   });
 }
 
 /** Checks that this peer's copy can decide on a restore. The bucket's policy then decides. */
-function checkRestore(
+function checkEphemeralRestore(
   { services }: Caller<'ephemeral' | 'status'>,
   bucket: string,
   key: string,
-  token: RestoreToken,
+  token: EphemeralRestoreToken,
 ): void {
   if (token.bucket !== bucket) throw createEphemeralRestoreError(key, 'its bucket was deleted');
   if (services.ephemeral.hasReceived(bucket, token.lastWrite)) return;
   // The first sync may show that the key was deleted.
   const { sync } = services.status.readiness();
-  if (sync !== undefined) throw createEarlyRestoreError(key, sync);
+  if (sync !== undefined) throw createEarlyEphemeralRestoreError(key, sync);
   // A restore with a lower timestamp than the original write would lose to that write and its release.
   if (services.ephemeral.isClockBehind(token.original.stamp)) {
-    throw createEarlyRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
+    throw createEarlyEphemeralRestoreError(key, 'the clock of this peer is behind the timestamp of the key');
   }
 }
 
-const createEarlyRestoreError = (key: string, reason: string): RumeurError =>
+const createEarlyEphemeralRestoreError = (key: string, reason: string): RumeurError =>
   new RumeurError('CATCHING_UP', `cannot restore the ephemeral key '${key}' yet: ${reason}`, {
     hint: 'retry in a second',
   });

@@ -4,7 +4,7 @@ import type { InvalidateFilter } from '../../contract/wildcard-pattern.js';
 import type { CommitOptions, IncrementOptions, IncrementResult } from '../../contract/types/options.js';
 import type {
   SnapshotHandle,
-  MemberRange,
+  SetMemberRange,
   Page,
   Reads,
   Row,
@@ -37,7 +37,7 @@ import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
 import { collectDots, type QuorumOutcome, type QuorumTarget } from './writes/write-quorum.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
-import { findCopyError } from './reads/serving-copy.js';
+import { findCopyError } from './reads/find-copy-error.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { retryWhileCatchingUp } from './retry-while-catching-up.js';
 import { createRenewalCheck, findRepairError } from './reads/partial-batches.js';
@@ -134,7 +134,7 @@ export class KvService implements Reads, EngineListener {
     return this.whenReadable(bucket, () => this.#reads.reader.siblings(bucket, key));
   }
 
-  members(name: string, key: string, range: MemberRange): MaybePromise<Page<string>> {
+  members(name: string, key: string, range: SetMemberRange): MaybePromise<Page<string>> {
     const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
     return this.#readWhole(bucket, () => this.#reads.reader.members(bucket, key, range));
   }
@@ -245,7 +245,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Adds members to a set in one commit, and returns how many of them were new. */
-  addMembers(
+  addSetMembers(
     bucket: string,
     key: string,
     members: readonly string[],
@@ -255,7 +255,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** Removes members from a set in one commit, and returns how many of them were present. */
-  removeMembers(
+  removeSetMembers(
     bucket: string,
     key: string,
     members: readonly string[],

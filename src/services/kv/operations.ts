@@ -308,7 +308,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     uses: ['kv'],
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
-        caller.services.kv.addMembers(getBucket(options), key, members, options.idempotencyKey);
+        caller.services.kv.addSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const added = await caller.trackWrite(measureSetMembers(key, members), write);
       return { value: { added } };
     },
@@ -326,7 +326,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     uses: ['kv'],
     handler: async (caller, [key, members], options) => {
       const write = (): Promise<number> =>
-        caller.services.kv.removeMembers(getBucket(options), key, members, options.idempotencyKey);
+        caller.services.kv.removeSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const removed = await caller.trackWrite(measureSetMembers(key, members), write);
       return { value: { removed } };
     },

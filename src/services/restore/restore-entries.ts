@@ -5,7 +5,7 @@ import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
-import { withoutRestoredCopies } from '../../model/policies/restored-siblings.js';
+import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
 import { findLastExpiry } from '../../model/ttl.js';
 import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
 

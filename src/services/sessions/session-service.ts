@@ -49,7 +49,7 @@ import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
-import { findCopyError } from '../kv/reads/serving-copy.js';
+import { findCopyError } from '../kv/reads/find-copy-error.js';
 
 /** A longer token is pruned. The rest of `MAX_TOKEN_LENGTH` leaves room for the rows of concurrent calls. */
 const MAX_EXACT_LENGTH = 1_200;

@@ -16,7 +16,7 @@ import { nameReplication } from './display-names.js';
 import { HealthChecker, type Readiness, ReadinessWaiter } from './health-checker.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
 import { PeerReporter } from './peer-reporter.js';
-import { summarizeTransactions } from './pending-transactions.js';
+import { summarizeTransactions } from './summarize-transactions.js';
 import { filterByBucket } from './filter-by-bucket.js';
 import type { LatencyTracker } from './latency-tracker.js';
 

@@ -27,7 +27,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import { findRepairError } from '../kv/reads/partial-batches.js';
-import { findCopyError } from '../kv/reads/serving-copy.js';
+import { findCopyError } from '../kv/reads/find-copy-error.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { FairShare } from '../../model/base/fair-share.js';

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { Frame } from '../../protocol/frame/frame.js';
-import { readHeaderSize } from '../../protocol/frame/layout.js';
+import { FRAME_LENGTH_OFFSET, readHeaderSize } from '../../protocol/frame/layout.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
 import type { FileSystem } from './file-system.js';
@@ -18,8 +18,6 @@ const TYPE_AT = 24;
 /** The checksum covers everything after its own field. */
 const CHECKED_FROM = LENGTH_AT;
 
-/** The offset of a frame's total length in the frame's header. */
-const FRAME_LENGTH_AT = 8;
 /** Enough of a frame for `readHeaderSize`. */
 const FRAME_PREFIX_BYTES = 64;
 
@@ -148,7 +146,7 @@ export class RecordReader {
     if (size === undefined) return undefined;
     const headerBytes = this.#bytes(at, size);
     if (headerBytes.length < size) return undefined;
-    const length = headerBytes.readUInt32LE(FRAME_LENGTH_AT);
+    const length = headerBytes.readUInt32LE(FRAME_LENGTH_OFFSET);
     const bytes = checksValues ? this.#bytes(at, length) : headerBytes;
     if (checksValues && bytes.length < length) return undefined;
     try {

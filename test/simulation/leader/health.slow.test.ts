@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { Leadership } from '../../../src/model/consensus/leadership.js';
-import { findWriteError } from '../../../src/runtime/inspection/write-health.js';
+import { findWriteError } from '../../../src/runtime/inspection/find-write-error.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
 let cluster: LeaderCluster;

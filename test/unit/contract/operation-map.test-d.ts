@@ -3,7 +3,7 @@
  * The console has its own compiler settings, so its cases are in console/base/client.test-d.ts.
  */
 import * as z from 'zod';
-import type { CliSession } from '../../../cli/session.js';
+import type { CliSession } from '../../../cli/cli-session.js';
 import { type CallGuard, READ, WRITE } from '../../../src/client/call-guard.js';
 import type { Bucket, KeyValueStore } from '../../../src/contract/database.js';
 import type { Invoker } from '../../../src/contract/invoker.js';

@@ -5,7 +5,7 @@ import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
 import type { LogEvent } from '../../../src/replica/core/inputs-and-effects.js';
 import { openInitialStore, type StoreOpener } from '../../../src/runtime/store-opener.js';
-import { Supervisor } from '../../../src/runtime/replica-supervisor.js';
+import { ReplicaSupervisor } from '../../../src/runtime/replica-supervisor.js';
 import { LogStore } from '../../../src/storage/log-store.js';
 import { openMemory } from '../../../src/storage/open-store.js';
 import type { ReadableStore, Store } from '../../../src/storage/store-types.js';
@@ -74,14 +74,14 @@ class FakeDisk implements StoreOpener {
   }
 }
 
-const opened: Supervisor[] = [];
+const opened: ReplicaSupervisor[] = [];
 
 async function start(disk: FakeDisk) {
   const logEvents: LogEvent[] = [];
   const losses: RumeurError[] = [];
   const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
   const initial = await openInitialStore(disk, () => Promise.resolve());
-  const supervisor = new Supervisor(initial, {
+  const supervisor = new ReplicaSupervisor(initial, {
     config: { ...parseConfig({ port: 0 }), dataDir: '/' },
     ownAddress: { advertisedUrl: null },
     server: http,
@@ -97,10 +97,10 @@ async function start(disk: FakeDisk) {
 }
 
 const error = (code: ErrorCode): RumeurError => new RumeurError(code, 'no');
-const write = async ({ incarnation }: Pick<Supervisor, 'incarnation'>, key: string): Promise<void> => {
+const write = async ({ incarnation }: Pick<ReplicaSupervisor, 'incarnation'>, key: string): Promise<void> => {
   await incarnation.loop?.write(DEFAULT_BUCKET, [{ key, value: '1' }]);
 };
-const listKeys = (supervisor: Supervisor): string[] =>
+const listKeys = (supervisor: ReplicaSupervisor): string[] =>
   [...supervisor.incarnation.view.cells(DEFAULT_BUCKET, {})].flatMap(([entry]) => entry?.key ?? []);
 
 afterEach(async () => {

@@ -18,7 +18,7 @@ const PROBES: Readonly<Record<string, readonly (keyof Health)[]>> = {
  * bucket without a leader affects all peers at once. If `/readyz` failed, an orchestrator would take every
  * peer out of service, and reads would stop too.
  */
-export function addProbes(app: FastifyInstance, services: Services): void {
+export function addHealthProbes(app: FastifyInstance, services: Services): void {
   for (const [name, checks] of Object.entries(PROBES)) {
     app.get(`/${name}`, (request, reply) =>
       sendProbe(name, checks, services.status.health(), request, reply),

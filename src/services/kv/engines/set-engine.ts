@@ -1,6 +1,6 @@
 import { withIdempotencyKey } from '../../../contract/shared-arguments.js';
 import type { MaybePromise } from '../../../contract/maybe-promise.js';
-import type { WriteResult, MemberRange, Page } from '../../../contract/types/rows.js';
+import type { WriteResult, SetMemberRange, Page } from '../../../contract/types/rows.js';
 import { checkKeyPart } from '../../../contract/key-value-validation.js';
 import type { SetMembersOp } from '../../../model/consensus/leader-command-types.js';
 import { toSetMemberKey, PRESENT } from '../../../model/policies/set.js';
@@ -96,7 +96,8 @@ export class SetEngine implements BucketEngine {
         const tombstones = members.map((member) => ({ key: toSetMemberKey(key, member), value: null }));
         return this.#commit(tombstones);
       };
-      const readPage = (range: MemberRange): Page<string> => reads.reader.members(this.#bucket, key, range);
+      const readPage = (range: SetMemberRange): Page<string> =>
+        reads.reader.members(this.#bucket, key, range);
       results.push(await deleteSet(readPage, remove));
     }
     // Wait for the disk even if nothing was deleted. The set may be empty only because of earlier removals
@@ -125,7 +126,7 @@ const SET_MEMBERS_PER_COMMIT = 1000;
  *   that they removed.
  */
 export async function deleteSet(
-  readMembers: (range: MemberRange) => Page<string>,
+  readSetMembers: (range: SetMemberRange) => Page<string>,
   remove: (members: readonly string[]) => Promise<readonly OpResult[]>,
 ): Promise<WriteResult> {
   let last: WriteResult = { found: false };
@@ -135,7 +136,7 @@ export async function deleteSet(
   do {
     const limit = SET_MEMBERS_PER_COMMIT - batch.length;
     const range = after === undefined ? { limit } : { limit, after };
-    const page = readMembers(range);
+    const page = readSetMembers(range);
     batch.push(...page.rows);
     after = page.after;
     if (batch.length < SET_MEMBERS_PER_COMMIT && after !== undefined) {

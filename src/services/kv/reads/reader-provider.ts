@@ -5,7 +5,7 @@ import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
 import { runCooperatively } from '../../../storage/run-cooperatively.js';
 import { Reader } from './reader.js';
-import { findCopyError } from './serving-copy.js';
+import { findCopyError } from './find-copy-error.js';
 import { createRenewalCheck } from './partial-batches.js';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */

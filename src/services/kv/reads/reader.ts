@@ -7,7 +7,7 @@ import type { Entry } from '../../../model/entry.js';
 import { EPHEMERAL_EXPIRY, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
 import { type ReadClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
-import { withoutRestoredCopies } from '../../../model/policies/restored-siblings.js';
+import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
 import { parseSetMembers } from '../../../model/policies/leader.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
@@ -23,7 +23,7 @@ import {
   type VisibleValue,
 } from './rows.js';
 import { PageBuilder } from './page-builder.js';
-import type { MemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
+import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
 import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
 import { SnapshotView } from '../snapshots/snapshot-view.js';
@@ -211,7 +211,7 @@ export class Reader {
   }
 
   /** Returns one page of a set's members. The bucket must have the policy `set` or `leader`. */
-  members(bucket: BucketState, key: string, range: MemberRange): Page<string> {
+  members(bucket: BucketState, key: string, range: SetMemberRange): Page<string> {
     if (bucket.policy.storesSetMembers) {
       this.#checkComplete();
       return this.#sets.members(bucket, key, range);

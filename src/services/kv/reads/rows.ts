@@ -3,7 +3,7 @@ import type { Cell } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
 import { type ReadClock, getExpiry, findLastExpiry, filterVisible } from '../../../model/ttl.js';
 import { FrameEntry } from '../../../protocol/frame/frame.js';
-import { withoutRestoredCopies } from '../../../model/policies/restored-siblings.js';
+import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { stampToText } from '../../../model/timestamp.js';

@@ -6,7 +6,7 @@ import type { BucketState } from '../../../replica/core/bucket-state.js';
 import type { IndexRange } from '../../../model/key-range.js';
 import { PageBuilder } from './page-builder.js';
 import { measureRow, toRow } from './rows.js';
-import type { MemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
+import type { SetMemberRange, Page, Row, ScanRange } from '../../../contract/types/rows.js';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { MaybePromise } from '../../../contract/maybe-promise.js';
 
@@ -18,10 +18,10 @@ const MAX_SET_BYTES = 8 * 2 ** 20;
 /** Separates the set's key from the member in a store key. The key of a set never contains this character. */
 const NUL = '\u0000';
 /**
- * A suffix for skipping a set in a scan. `key + PAST_MEMBERS` sorts after all members of the set, and before
+ * A suffix for skipping a set in a scan. `key + PAST_SET_MEMBERS` sorts after all members of the set, and before
  * any longer key that starts with `key`.
  */
-const PAST_MEMBERS = '\u0001';
+const PAST_SET_MEMBERS = '\u0001';
 
 /** Returns the stored entries of each key in a range, including tombstones. */
 type ReadCells = (bucket: BucketState, range: IndexRange) => Iterable<Cell>;
@@ -53,7 +53,7 @@ export class SetReader {
     }
   }
 
-  members(bucket: BucketState, key: string, { after, limit }: MemberRange): Page<string> {
+  members(bucket: BucketState, key: string, { after, limit }: SetMemberRange): Page<string> {
     const page = new PageBuilder<string>(limit, MAX_SET_BYTES);
     for (const { member, cell } of this.setMemberCells(bucket, key, after)) {
       const hasRoom = cell.some(isLive) ? page.add(member, member, member.length) : page.skip(member);
@@ -116,7 +116,7 @@ export class SetReader {
         yield;
         budget.reset();
       }
-      after = this.#collectMembers(bucket, set, after, budget);
+      after = this.#collectSetMembers(bucket, set, after, budget);
     } while (after !== undefined);
     return set.row;
   }
@@ -125,7 +125,7 @@ export class SetReader {
    * Adds members to `set` until `budget` is used up. Returns the member to resume after, or `undefined` if no
    * members remain.
    */
-  #collectMembers(
+  #collectSetMembers(
     bucket: BucketState,
     set: SetRow,
     after: string | undefined,
@@ -169,7 +169,7 @@ function skipPastSet(range: IndexRange, after: string | undefined): IndexRange {
   if (after === undefined) return range;
   const isInsideSet = after.includes(NUL);
   if (isInsideSet) return { ...range, after };
-  const suffix = range.reverse ? NUL : PAST_MEMBERS;
+  const suffix = range.reverse ? NUL : PAST_SET_MEMBERS;
   return { ...range, after: after + suffix };
 }
 

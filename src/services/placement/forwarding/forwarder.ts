@@ -11,7 +11,7 @@ import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/replica-engine-interface.js';
 import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
-import { findCopyError } from '../../kv/reads/serving-copy.js';
+import { findCopyError } from '../../kv/reads/find-copy-error.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
 import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';

@@ -4,7 +4,7 @@ import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { MAX_WRITER_IDS } from '../../../../src/protocol/limits.js';
 import type { BucketState } from '../../../../src/replica/core/bucket-state.js';
 import { checkVectorGrowth } from '../../../../src/replica/state/vector-limits.js';
-import { findWriteError } from '../../../../src/runtime/inspection/write-health.js';
+import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.js';
 import { BUCKET, chunk, EPOCH, op, writerId, TestReplica, vector } from '../builders.js';
 import { RepairPeer, runUntilIdle } from '../repair/sides.js';
 

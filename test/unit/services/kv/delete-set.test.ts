@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { deleteSet } from '../../../../src/services/kv/engines/set-engine.js';
-import type { MemberRange, Page } from '../../../../src/contract/types/rows.js';
+import type { SetMemberRange, Page } from '../../../../src/contract/types/rows.js';
 import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { WriterId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
@@ -14,7 +14,7 @@ function createSet(size: number, { rowsPerPage, failAt }: { rowsPerPage: number;
   const elements = Array.from({ length: size }, (_, i) => String(i).padStart(6, '0'));
   const commits: number[] = [];
   let seq = 0;
-  const readMembers = ({ after = '', limit }: MemberRange): Page<string> => {
+  const readSetMembers = ({ after = '', limit }: SetMemberRange): Page<string> => {
     const from = elements.findIndex((element) => element > after);
     if (from < 0) return { rows: [] };
     const rows = elements.slice(from, from + Math.min(limit, rowsPerPage));
@@ -42,7 +42,7 @@ function createSet(size: number, { rowsPerPage, failAt }: { rowsPerPage: number;
       }),
     );
   };
-  return { commits, run: () => deleteSet(readMembers, remove) };
+  return { commits, run: () => deleteSet(readSetMembers, remove) };
 }
 
 describe('deleteSet', () => {

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { findWriteError } from '../../../../src/runtime/inspection/write-health.js';
+import { findWriteError } from '../../../../src/runtime/inspection/find-write-error.js';
 import type { PeerId } from '../../../../src/model/base/ids.js';
 import type { Leadership } from '../../../../src/model/consensus/leadership.js';
 import type { MemoryState } from '../../../../src/model/memory-state.js';

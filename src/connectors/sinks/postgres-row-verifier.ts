@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import type { RecordKey, SinkRecord } from '../../contract/connectors/sink.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
 import { type PostgresColumn, quote, SELECT_COLUMNS } from './postgres-columns.js';
-import type { PostgresQuery } from './postgres-query.js';
+import type { PostgresQuery } from './postgres-timed-query.js';
 
 /** Matches an escape sequence, a quote or a number in JSON text. */
 const ESCAPE_QUOTE_OR_NUMBER = /\\.|"|-?\d[\d.eE+-]*/g;

@@ -3,17 +3,17 @@ import { listBackups } from '../../src/backup/targets/locations.js';
 import { formatTable } from '../format/table.js';
 import { formatSize } from '../format/units.js';
 import { formatName, print, printDiagnostic } from '../output.js';
-import type { CliSession } from '../session.js';
+import type { CliSession } from '../cli-session.js';
 
 /** Prints the backups in a directory or under an S3 prefix, oldest first. It opens none of them. */
-export async function printBackups(session: CliSession, location: string): Promise<void> {
+export async function printBackups(cliSession: CliSession, location: string): Promise<void> {
   const backups = await listBackups(location);
   for (const backup of backups) {
     if (isFromFuture(backup, Date.now())) {
       printDiagnostic(`warning: ${formatName(backup.location)} is dated in the future; check the clocks`);
     }
   }
-  if (session.json) return print(`${JSON.stringify(backups)}\n`);
+  if (cliSession.json) return print(`${JSON.stringify(backups)}\n`);
   if (backups.length === 0) {
     printDiagnostic(`there is no backup in ${formatName(location)}`);
     return;

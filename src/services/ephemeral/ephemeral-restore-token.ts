@@ -8,7 +8,7 @@ import type { Version } from '../../model/renewals-and-invalidations.js';
 import { stampFromText, stampToText } from '../../model/timestamp.js';
 import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 
-export interface RestoreToken {
+export interface EphemeralRestoreToken {
   /** The stored name. A bucket that is deleted and created again has another one. */
   readonly bucket: string;
   /** The write of the application, by which every restore ranks. */
@@ -18,14 +18,14 @@ export interface RestoreToken {
 }
 
 /** @param original the write of the application, if `written` is a restore */
-export function formatRestoreToken(bucket: string, written: SetResult, original?: Version): string {
+export function formatEphemeralRestoreToken(bucket: string, written: SetResult, original?: Version): string {
   const last = `${written.timestamp}:${written.version}`;
   const first = original ? `${stampToText(original.stamp)}:${dotToText(original)}` : last;
   return `${bucket}~${first}~${last}`;
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` */
-export function parseRestoreToken(text: string): RestoreToken {
+export function parseEphemeralRestoreToken(text: string): EphemeralRestoreToken {
   const [bucket = '', first = '', last = ''] = text.split('~');
   return { bucket, original: parseWrite(first), lastWrite: parseWrite(last) };
 }
