@@ -1,6 +1,7 @@
 /** Compares a connector's source with its target. It only reads the target: the runner makes the repairs. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Database } from '../contract/database.js';
+import { pollUntil } from '../contract/poll-until.js';
 import type { AbortOption } from '../contract/types/options.js';
 import { RumeurError } from '../model/base/errors.js';
 import { getConnector, openState } from './control.js';
@@ -171,15 +172,15 @@ async function repair(
   await bucket.set(key, keys ?? 'copy', options);
   const deadline = Date.now() + MAX_FAILING_MS;
   let acceptedAt: number | undefined;
-  for (;;) {
+  const isRepaired = async (): Promise<boolean> => {
     const isPending = await bucket.has(key, { consistency: 'linearizable', ...options });
     if (!isPending) acceptedAt ??= Date.now();
     const { state, updatedAt, lastError } = await getConnector(db, name, options);
     if (acceptedAt !== undefined) {
       // The runner deletes a repair request after it has delivered the keys.
-      if (keys) return;
+      if (keys) return true;
       // It deletes a resync request before the copy, which has ended once a later status is `streaming`.
-      if (state === 'streaming' && updatedAt > acceptedAt) return;
+      if (state === 'streaming' && updatedAt > acceptedAt) return true;
     }
     const isInactive = state === 'paused' || state === 'stopped';
     const keepsFailing = lastError !== null && Date.now() > deadline;
@@ -188,6 +189,7 @@ async function repair(
         hint: 'the runner makes the repair when it continues; see "connector status"',
       });
     }
-    await sleep(POLL_MS, undefined, options);
-  }
+    return false;
+  };
+  await pollUntil(isRepaired, { intervalMs: POLL_MS, signal: options.signal });
 }

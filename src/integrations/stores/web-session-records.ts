@@ -3,7 +3,7 @@
  *
  * A session is valid only while both its *data key* and its *active key* exist. A save overwrites the data
  * key. The active key is written once. Afterwards a store only renews or deletes it. A renewal never overrides
- * a delete ("No resurrection" in docs/internals/invariants.md), so a late save can restore the data key, but
+ * a delete ("No resurrection" in docs/internals/invariants.md), so a late save can recreate the data key, but
  * not the session.
  *
  * The TTL of the data key is the deadline of the session. A renewal does not change the date in the stored
@@ -13,6 +13,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket } from '../../contract/database.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { checkInteger } from '../arguments.js';
 import { toTtl } from './conversions.js';
@@ -21,8 +22,8 @@ import { hasCode } from './has-code.js';
 const DEFAULT_TTL_MS = 86_400_000;
 const DEFAULT_WAIT_MS = 500;
 const MAX_WAIT_MS = 60_000;
-/** The first delay between two reads of an unknown session. Each further delay is twice as long. */
-const FIRST_DELAY_MS = 2;
+/** The delays between the reads of an unknown session. */
+const READ_BACKOFF = { firstMs: 2, maxMs: MAX_WAIT_MS };
 /** How many missing session ids a store remembers. */
 const MAX_MISSING_IDS = 10_000;
 
@@ -74,14 +75,14 @@ export class WebSessionRecords {
   /** Repeats `read` for up to `waitMs`, until it returns the data entry of a valid session. */
   async load(id: string, read: () => Promise<KeyValue<unknown> | undefined>): Promise<WebSession | null> {
     let waitedMs = 0;
-    while (true) {
+    for (let reads = 1; ; reads++) {
       const entry = await read();
       if (entry) {
         this.#missingIds.delete(id);
         return fromRecord(entry);
       }
       if (waitedMs >= this.#waitMs || this.#missingIds.has(id)) break;
-      const delayMs = Math.min(waitedMs + FIRST_DELAY_MS, this.#waitMs - waitedMs);
+      const delayMs = Math.min(getBackoffMs(READ_BACKOFF, reads), this.#waitMs - waitedMs);
       await sleep(delayMs);
       waitedMs += delayMs;
     }
