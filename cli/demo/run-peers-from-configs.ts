@@ -29,7 +29,7 @@ export function runPeersFromConfigs(cluster: DemoCluster, configs: readonly stri
       onOutput: (line) => console.log(`${prefix} ${line}`),
       onLog: (line) => console.log(`${prefix} ${formatLogLine(line)}`),
       onExit: ({ code, description }) =>
-        cluster.end(code === 0 ? 0 : 1, `${name} ${description}; stopping the otherIds`),
+        cluster.end(code === 0 ? 0 : 1, `${name} ${description}; stopping the others`),
     });
   });
   return cluster.run(async () => {
