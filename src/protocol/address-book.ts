@@ -175,7 +175,7 @@ export class AddressBook {
     if (!readmits) return false;
     address.record = record;
     this.#changed = true;
-    this.#forgetRemoved((record) => record.id === id);
+    this.#forgetRemoved((removal) => removal.id === id);
     return true;
   }
 
@@ -334,9 +334,11 @@ export class AddressBook {
     const ofPeer = [...this.#addresses.values()].filter(({ record }) => id !== undefined && record.id === id);
     // If the remote peer has only ever made incoming connections, its address is unknown. Block its id with a
     // placeholder record.
-    const targets = urls.length + ofPeer.length > 0 ? urls : [`id:${id}`];
+    const hasAddress = urls.length > 0 || ofPeer.length > 0;
+    const targets = hasAddress ? urls : [`id:${id}`];
+    const identity = id ? { id } : {};
     const named = targets.map(
-      (url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added', ...(id && { id }) }),
+      (url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added', ...identity }),
     );
     for (const address of [...ofPeer, ...named]) address.record = { ...address.record, removed: true };
     this.#changed = true;

@@ -21,7 +21,7 @@ export const SECRET_BYTES = 16;
 const BODY_LENGTH = 64;
 const CHECKSUM_LENGTH = 4;
 /** Captures the address without the word `rumeur`, such as `s://host:port`, and the code after `#`. */
-const INVITATION = /^rumeur(s?:\/\/[^/#]*)\/?#([\w-]*)/;
+const INVITATION = /^rumeur(?<address>s?:\/\/[^/#]*)\/?#(?<code>[\w-]*)/;
 
 const removeWhiteSpace = (text: string): string => text.replace(/\s/g, '');
 
@@ -49,7 +49,7 @@ export function formatInvitation({ url, key, secret }: ParsedInvitation): string
  */
 export function parseInvitation(invitation: string): ParsedInvitation {
   const match = INVITATION.exec(removeWhiteSpace(invitation));
-  const [, address, code = ''] = match ?? [];
+  const { address, code = '' } = match?.groups ?? {};
   const body = code.slice(0, BODY_LENGTH);
   if (code.length < BODY_LENGTH + CHECKSUM_LENGTH || address === undefined) {
     throw createInvalidError(

@@ -187,8 +187,9 @@ interface Location {
  */
 export function isReplaced(former: Location, running: readonly Location[]): boolean {
   if (former.url !== null && running.some(({ url }) => url === former.url)) return true;
-  const [namesake, another] = running.filter(({ name }) => name === former.name);
-  if (!namesake || another) return false;
+  const namesakes = running.filter(({ name }) => name === former.name);
+  const [namesake] = namesakes;
+  if (!namesake || namesakes.length > 1) return false;
   return namesake.url === null || former.url === null;
 }
 

@@ -125,6 +125,9 @@ const refusal = z.object({ refused: z.enum(Object.keys(REJECTIONS) as HandshakeR
 
 export type HandshakeRole = 'dialer' | 'listener';
 
+/** Admits a peer without an invitation: the config trusts its key, or it knows the cluster secret. */
+type Credential = 'config' | 'secret';
+
 /** The local side of an encrypted channel whose remote side is not authenticated yet. */
 export interface HandshakeContext {
   readonly trustStore: TrustStore;
@@ -214,10 +217,8 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   if (invited && welcome?.admission !== undefined) {
     trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
   }
-  let fields: AdmissionFields | undefined;
-  if (invited) fields = { url: invited.url, root };
-  else if (credential) fields = {};
-  yield* admit(context, result, fields);
+  const invitationFields = invited ? { url: invited.url, root } : {};
+  yield* admit(context, result, credential, invitationFields);
   return result;
 }
 
@@ -244,10 +245,8 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   yield JSON.stringify(buildClaim(context, 'listener', key));
   const remoteProfile = yield* receive(profile);
   const result = toResult(key, by, remoteProfile);
-  let fields: AdmissionFields | undefined;
-  if (access) fields = { role, labels: access.labels, root: proposeRoot(context) };
-  else if (credential) fields = {};
-  const admission = yield* admit(context, result, fields);
+  const invitationFields = access ? { role, labels: access.labels, root: proposeRoot(context) } : {};
+  const admission = yield* admit(context, result, credential, invitationFields);
   const welcome = access && { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context), welcome } satisfies PeerProfile);
   return result;
@@ -297,7 +296,7 @@ function findCredential(
   role: HandshakeRole,
   key: string,
   { macs }: z.output<typeof claim>,
-): 'config' | 'secret' | undefined {
+): Credential | undefined {
   if (context.trustStore.state.isRestricted) return undefined;
   if (context.trusts(key)) return 'config';
   // No constant-time comparison is needed. The MACs differ on every connection, and an attacker gets only one
@@ -311,7 +310,7 @@ function* authorize(
   { trustStore }: HandshakeContext,
   key: string,
   { path }: z.output<typeof claim>,
-  credential: 'config' | 'secret' | undefined,
+  credential: Credential | undefined,
 ): HandshakeSteps<HandshakeResult['by']> {
   if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
   if (trustStore.state.isMember(key)) return 'record';
@@ -336,14 +335,16 @@ type AdmissionFields = Partial<StatementOf<'admit'>>;
 
 /**
  * Signs the admission of the remote peer, if it needs one.
- * @param fields further fields of the admission; undefined if the peer has no invitation or credential
+ * @param invitationFields the fields that an invitation adds to the admission
  * @returns the new record, if any
  */
 function* admit(
   context: HandshakeContext,
-  { key, by, profile: theirs, isGuest }: HandshakeResult,
-  fields: AdmissionFields | undefined,
+  result: HandshakeResult,
+  credential: Credential | undefined,
+  invitationFields: AdmissionFields,
 ): HandshakeSteps<string | undefined> {
+  const { key, profile: theirs, isGuest } = result;
   const { trustStore, clock } = context;
   const { cluster } = context.profile;
   const areBothNamed = cluster !== null && theirs.cluster !== null;
@@ -353,20 +354,40 @@ function* admit(
     if (state.isEvicted(key)) return yield* refuse('evicted');
     return undefined;
   }
-  const root = fields?.root ?? chooseRoot(context, theirs);
-  const adoptsRoot = state.getRole(key) === 'admin' && root !== undefined && root.key !== state.root?.key;
-  const isNewcomer = by !== 'record' && !state.isMember(key);
-  const isNeededForCredential = fields !== undefined && (isNewcomer || adoptsRoot);
-  // A dialer with an invitation gets a new admission record even if its public key already belongs to a
-  // member. This changes its labels, or reconnects two groups of members that an eviction has separated.
-  const isNeeded = by === 'invitation' || isNeededForCredential;
-  const at = Math.max(clock, state.getInvitationTime(key) + 1);
-  const record = isNeeded
-    ? trustStore.declare({ kind: 'admit', subject: key, name: theirs.name, at, ...fields, root })
-    : undefined;
+  const root = invitationFields.root ?? chooseRoot(context, theirs);
+  let record: string | undefined;
+  if (needsAdmission(trustStore, result, credential, root)) {
+    const at = Math.max(clock, state.getInvitationTime(key) + 1);
+    record = trustStore.declare({
+      kind: 'admit',
+      subject: key,
+      name: theirs.name,
+      at,
+      ...invitationFields,
+      root,
+    });
+  }
   // An eviction may have arrived during the handshake.
   if (!trustStore.state.isMember(key)) return yield* refuse('evicted');
   return record;
+}
+
+function needsAdmission(
+  { state }: TrustStore,
+  { key, by }: HandshakeResult,
+  credential: Credential | undefined,
+  root: ClusterRoot | undefined,
+): boolean {
+  // A dialer with an invitation gets a new admission record even if its public key already belongs to a
+  // member. This changes its labels, or reconnects two groups of members that an eviction has separated.
+  if (by === 'invitation') return true;
+  // The peer relies on the records that have already admitted it.
+  if (!credential) return false;
+  const isNewcomer = by !== 'record' && !state.isMember(key);
+  if (isNewcomer) return true;
+  // An admin is admitted again in order to record a new root.
+  const isNewRoot = root !== undefined && root.key !== state.root?.key;
+  return isNewRoot && state.getRole(key) === 'admin';
 }
 
 function toResult(key: string, by: HandshakeResult['by'], theirs: PeerProfile): HandshakeResult {

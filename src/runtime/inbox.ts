@@ -83,8 +83,8 @@ export class Inbox {
 
   add(input: ReplicaInput): void {
     // Queue `linkClosed` behind the link's overflow messages, so that it cannot overtake them.
-    const overflow = input.kind === 'linkClosed' && this.#overflowing.has(input.link);
-    if (overflow) this.#waiting.get(input.link)?.overflow.push(input);
+    const mustWait = input.kind === 'linkClosed' && this.#overflowing.has(input.link);
+    if (mustWait) this.#waiting.get(input.link)?.overflow.push(input);
     else this.#inputs.push(input);
   }
 

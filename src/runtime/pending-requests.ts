@@ -30,10 +30,10 @@ interface ReplyKinds {
   command: 'commandResult';
 }
 
-export type ReplyTo<K> = Extract<
-  RequestOutcome,
-  { kind: K extends keyof ReplyKinds ? ReplyKinds[K] : 'done' }
->;
+type ReplyKind<K> = K extends keyof ReplyKinds ? ReplyKinds[K] : 'done';
+
+/** The outcome of a request of kind `K`. */
+export type ReplyTo<K> = Extract<RequestOutcome, { kind: ReplyKind<K> }>;
 
 interface PendingRequest {
   readonly resolve: (outcome: RequestOutcome) => void;

@@ -90,7 +90,7 @@ export class Frame {
   /** Whether the frame is unloaded, and `#expiries` contains all of its metadata. */
   #hasOnlyExpiries = false;
   /** All values concatenated into one string if they are all ASCII. Otherwise the empty string. */
-  #texts: string | undefined;
+  #asciiValues: string | undefined;
 
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer) {
@@ -207,7 +207,7 @@ export class Frame {
     this.#bytes = undefined;
     this.#keys = undefined;
     this.#entries = undefined;
-    this.#texts = undefined;
+    this.#asciiValues = undefined;
     this.#metas = undefined;
     this.#batchRuns = undefined;
   }
@@ -385,8 +385,8 @@ export class Frame {
       }
       return value.toString();
     }
-    this.#texts ??= isAscii(this.values) ? this.values.toString('latin1') : '';
-    if (this.#texts !== '') return this.#texts.slice(start, end);
+    this.#asciiValues ??= isAscii(this.values) ? this.values.toString('latin1') : '';
+    if (this.#asciiValues !== '') return this.#asciiValues.slice(start, end);
     return this.#bytes.toString('utf8', this.#valuesAt + start, this.#valuesAt + end);
   }
 

@@ -92,16 +92,16 @@ export class DeltaSource {
 
   /** Stops serving the delta of a bucket on a link, if there is one. */
   stop(link: Link, bucket: BucketState): void {
-    this.#serving = this.#serving.filter((other) => other.link !== link || other.bucket !== bucket);
+    this.#serving = this.#serving.filter((delta) => delta.link !== link || delta.bucket !== bucket);
   }
 
   onCredit(link: Link, request: number, chunks: number): void {
-    const serving = this.#serving.find((one) => matchesRequest(one, link, request));
+    const serving = this.#serving.find((delta) => matchesRequest(delta, link, request));
     if (serving) serving.credit = Math.min(serving.credit + chunks, DELTA_WINDOW_CHUNKS);
   }
 
   onCancel(link: Link, request: number): void {
-    this.#serving = this.#serving.filter((one) => !matchesRequest(one, link, request));
+    this.#serving = this.#serving.filter((delta) => !matchesRequest(delta, link, request));
   }
 
   /** Whether a chunk could be sent now. */

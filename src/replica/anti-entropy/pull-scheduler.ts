@@ -137,7 +137,8 @@ export class PullScheduler {
         continue;
       }
       const rank = bucket.backoff.rank(link, turn.now);
-      const isBetter = !best || rank < best.rank || (rank === best.rank && count > best.count);
+      const winsTie = rank === best?.rank && count > best.count;
+      const isBetter = !best || rank < best.rank || winsTie;
       if (isBetter) best = { link, count, rank };
     }
     if (!best && awaited) logSyncWait(turn, this.#logThrottle, bucket, awaited);

@@ -80,7 +80,8 @@ export class BootstrapEcho {
     // A visit along the seeds makes every check.
     if (wasViaSeeds) return false;
     // Any other visit has left out only the check of the seeds.
-    if (wasViaSeeds !== undefined && !viaSeeds) return false;
+    const wasVisited = wasViaSeeds !== undefined;
+    if (wasVisited && !viaSeeds) return false;
     this.#seen.set(poll, viaSeeds);
     return true;
   }

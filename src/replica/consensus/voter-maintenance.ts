@@ -47,6 +47,7 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
   if (next) return;
   const hasVacancy = current.length < (options.voterCount ?? 0);
   const assigned = listAssigned(context);
+  // A bucket without a placement is assigned to every peer.
   const isAssigned = ({ peer }: Voter): boolean => !assigned || assigned.includes(peer);
   const unassigned = current.filter((voter) => !isAssigned(voter));
   // The leader leaves last, so that a move needs at most one election.

@@ -195,8 +195,9 @@ export class DurableWatermarkPublisher {
       return;
     }
     const own = this.#members.own;
-    const valid = own && !this.#members.isBeyondHorizon(own, turn.wall) ? own : undefined;
-    const latestInRecord = valid ? getLatestStamp(valid) : STAMP_ZERO;
+    const isFromFuture = own !== undefined && this.#members.isBeyondHorizon(own, turn.wall);
+    const validRecord = isFromFuture ? undefined : own;
+    const latestInRecord = validRecord ? getLatestStamp(validRecord) : STAMP_ZERO;
     const last = maxStamp(this.#getPreviousNumber(turn), latestInRecord);
     const record: MemberRecord = {
       peer: this.#core.self.peer,
@@ -208,7 +209,7 @@ export class DurableWatermarkPublisher {
       ...(flushed.copies.length > 0 && { copies: flushed.copies }),
       ...(this.#labels.length > 0 && { labels: this.#labels }),
       ...(this.#core.isVacating && { isVacating: true }),
-      ...pickStatusStamps(valid ?? NO_STATUS_STAMPS),
+      ...pickStatusStamps(validRecord ?? NO_STATUS_STAMPS),
     };
     if (countIntervals(record) > MAX_RECORD_INTERVALS) {
       const message =

@@ -57,8 +57,8 @@ export class Retirement {
     }
   }
 
-  #ban(turn: Turn, peer: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {
-    const record = this.#members.get(peer.peer) ?? createEmptyRecord(peer);
+  #ban(turn: Turn, target: Pick<MemberRecord, 'peer' | 'name' | 'url'>): void {
+    const record = this.#members.get(target.peer) ?? createEmptyRecord(target);
     const banned = this.#members.setBanStamp(turn, record, 'bannedAt');
     this.#sync.publish(turn, banned);
   }

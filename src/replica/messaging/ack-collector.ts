@@ -337,9 +337,14 @@ function hasQuorum({ placement }: ReplicaCore, waiter: Waiter, base: QuorumBase)
   const { wanted } = waiter.request;
   const zones = getZoneCount(wanted);
   if (zones !== undefined) return listZones(placement, listAcked(waiter, base)).length >= zones;
-  const share = wanted === 'majority' ? Math.floor(base.size / 2) + 1 : Math.max(1, base.size);
-  const needed = typeof wanted === 'number' ? wanted : share;
+  const needed = countNeededAcks(wanted, base);
   return waiter.ackedBy.size >= needed && listAcked(waiter, base).length >= needed;
+}
+
+function countNeededAcks(wanted: Request['wanted'], { size }: QuorumBase): number {
+  if (typeof wanted === 'number') return wanted;
+  if (wanted === 'majority') return Math.floor(size / 2) + 1;
+  return Math.max(1, size);
 }
 
 /**

@@ -202,6 +202,7 @@ export class TransientBroadcast implements Component {
     const wanted = this.#get(turn, message.sender)?.wanted;
     // In a full mesh, every peer gets the message directly from the sender.
     const hasReachedAll = from !== undefined && message.hops <= 1 && this.#isFullMesh();
+    const isWantedByDefault = !hasReachedAll;
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
     // A host sends its own heartbeats even on a congested link. Skipping them would hide its keys.
@@ -210,7 +211,7 @@ export class TransientBroadcast implements Component {
     let bytes: Uint8Array | undefined;
     for (const link of activeLinks(this.#core)) {
       if (link === from) continue;
-      const isWanted = wanted?.get(link) ?? !hasReachedAll;
+      const isWanted = wanted?.get(link) ?? isWantedByDefault;
       if (!isWanted) continue;
       if (!isUrgent && !canPush(link)) continue;
       if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;

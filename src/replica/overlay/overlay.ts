@@ -314,7 +314,8 @@ export class Overlay implements Component {
   }
 
   #isUsualGoodbye(code: string): boolean {
-    return USUAL_GOODBYES.has(code) || (this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code));
+    if (USUAL_GOODBYES.has(code)) return true;
+    return this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(code);
   }
 
   /** Records the rejection of a link that this peer has dialled. Returns the fields for the log. */
@@ -420,7 +421,8 @@ export class Overlay implements Component {
   }
 
   nextWakeAt(): number {
-    return Math.min(this.#wakeAt ?? 0, this.#leaving ? Infinity : this.#holderLinks.nextWakeAt());
+    const holderLinksAt = this.#leaving ? Infinity : this.#holderLinks.nextWakeAt();
+    return Math.min(this.#wakeAt ?? 0, holderLinksAt);
   }
 
   /** Performs the work that is due, and returns the next wake time. */
@@ -476,9 +478,10 @@ export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[
   const { addresses } = core;
   const id = resolvePeerId(core, target);
   const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);
-  const isKnown = [...addresses.active()].some(
-    ({ record }) => record.url === target || (id !== undefined && record.id === id),
-  );
+  const isKnown = [...addresses.active()].some(({ record }) => {
+    if (record.url === target) return true;
+    return id !== undefined && record.id === id;
+  });
   // The peer list shows an address without an id under the peer that has claimed it.
   const claimed = [...addresses.active()].filter(
     ({ record, claimedBy }) => record.id === undefined && claimedBy?.peer === target,

@@ -152,6 +152,7 @@ function choosePolicy({ buckets }: ReplicaCore, current: BucketDefinition): Buck
 
 /** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */
 function listFormer(current: BucketDefinition, on: readonly string[]): string[] | undefined {
+  // An empty list of selectors matches every peer.
   if (on.length === 0) return undefined;
   if (current.on.length === 0 || current.formerOn?.length === 0) return [];
   const { formerOn = [] } = current;

@@ -103,8 +103,9 @@ export class CatalogUpkeep {
     if (key === this.#changed && isInformed) return check;
 
     const hasSeenChange = last !== undefined && !hasSameInputs;
-    const hasCause = !current || hasSeenChange;
-    const ownDelayMs = isInformed && hasCause ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
+    const needsNewLayout = !current || hasSeenChange;
+    const mayActFirst = isInformed && needsNewLayout;
+    const ownDelayMs = mayActFirst ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
     const rateLimitDelayMs = Math.max(0, usedUntil - now - LAYOUT_BURST * LAYOUT_INTERVAL_MS);
     check.dueAt += rateLimitDelayMs + ownDelayMs + FALLBACK_DELAY_MS * this.#getRank();
     // Inputs that keep changing must not postpone the check forever.

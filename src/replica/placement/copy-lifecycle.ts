@@ -53,7 +53,8 @@ export class CopyLifecycle {
 
   end(turn: Turn): void {
     const { version } = this.#core.placement;
-    const isShardRetryDue = this.#freeSlots < 0 && turn.now >= this.#pollAt;
+    const hasWaitingShards = this.#freeSlots < 0;
+    const isShardRetryDue = hasWaitingShards && turn.now >= this.#pollAt;
     if (version !== this.#version || isShardRetryDue) {
       this.#version = version;
       this.#reconcile(turn);
@@ -132,8 +133,9 @@ export class CopyLifecycle {
     const isWanted = placement.wantsCopy(name);
     const { policy } = definition;
     if (!bucket) {
-      let mayOpen = isFirst || isWanted;
-      if (isWanted && !isFirst) mayOpen = this.#takeSlot(definition);
+      const needsCopy = isFirst || isWanted;
+      const mustJoin = isWanted && !isFirst;
+      const mayOpen = mustJoin ? this.#takeSlot(definition) : needsCopy;
       // A marker records the initial holder's decision, and keeps a config bucket closed after a restart.
       const needsMarker = isInitialHolder || definition.id === CONFIG_ID;
       if (mayOpen && this.#hasRoom(turn, name)) {

@@ -60,10 +60,8 @@ export function applyAnswer(
   // This peer stores neither the removed entries nor their tombstones. Without the update, a delta that this
   // peer serves could mark those versions as delivered.
   const { gcWatermark, vector } = repair.bucket;
-  turn.raiseGcWatermark(
-    repair.bucket,
-    widenGcWatermark(gcWatermark, VersionVector.fromDots(dropped), vector),
-  );
+  const widened = widenGcWatermark(gcWatermark, VersionVector.fromDots(dropped), vector);
+  turn.raiseGcWatermark(repair.bucket, widened);
   if (dropped.length > 0) recordPurge(turn, repair);
   return answered;
 }

@@ -136,15 +136,14 @@ export class HashTreeWalk {
    * unanswered.
    */
   listAgain({ items, spans }: Extract<RepairQuery, { kind: 'listing' }>, answered: number): void {
-    const first = items[answered];
-    const acceptedLength = first ? answered : this.#listingLimit;
+    const firstUnanswered = items[answered];
+    const acceptedLength = firstUnanswered ? answered : this.#listingLimit;
     this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * acceptedLength);
-    if (!first) return;
-    const at = spans.findIndex(
-      ({ writerId, from, to }) => writerId === first.writerId && from <= first.seq && first.seq <= to,
-    );
+    if (!firstUnanswered) return;
+    const { writerId, seq } = firstUnanswered;
+    const at = spans.findIndex((span) => span.writerId === writerId && span.from <= seq && seq <= span.to);
     const [interrupted, ...untouched] = spans.slice(at);
-    if (interrupted) this.#push([{ ...interrupted, from: first.seq }, ...untouched]);
+    if (interrupted) this.#push([{ ...interrupted, from: seq }, ...untouched]);
   }
 
   #push(spans: readonly Span[]): void {

@@ -92,12 +92,7 @@ export class RemovalHistory {
     if (claims.intersect(this.#gcWatermark).size === 0) return undefined;
     const removals = this.#list.filter((removal) => claims.covers(removal));
     // Keep the newest removals that fit, and report the older ones as forgotten.
-    let characters = 0;
-    const lastOmitted = removals.findLastIndex(({ key }) => {
-      characters += key.length;
-      return characters > MAX_SELECTED_CHARACTERS;
-    });
-    const omitted = removals.splice(0, lastOmitted + 1);
+    const omitted = removals.splice(0, countExcess(removals));
     const { dots, expiredUpTo } = this.#summarize(omitted);
     const forgotten = { dots: dots.intersect(claims), expiredUpTo };
     return removals.length > 0 || forgotten.dots.size > 0 ? { removals, forgotten } : undefined;
@@ -146,4 +141,14 @@ export class RemovalHistory {
     }
     return { dots, expiredUpTo };
   }
+}
+
+/** Counts the oldest removals that must be left out for the keys of the others to fit in a message. */
+function countExcess(removals: readonly Removal[]): number {
+  let characters = 0;
+  for (let i = removals.length - 1; i >= 0; i--) {
+    characters += (removals[i] as Removal).key.length;
+    if (characters > MAX_SELECTED_CHARACTERS) return i + 1;
+  }
+  return 0;
 }

@@ -34,9 +34,9 @@ export const hasTooManyGaps = (vector: VersionVector): boolean =>
  * limits, the copy is replaced with `more` alone, so that a peer cannot make it grow without limit.
  */
 export function mergeRemoteVector(link: Link, bucket: BucketName, more: VersionVector): void {
-  const known = getOrCreate(link.vectors, bucket, newVector);
-  known.merge(more);
-  if (known.intervalCount() <= MAX_REMOTE_INTERVALS && !hasTooManyGaps(known)) return;
+  const remoteVector = getOrCreate(link.vectors, bucket, newVector);
+  remoteVector.merge(more);
+  if (remoteVector.intervalCount() <= MAX_REMOTE_INTERVALS && !hasTooManyGaps(remoteVector)) return;
   link.vectors.set(bucket, more.clone());
   link.completeVectors.delete(bucket);
 }
@@ -64,17 +64,19 @@ export const isPresumedInSync = ({ vectors, differsSince, flow }: Link, { name }
   vectors.has(name) && !differsSince.has(name) && !flow.lagging;
 
 /** Returns whether the remote peer is known to have all of the given writes. */
-export const remoteHas = (link: Link, { name }: BucketState, writerId: WriterId, seqs: Intervals): boolean =>
-  subtract(seqs, link.vectors.get(name)?.get(writerId) ?? NO_INTERVALS).length === 0;
+export function remoteHas(link: Link, { name }: BucketState, writerId: WriterId, seqs: Intervals): boolean {
+  const remoteSeqs = link.vectors.get(name)?.get(writerId) ?? NO_INTERVALS;
+  return subtract(seqs, remoteSeqs).length === 0;
+}
 
 /**
  * Returns the dots (write ids) that the remote peer has and the local peer lacks. The result omits deferred
  * writes, and writes that would take the bucket over its limit on the number of writer ids.
  */
 export function findMissingDots(link: Link, bucket: BucketState): VersionVector {
-  const known = link.vectors.get(bucket.name);
-  if (!known || known.within(bucket.vector)) return new VersionVector();
-  const missing = known.minus(bucket.vector);
+  const remoteVector = link.vectors.get(bucket.name);
+  if (!remoteVector || remoteVector.within(bucket.vector)) return new VersionVector();
+  const missing = remoteVector.minus(bucket.vector);
   const overLimit = findOverWriterLimit(bucket.vector, missing);
   const rest = overLimit.size === 0 ? missing : missing.minus(overLimit);
   const deferred = bucket.deferred.get(link.id);

@@ -76,8 +76,8 @@ export class PeerBackoff {
   }
 
   #countFailures(peer: PeerId, now: number): number {
-    const known = this.#byPeer.get(peer);
-    return known && now < known.until + FAILURE_TTL_MS ? known.failures : 0;
+    const backoff = this.#byPeer.get(peer);
+    return backoff && now < backoff.until + FAILURE_TTL_MS ? backoff.failures : 0;
   }
 
   /**
@@ -85,7 +85,7 @@ export class PeerBackoff {
    * rank are preferred.
    */
   rank({ hello }: Link, now: number): number {
-    const known = hello && this.#byPeer.get(hello.peer);
-    return known && now < known.until ? known.failures : 0;
+    const backoff = hello && this.#byPeer.get(hello.peer);
+    return backoff && now < backoff.until ? backoff.failures : 0;
   }
 }

@@ -36,6 +36,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     const { bucket: name, ops } = writes[i] as LocalWrite;
     const op = ops[0];
     if (!op || ops.length > 1 || !isBlind(op)) break;
+    // Consecutive writes to one bucket reuse its draft without a lookup.
     const bucket = draft?.bucket.name === name ? draft.bucket : core.buckets.get(name);
     if (bucket?.copy !== 'serving') break;
     if (!bucket.policy.hasBlindWrites) break;

@@ -60,8 +60,8 @@ export function writeIdempotent(core: ReplicaCore, turn: Turn, write: Idempotent
   if (unsure) return createMissingRecordError(unsure.key);
   const capacityError = core.idempotency.checkCapacity(recordId);
   const written = capacityError ?? write.execute();
-  const outcome = written instanceof RumeurError ? written : written.map(toRow);
   if (written instanceof RumeurError && !isFinalRejection(written)) return written;
+  const outcome = written instanceof RumeurError ? written : written.map(toRow);
   // Append the record's own dot (write id) to make its key unique. Records then never overwrite each other,
   // regardless of the bucket's policy.
   const key = recordId + dotToText({ writerId: core.writerId, seq: bucket.ownSeq + 1 });

@@ -418,6 +418,7 @@ export class LocalWriter {
       bucket.policy.superseder === 'older'
         ? fixedStamp
         : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
+    // An atomic batch keeps its length, and moves to the next free sequence numbers.
     const shift = former ? bucket.ownSeq + 1 - former.first : 0;
     const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
     const fresh = entries.map((entry, i) => {

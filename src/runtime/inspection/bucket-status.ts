@@ -158,9 +158,9 @@ export function findGcBlockers(
 function listGcBlockers(view: StoreView, members: MemberTable, bucket: BucketState): GcBlocker[] {
   const budget = { ranges: MAX_RANGES };
   const blockers: GcBlocker[] = [];
-  const announced = [...members.listAnnouncedVectors(bucket.name)].sort(([a], [b]) =>
-    a.number < b.number ? -1 : 1,
-  );
+  const announced = [...members.listAnnouncedVectors(bucket.name)];
+  // The oldest announcement comes first.
+  announced.sort(([a], [b]) => (a.number < b.number ? -1 : 1));
   for (const [{ peer, name, number }, vector] of announced) {
     if (blockers.length === MAX_GC_BLOCKERS) break;
     if (hasTombstone(view, bucket, bucket.vector.minus(vector), budget)) {

@@ -346,13 +346,15 @@ export class ReplicaInspector {
    */
   lagByName(): Record<string, number> {
     const { core } = this.#replica;
-    const sum = (count: (bucket: BucketState) => number): number =>
+    const sumOverBuckets = (count: (bucket: BucketState) => number): number =>
       listUserBuckets(core).reduce((total, bucket) => total + count(bucket), 0);
-    const own = sum((bucket) => (bucket.activeSync ? countBehind(bucket, bucket.activeSync.link) : 0));
+    const own = sumOverBuckets((bucket) =>
+      bucket.activeSync ? countBehind(bucket, bucket.activeSync.link) : 0,
+    );
     const lags = new Map<string, number>();
     if (own > 0) lags.set(core.options.name, own);
     for (const link of this.#links) {
-      const unsent = link.flow.lagging ? sum((bucket) => countAhead(bucket, link)) : 0;
+      const unsent = link.flow.lagging ? sumOverBuckets((bucket) => countAhead(bucket, link)) : 0;
       const lag = unsent + countUnconfirmed(core, link);
       if (lag > 0) lags.set(link.hello?.name ?? '', lag);
     }
