@@ -73,11 +73,9 @@ const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, val
 export function resolveUrlTarget(url: string): TargetPeer {
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often paste it.
-  return {
-    url: parsePeerUrl(url.replace(/(?<=[^/])\/rumeur\/?$/, '')),
-    limits: MAX_LIMITS,
-    isFromConfig: false,
-  };
+  // The lookbehind spares a host with that name, as in `http://rumeur`.
+  const address = url.replace(/(?<=[^/])\/rumeur\/?$/, '');
+  return { url: parsePeerUrl(address), limits: MAX_LIMITS, isFromConfig: false };
 }
 
 /**

@@ -67,6 +67,9 @@ export type PartitionMode = (typeof PARTITION_MODES)[number];
  */
 export type Tamper<Peer> = (from: Peer, to: Peer, bytes: Uint8Array) => Uint8Array | undefined;
 
+type GetIdentity<Peer> = (peer: Peer) => PeerIdentity;
+type Handshake<Peer> = (from: Peer, to: Peer) => GetIdentity<Peer> | undefined;
+
 /** A dial that gets no response fails after this many milliseconds. */
 const DIAL_TIMEOUT_MS = 3000;
 const DEFAULT_OPTIONS: NetworkOptions = { delayMs: [1, 40], duplicates: 0, lost: {}, coalesces: false };
@@ -88,7 +91,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
    * Simulates a secure handshake. If the handshake succeeds, returns a function that gives each peer's
    * verified identity. If the handshake is rejected, returns `undefined`.
    */
-  authenticate: ((from: Peer, to: Peer) => ((peer: Peer) => PeerIdentity) | undefined) | undefined;
+  authenticate: Handshake<Peer> | undefined;
   /** Messages sent so far, by type. */
   readonly sent = new Map<string, number>();
   /** Bytes sent so far, by message type. */

@@ -65,7 +65,10 @@ export class SimLog implements SimStore {
       return error as Error;
     };
     disk.isRolledBack = false;
-    this.log = new Log(this.#fs, found, ids, { failed }, () => (disk.isUnreliable = false), LIMITS);
+    const markReliable = (): void => {
+      disk.isUnreliable = false;
+    };
+    this.log = new Log(this.#fs, found, ids, { failed }, markReliable, LIMITS);
     this.#fs.settle();
     this.initial = runToCompletion(loadStoredState(found, ids));
   }

@@ -12,6 +12,9 @@ import type {
 const CHILD = fileURLToPath(new URL('child-main.js', import.meta.url));
 const ARRIVAL_TIMEOUT_MS = 20_000;
 
+/** A method of the driver takes one argument or none. */
+type ArgumentList<M extends DriverMethod> = DriverArgument<M> extends undefined ? [] : [DriverArgument<M>];
+
 interface PendingDriverCall {
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: Error) => void;
@@ -36,10 +39,7 @@ export class ChildPeer {
     });
   }
 
-  call<M extends DriverMethod>(
-    method: M,
-    ...[argument]: DriverArgument<M> extends undefined ? [] : [DriverArgument<M>]
-  ): Promise<DriverResult<M>> {
+  call<M extends DriverMethod>(method: M, ...[argument]: ArgumentList<M>): Promise<DriverResult<M>> {
     const call: DriverCall = { id: ++this.#lastId, method, argument };
     return new Promise((resolve, reject) => {
       this.#waiting.set(call.id, { resolve: (answer) => resolve(answer as DriverResult<M>), reject });

@@ -105,9 +105,10 @@ export class PeerDriver {
     const before = await this.#firstPeer.links();
     destroySockets();
     await Promise.all(
-      this.#peers.map((peer) =>
-        waitForCount('lost links', async () => before - (await peer.links()), 1, withinMs),
-      ),
+      this.#peers.map((peer) => {
+        const countLostLinks = async (): Promise<number> => before - (await peer.links());
+        return waitForCount('lost links', countLostLinks, 1, withinMs);
+      }),
     );
   }
 
@@ -117,10 +118,13 @@ export class PeerDriver {
     const peer = this.#firstPeer;
     const version = isOverwrite ? 2 : 1;
     let written = 0;
-    let limit = count;
-    const timer = maxMs === undefined ? undefined : setTimeout(() => (limit = 0), maxMs);
+    let isTimeUp = false;
+    const stop = (): void => {
+      isTimeUp = true;
+    };
+    const timer = maxMs === undefined ? undefined : setTimeout(stop, maxMs);
     const worker = async (): Promise<void> => {
-      while (written < limit) {
+      while (written < count && !isTimeUp) {
         const position = written++;
         const offset = isOverwrite ? scatter(position, count) : position;
         const index = from + offset;

@@ -43,8 +43,8 @@ export function saveResultFile(path: string, results: BenchResults): void {
   const round = (_: string, value: unknown): unknown =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(4)) : value;
   // Each innermost object takes one line.
-  const json = JSON.stringify(merged, round, 2).replaceAll(/\{[^{}[\]]*\}/g, (object) =>
-    object.replaceAll(/\n */g, ' '),
-  );
+  const innermostObject = /\{[^{}[\]]*\}/g;
+  const indented = JSON.stringify(merged, round, 2);
+  const json = indented.replaceAll(innermostObject, (object) => object.replaceAll(/\n */g, ' '));
   writeFileSync(path, `${json}\n`);
 }

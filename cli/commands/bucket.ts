@@ -95,8 +95,11 @@ function parseOptions({ options }: CommandContext, action: string): Record<strin
     const flag = misplaced === 'forward' ? 'no-forward' : kebabCase;
     throw usageError('bucket', `--${flag} does not apply to bucket ${action}`);
   }
-  const parse = (name: string, value: unknown): unknown =>
-    NUMERIC_OPTIONS.includes(name) && /^\d{1,9}$/.test(String(value)) ? Number(value) : value;
+  const parse = (name: string, value: unknown): unknown => {
+    if (!NUMERIC_OPTIONS.includes(name)) return value;
+    const isDigits = /^\d{1,9}$/.test(String(value));
+    return isDigits ? Number(value) : value;
+  };
   return Object.fromEntries(specified.map((name) => [name, parse(name, options[name])]));
 }
 

@@ -34,6 +34,7 @@ export const command: CommandModule = {
       // The peer is running, so it must retire itself. The admin token of a config is valid at one peer only.
       const direct = new CliSession(undefined, { ...cliSession.options, url }, undefined);
       try {
+        // If the peer does not admit this command, report the first error.
         const directConnection = await direct.connect().catch(() => Promise.reject(toRumeurError(error)));
         return await retire(directConnection, peer, isDryRun);
       } finally {

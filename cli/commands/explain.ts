@@ -33,11 +33,14 @@ export const command: CommandModule = {
 /** Embeds the stored JSON text of each value unchanged, so that numbers keep their precision. */
 export function formatExplanationJson({ writes, ...header }: RawExplanation): string {
   const rows = writes.map(({ value, ...write }) => {
-    const rest = JSON.stringify(write);
-    return value === undefined ? rest : `{"value":${value},${rest.slice(1)}`;
+    if (value === undefined) return JSON.stringify(write);
+    return `{"value":${value},${formatProperties(write)}}`;
   });
-  return `{"writes":[${rows.join(',')}],${JSON.stringify(header).slice(1)}`;
+  return `{"writes":[${rows.join(',')}],${formatProperties(header)}}`;
 }
+
+/** Returns the JSON text of an object without its braces. */
+const formatProperties = (object: object): string => JSON.stringify(object).slice(1, -1);
 
 export function formatExplanation(explanation: RawExplanation): string {
   const { bucket, shard, key, policy, writes, replaced, more } = explanation;

@@ -218,7 +218,8 @@ class Import {
     inventory.checkComplete();
     // An input file that has no header is not checked before the import starts. For such input, a mistyped
     // `--from-bucket` can be detected only here.
-    if (chunks && this.#invalidCount === 0) this.#to.targets.check(inventory);
+    const wasChecked = chunks === undefined;
+    if (!wasChecked && this.#invalidCount === 0) this.#to.targets.check(inventory);
   }
 
   /**
@@ -226,8 +227,12 @@ class Import {
    * lines.
    */
   #route(line: ParsedRecord, progress: TransferProgress): Routed | undefined {
-    if (!isInvalidRecord(line) && !this.#to.targets.isSelected(line)) return undefined;
-    const routed = isInvalidRecord(line) ? line : this.#findTarget(line);
+    if (isInvalidRecord(line)) {
+      this.#report(progress, line.number, line.problem);
+      return undefined;
+    }
+    if (!this.#to.targets.isSelected(line)) return undefined;
+    const routed = this.#findTarget(line);
     if (!('problem' in routed)) return routed;
     this.#report(progress, line.number, routed.problem);
     return undefined;

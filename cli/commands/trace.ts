@@ -19,7 +19,8 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     const key = getArgument(context, 0);
     const { bucket, shard, writes } = (await client.call('explain', key, cliSession.eventOptions())).value;
-    const last = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1)).at(-1);
+    const oldestFirst = writes.toSorted((a, b) => (a.timestamp < b.timestamp ? -1 : 1));
+    const last = oldestFirst.at(-1);
     if (!last) throw new RumeurError('NOT_FOUND', `this peer has no write for key ${JSON.stringify(key)}`);
     const [trace, clusterStatus] = await Promise.all([
       client.call('trace', last.version, { bucket, shard }),

@@ -99,8 +99,11 @@ async function loadDefinitions(
   name: string | undefined,
   file: string | undefined,
 ): Promise<[NamedDefinition, ...NamedDefinition[]]> {
-  if (file === undefined && !(await cliSession.target()).isFromConfig) {
-    throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
+  if (file === undefined) {
+    const { isFromConfig } = await cliSession.target();
+    if (!isFromConfig) {
+      throw usageError('connector', 'with a URL instead of a config, pass the definitions with --file');
+    }
   }
   const all = file === undefined ? (await cliSession.config()).connectors : await loadConnectors(file);
   let definitions = Object.entries(all ?? {}) as NamedDefinition[];
@@ -159,12 +162,12 @@ export async function run(
       connectors.runConnector(db, connector, definition, {
         signal: stopping.signal,
         runnerName,
-        onLog: (level, message) =>
-          printDiagnostic(
-            cliSession.json
-              ? JSON.stringify({ time: Date.now(), level, connector, message })
-              : escapeControlCharacters(`${new Date().toISOString()} ${level} ${message}`),
-          ),
+        onLog(level, message) {
+          const line = cliSession.json
+            ? JSON.stringify({ time: Date.now(), level, connector, message })
+            : escapeControlCharacters(`${new Date().toISOString()} ${level} ${message}`);
+          printDiagnostic(line);
+        },
       }),
     );
     await Promise.all(runs).finally(() => stopping.abort());

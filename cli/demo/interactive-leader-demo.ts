@@ -3,10 +3,11 @@ import { createInterface } from 'node:readline';
 import type { DemoCluster } from './demo-cluster.js';
 import { formatLogLine } from './demo-process.js';
 
-/**
- * Matches the log lines worth showing: leader changes, errors, and non-JSON lines such as a start-up failure.
- */
-const RELEVANT_LOG = /"(elected|stepped-down|leader-discovered)"|"level":[56]0|^[^{]/;
+const LEADER_CHANGE = /"(elected|stepped-down|leader-discovered)"/;
+const ERROR_OR_FATAL = /"level":(50|60)/;
+/** For example a start-up failure. */
+const NOT_JSON = /^[^{]/;
+const RELEVANT_LOGS = [LEADER_CHANGE, ERROR_OR_FATAL, NOT_JSON];
 /** For example `stop 1` or `kill node2`. */
 const TYPED_COMMAND = /^(stop|kill|start) +(?:node)?(\d)$/;
 const COMMANDS =
@@ -44,7 +45,7 @@ export function runInteractiveLeaderDemo(cluster: DemoCluster, ports: readonly n
       },
       onOutput: () => log(`running on port ${port}, pid ${node.child?.pid}`),
       onLog(line) {
-        if (RELEVANT_LOG.test(line)) log(formatLogLine(line));
+        if (RELEVANT_LOGS.some((pattern) => pattern.test(line))) log(formatLogLine(line));
         if (hasShownInstructions || !line.includes('"elected"')) return;
         hasShownInstructions = true;
         console.log(formatInstructions(ports));

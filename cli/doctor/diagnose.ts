@@ -226,6 +226,7 @@ function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
   // No dial to these peers has failed: they are frozen, or only other peers dial them.
   for (const { id, name, url, lastError: reason = 'no response' } of silent) {
     if (reported.has(id)) continue;
+    // A peer whose id is unknown is listed under its URL.
     const peer = id === url ? undefined : id;
     yield reportLink({ name, url }, explainLinkFailure({ reason }, { url, peer, ownUrl: null }));
   }

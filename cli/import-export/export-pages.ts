@@ -128,7 +128,7 @@ export async function* readJsonPages(
     const rows = page.filter(isExported);
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {
-      const row = rows.find((one) => one[field] !== undefined);
+      const row = rows.find((candidate) => candidate[field] !== undefined);
       if (!row) continue;
       warn(`the JSON format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
       unreported.delete(field);

@@ -15,7 +15,7 @@ export const STDIO = '-';
 /** @throws RumeurError `ARGUMENT_INVALID` for an unknown format or file extension */
 export function detectFormat(file: string, named: string | undefined): FileFormat {
   if (named !== undefined) {
-    const format = FORMATS.find((one) => one === named);
+    const format = FORMATS.find((candidate) => candidate === named);
     if (format !== undefined) return format;
     throw new RumeurError('ARGUMENT_INVALID', `unknown format ${JSON.stringify(named)}`, {
       hint: 'use --format ndjson or --format json',

@@ -72,7 +72,8 @@ export class KeySorter {
       const { done, value } = run.next();
       if (done !== true) heads.push({ key: value, run });
     };
-    for (const run of [...this.#runs, this.#keys.sort(compareUtf8).values()]) advance(run);
+    const inMemoryRun = this.#keys.sort(compareUtf8).values();
+    for (const run of [...this.#runs, inMemoryRun]) advance(run);
     for (let head = heads.pop(); head; head = heads.pop()) {
       yield head.key;
       advance(head.run);

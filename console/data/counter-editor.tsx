@@ -13,9 +13,9 @@ export function CounterEditor({ client, bucket, name, keyState, isBusy, write }:
     client,
     isBusy,
   ]);
-  const subtotals = keyState.values.map((write) => {
-    const amount = Number(write.value);
-    return `${formatNumber(amount)} at ${formatWriter(write)}`;
+  const subtotals = keyState.values.map((subtotal) => {
+    const amount = Number(subtotal.value);
+    return `${formatNumber(amount)} at ${formatWriter(subtotal)}`;
   });
   return (
     <>

@@ -115,7 +115,8 @@ function describeSaveCondition({ values, policy }: KeyState): string {
 function getSaveLabel(draft: EditorDraft): string {
   const { values } = draft.keyState;
   if (values.length > 1) return 'Save and resolve';
-  const lost = (values[0]?.tags ?? 0) - parseTags(draft).length;
+  const storedTagCount = values[0]?.tags ?? 0;
+  const lost = storedTagCount - parseTags(draft).length;
   return lost > 0 ? `Save and drop ${pluralize(lost, 'tag')}` : 'Save';
 }
 

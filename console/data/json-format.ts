@@ -2,8 +2,11 @@ import { compactJson, splitJson } from '../../src/contract/json-text.js';
 
 /* These helpers work on JSON text, because parsing would round numbers. The input must be valid JSON. */
 
-/** Matches a string, an empty array or object, or one punctuation character. */
-const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\[\]|\{\}|[[\]{},:]/g;
+/** A quoted string, in which a backslash escapes the next character. */
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/;
+const EMPTY_ARRAY_OR_OBJECT = /\[\]|\{\}/;
+const PUNCTUATION = /[[\]{},:]/;
+const TOKEN = new RegExp(`${STRING.source}|${EMPTY_ARRAY_OR_OBJECT.source}|${PUNCTUATION.source}`, 'g');
 const MAX_UNINDENTED_LENGTH = 48;
 /** The maximum indentation depth. Deeper levels are not indented any further. */
 const MAX_DEPTH = 8;

@@ -38,10 +38,12 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
   const { value: rows, after: further } = await fetchNonEmptyPage(end ?? start, (after) =>
     client.request('entries', { ...options, after }),
   );
-  const back = rows[0]?.key ?? '';
-  return end
-    ? { address, rows: rows.reverse(), before: further, after: back }
-    : { address, rows, before: start && back, after: further };
+  const firstFetchedKey = rows[0]?.key ?? '';
+  // A page that ends at a cursor was fetched in reverse order.
+  if (end) return { address, rows: rows.reverse(), before: further, after: firstFetchedKey };
+  // The first page has no start cursor, and no page before it.
+  const before = start ? firstFetchedKey : start;
+  return { address, rows, before, after: further };
 }
 
 /** Shows one page of a bucket's keys. Only the current page is kept in memory. */

@@ -25,13 +25,19 @@ export function PeerActions({
   const faults = listProcessFaults(demoPeer);
   // Two peers can compare their data only if they are directly connected. If the browser can reach the
   // selected peer, ask that peer to run the comparison against all of its neighbours.
-  const directClient = id === clusterStatus.self ? client : demoPeer && ConsoleClient.at(demoPeer.url);
+  let directClient: ConsoleClient | undefined;
+  if (id === clusterStatus.self) directClient = client;
+  else if (demoPeer) directClient = ConsoleClient.at(demoPeer.url);
+  const isResponding = status !== null;
   const isNeighbour = status?.links.some((link) => link.peer === clusterStatus.self);
-  const canCompare = directClient ? status !== null : isNeighbour;
+  const canCompare = directClient ? isResponding : isNeighbour;
   const compare = (): Promise<void> => {
     const reply = directClient ? directClient.call('verify', {}) : client.call('verify', { peer: id });
     return reply.then(setCompared);
   };
+  // A peer whose id is unknown is listed under its URL.
+  const hasPeerId = id !== peer.url;
+  const evict = (): Promise<unknown> => client.call('removePeer', id, { evict: hasPeerId });
   return (
     <>
       <div class="actions">
@@ -63,10 +69,7 @@ export function PeerActions({
           <EvictionEffects name={name} />
           <div class="actions">
             <button class="btn">Keep waiting</button>
-            <button
-              class="btn main"
-              onClick={() => action.run(() => client.call('removePeer', id, { evict: id !== peer.url }))}
-            >
+            <button class="btn main" onClick={() => action.run(evict)}>
               Evict
             </button>
           </div>

@@ -105,6 +105,9 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     <WriteLink key={formatWriteId(write)} peer={name} write={write} />
   ));
   const fingerprint = useFingerprint(props.client, id);
+  let missingText: string | undefined;
+  if (missing.length > 0) missingText = formatList(missing, Infinity);
+  else if (status) missingText = 'nothing';
   const details = {
     Address: url?.startsWith('http') && (
       <a class="link code" href={fingerprint ? url.replace('http:', location.protocol) : url}>
@@ -117,7 +120,7 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
     Buckets: clusterStatus.placement && formatList(Object.keys(status?.buckets ?? {}), Infinity),
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,
     Failure: status?.failure?.message ?? peer.lastError,
-    Missing: missing.length > 0 ? formatList(missing, Infinity) : status && 'nothing',
+    Missing: missingText,
     'This write': describeSelectedWrite(peer, props),
     'Latest writes': writes?.length ? writes : undefined,
   };

@@ -79,7 +79,8 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
       url,
     } = Object.fromEntries(new FormData(form)) as Partial<Record<string, string>>;
     const text = isJson(value) ? value : JSON.stringify(value);
-    const options = { bucket, raw: true, ...(!demo && { ifVersion: null }) };
+    const onlyIfAbsent = demo ? {} : { ifVersion: null };
+    const options = { bucket, raw: true, ...onlyIfAbsent };
     const writer = url ? ConsoleClient.at(url) : client;
     const { version } = await writer.call('set', key, text, options);
     const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';

@@ -68,8 +68,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
       }
       // The version is the last two parts: a writer id and a sequence number.
       const parts = id.split('.');
+      const version = parts.slice(-2).join('.');
       const [bucket, shard] = parts.slice(0, -2);
-      return client.call('trace', parts.slice(-2).join('.'), {
+      return client.call('trace', version, {
         bucket,
         ...(shard && { shard: Number(shard) }),
       });

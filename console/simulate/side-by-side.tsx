@@ -89,10 +89,12 @@ function Tally({
   usePlayheadPosition(head, () => countArrived(side.arrivals) + countArrived(side.duplicates));
   const reached = countArrived(side.arrivals);
   const duplicates = countArrived(side.duplicates);
+  // The writer counts as reached, but receives no first copy.
+  const firstCopies = reached - 1;
   return (
     <p class="tally">
       <b>
-        {formatCopies(reached - 1 + duplicates)}, {duplicates} redundant
+        {formatCopies(firstCopies + duplicates)}, {duplicates} redundant
       </b>{' '}
       <span class="soft">
         minimum {of - 1} · reached {reached} of {of}

@@ -51,8 +51,11 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
   const children = new Map<string | null, string[]>();
   const inTree = arrivals.filter(({ hops }) => hops !== null);
   for (const { peer, from } of inTree) getOrCreate(children, from, () => []).push(peer);
-  const leaves = (id: string): number =>
-    children.get(id)?.reduce((sum, child) => sum + leaves(child), 0) ?? 1;
+  const countLeaves = (id: string): number => {
+    const branches = children.get(id);
+    if (!branches) return 1;
+    return branches.reduce((sum, child) => sum + countLeaves(child), 0);
+  };
   const deepest = Math.max(...inTree.map(({ hops }) => hops ?? 0));
   const ringCount = inTree.length < ids.length ? deepest + 1 : deepest;
   const radius = (hops: number): number => (hops / Math.max(1, ringCount)) ** RING_EXPONENT;
@@ -61,7 +64,7 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
     at.set(id, polar(from + width / 2, radius(hops)));
     let next = from;
     for (const child of children.get(id) ?? []) {
-      const share = (width * leaves(child)) / leaves(id);
+      const share = (width * countLeaves(child)) / countLeaves(id);
       put(child, hops + 1, next, share);
       next += share;
     }

@@ -229,8 +229,11 @@ function WriteMarkers(
   const stopped = position < 1 ? [] : peers.filter(({ state }) => state === 'down');
   const down = new Set<string | null>(stopped.map(({ id }) => id));
   const cuts = position < 1 ? [] : links.filter(({ state }) => state === 'cut');
-  const isBroken = ({ from, peer }: HopSegment): boolean =>
-    down.has(from) || cuts.some(({ ends }) => ends.every((end) => end === from || end === peer));
+  const isBroken = ({ from, peer }: HopSegment): boolean => {
+    if (down.has(from)) return true;
+    const isEndOfHop = (id: string): boolean => id === from || id === peer;
+    return cuts.some(({ ends }) => ends.every(isEndOfHop));
+  };
   const begun = segments
     .filter(({ start, peer }) => start <= position && !down.has(peer))
     .map((segment) => {

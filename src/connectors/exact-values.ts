@@ -12,7 +12,7 @@ import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/
 
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
 const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
-/** A JavaScript number preserves any 15 digits with an exponent of up to two digits. */
+/** Matches 16 digits, or an exponent of three. A JavaScript number preserves anything shorter. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
 
 const STORED_TEXT: BucketSchema = {

@@ -41,7 +41,8 @@ export class HeldRecords {
     for (const record of records) {
       const error = errors.get(toKeyText(record));
       if (!error) {
-        this.isTargetWorking = this.size > 0;
+        const followsHeldRecord = this.size > 0;
+        this.isTargetWorking = followsHeldRecord;
       } else if (isAmbiguous(error)) {
         this.#held.set(toKeyText(record), { record, error });
         this.failedAt = performance.now();

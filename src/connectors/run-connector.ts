@@ -191,6 +191,7 @@ class Runner {
       } catch (thrown) {
         if (attempt.signal.aborted) continue;
         const error = toRumeurError(thrown);
+        // The backoff starts over if the attempt had recovered from the last failure.
         failures = this.#monitor.failure ? failures + 1 : 1;
         const backoffMs = addJitter(getBackoffMs(BACKOFF, failures));
         this.#monitor.recordFailure(error);

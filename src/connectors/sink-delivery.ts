@@ -92,6 +92,7 @@ export class SinkDelivery {
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
+        // The positions of the feeds are ahead of the checkpoint by the queued pages.
         const isCopying =
           this.#isCopying(feeds.readable, this.#checkpoint) || this.#isCopying(feeds.readable, feeds);
         const isSweepDue = this.#listDueSweeps(feeds.readable).size > 0;

@@ -201,7 +201,8 @@ export class SourceFeeds {
       const needsCopy = await this.#needsCopy(bucket, error);
       if (!needsCopy) break;
       position = createCopy('recopy');
-      if (error.code !== 'BUCKET_UNKNOWN') continue;
+      const bucketExists = error.code !== 'BUCKET_UNKNOWN';
+      if (bucketExists) continue;
       // This fails only if the feeds have stopped.
       await this.#copyDeletedBucket(bucket, position).catch(() => undefined);
       break;

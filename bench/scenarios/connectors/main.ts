@@ -55,7 +55,10 @@ async function fill(peer: Peer, bucket: string, count: number, onRow?: (row: Ups
       (_, i) => [buildKey('k', first + i), { ...buildValue(first + i) }] as const,
     );
     const results = await peer.setMany(batch, { bucket });
-    batch.forEach(([key, value], i) => onRow?.({ bucket, key, value, version: results[i]?.version ?? '' }));
+    batch.forEach(([key, value], i) => {
+      const version = results[i]?.version ?? '';
+      onRow?.({ bucket, key, value, version });
+    });
   }
 }
 

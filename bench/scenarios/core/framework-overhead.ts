@@ -54,7 +54,11 @@ function buildVerdict(
 ): BenchVerdict {
   const figures = Object.keys(clients).map((figure) => {
     const least = baselines?.[figure]?.minRatio ?? minRatio;
-    const ratios = rounds.map(({ memory, plain }) => (memory?.[figure] ?? 0) / (plain?.[figure] ?? 1));
+    const ratios = rounds.map(({ memory, plain }) => {
+      const peerRate = memory?.[figure] ?? 0;
+      const bareRate = plain?.[figure] ?? 1;
+      return peerRate / bareRate;
+    });
     const rate = median(rounds.map(({ memory }) => memory?.[figure] ?? 0));
     const share = formatSeries(ratios);
     return {

@@ -47,7 +47,10 @@ export async function timeWrites(
   const last = await cluster.waitForKeys(keys);
   const after = await readUsage();
   const perSet = (name: keyof ResourceUsage): number[] =>
-    after.map((usage, i) => (usage[name] - (before[i]?.[name] ?? NaN)) / written);
+    after.map((usage, i) => {
+      const initial = before[i]?.[name] ?? NaN;
+      return (usage[name] - initial) / written;
+    });
   const [writerMs = NaN, ...receiversMs] = perSet('cpuMs');
   for (const [i, span] of spans.entries()) {
     const load = { prefix: run.prefix, from: i * count, count: span.written };

@@ -63,8 +63,11 @@ async function drive(
   const times: number[] = [];
   let calls = 0;
   const client = async (connection: LeaderConnection): Promise<void> => {
-    for (let at = performance.now(); shouldContinue(calls, at - begin); at = performance.now()) {
-      const [key, json] = ROWS[calls++ % KEYS] as (typeof ROWS)[number];
+    for (;;) {
+      const at = performance.now();
+      if (!shouldContinue(calls, at - begin)) return;
+      const [key, json] = ROWS[calls % KEYS] as (typeof ROWS)[number];
+      calls++;
       if (kind === 'writes') {
         await connection.set(key, json);
       } else {

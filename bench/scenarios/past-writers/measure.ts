@@ -89,7 +89,12 @@ async function measureNewcomer(proxy: Proxy): Promise<HistoryMetrics> {
   const [cpu, bytes] = await measure(proxy, async () => {
     const peers = [`127.0.0.1:${proxy.port}`];
     const peer = await Peer.open({ ...COMMON, server: createServer(), storage: 'memory', peers });
-    await waitUntil(async () => (await peer.get('job0')) !== undefined && (await peer.status()).inSync);
+    await waitUntil(async () => {
+      const firstValue = await peer.get('job0');
+      if (firstValue === undefined) return false;
+      const { inSync } = await peer.status();
+      return inSync;
+    });
     await peer.close();
   });
   return {

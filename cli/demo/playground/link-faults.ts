@@ -136,7 +136,12 @@ export class DelayLine {
   }
 
   #runUntil(now: number): void {
-    while (this.#waiting[0] && this.#waiting[0].dueAt <= now) this.#waiting.shift()?.action();
+    for (;;) {
+      const oldest = this.#waiting[0];
+      if (!oldest || oldest.dueAt > now) break;
+      this.#waiting.shift();
+      oldest.action();
+    }
     clearTimeout(this.#timer);
     const [next] = this.#waiting;
     if (next) this.#timer = setTimeout(() => this.#runUntil(performance.now()), next.dueAt - now);

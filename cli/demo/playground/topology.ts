@@ -57,9 +57,8 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
   const voterCount = addresses.length < VOTERS ? 1 : VOTERS;
   const voters = addresses.slice(0, voterCount).map(({ url }) => url);
   const plans = addresses.map(({ name, port, url }): PeerPlan => {
-    const peers = addresses
-      .filter((remote) => pairs.some((pair) => isSameLink(pair, [name, remote.name])))
-      .map((remote) => remote.url);
+    const isLinkedTo = (remote: string): boolean => pairs.some((pair) => isSameLink(pair, [name, remote]));
+    const peers = addresses.filter((remote) => isLinkedTo(remote.name)).map((remote) => remote.url);
     const reachesVoters = voters.every((voter) => voter === url || peers.includes(voter));
     const config: ConfigInput = {
       name,

@@ -26,8 +26,12 @@ const TIME_TYPE = /^(date|interval|time(stamp)? with(out)? time zone)$/;
 const BELOW_MICROSECONDS = '[.][0-9]{6}0*[1-9]';
 /** A sign after the time, followed by an offset that is not zero. */
 const OFFSET_FROM_UTC = ':[0-9. a-z]+[+-] *[0:]*[1-9]';
-/** A word after the time names a zone, unless it means UTC, a half of the day or an era. */
-const ZONE_NAME = ':[0-9. ]+([ap]m *)?(?!(z|zulu|(etc/)?(utc?|gmt)|[ap]m|ad|bc)(?![a-z]))[a-z]';
+const END_OF_TIME = ':[0-9. ]+([ap]m *)?';
+const UTC_NAMES = 'z|zulu|(etc/)?(utc?|gmt)';
+/** A whole word that means UTC, a half of the day or an era. */
+const HARMLESS_WORD = `(${UTC_NAMES}|[ap]m|ad|bc)(?![a-z])`;
+/** Any other word after the time names a zone. */
+const ZONE_NAME = `${END_OF_TIME}(?!${HARMLESS_WORD})[a-z]`;
 /** Three parts with dashes or slashes between them, such as `2026-01-31` or `31/jan/2026`. */
 const CALENDAR_DATE = '[0-9][-/][0-9a-z]+[-/][0-9]';
 

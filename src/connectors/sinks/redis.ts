@@ -28,7 +28,7 @@ const ALWAYS_ACCEPTED_BYTES = 2 ** 20;
 /** What `PEXPIRETIME` returns for a key without a TTL. */
 const NO_EXPIRY = -1;
 /** Splits `<bucket>:<key>` at the first colon. */
-const BUCKET_AND_KEY = /^(.*?):(.+)$/s;
+const BUCKET_AND_KEY = /^(?<bucket>.*?):(?<key>.+)$/s;
 /** The replies that need an operator: wrong credentials or permissions, a cluster, or an old server. */
 const REFUSAL =
   /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/;
@@ -153,7 +153,7 @@ export class RedisSink implements Sink {
       cursor = next.toString();
       yield names.flatMap((name) => {
         const unprefixed = name.toString().slice(this.#prefix.length);
-        const [, bucket, key = ''] = BUCKET_AND_KEY.exec(unprefixed) ?? [];
+        const { bucket, key = '' } = BUCKET_AND_KEY.exec(unprefixed)?.groups ?? {};
         return isBucketName(bucket) ? [{ bucket, key }] : [];
       });
     } while (cursor !== '0');

@@ -28,7 +28,7 @@ import { readPem } from './target-tls.js';
 const MAX_HOPS = 16;
 /** How long `open` waits for the barrier. A healthy target passes it sooner, which saves a sweep. */
 const BARRIER_WAIT_MS = 1_000;
-const HOP_TAG = /^via:(\d+):([^:]+):([^:]+):([^:]+)$/;
+const HOP_TAG = /^via:(?<position>\d+):(?<connector>[^:]+):(?<bucket>[^:]+):(?<holder>[^:]+)$/;
 /** The errors that can affect some keys or all of them. */
 const KEY_ERRORS: readonly ErrorCode[] = ['FORBIDDEN', 'CONNECTOR_LOOP'];
 /** The errors that blame a record. */
@@ -288,9 +288,9 @@ async function listHolders(db: Database, bucket: string): Promise<string[]> {
 function parsePath(tags: readonly string[] = []): Hop[] {
   const hops: (Hop & { readonly position: number })[] = [];
   for (const tag of tags) {
-    const match = HOP_TAG.exec(tag);
-    if (!match) continue;
-    const [, position, connector = '', bucket = '', holder = ''] = match;
+    const fields = HOP_TAG.exec(tag)?.groups;
+    if (!fields) continue;
+    const { position, connector = '', bucket = '', holder = '' } = fields;
     hops.push({ position: Number(position), connector, bucket, holder });
   }
   return hops.sort((a, b) => a.position - b.position);

@@ -58,6 +58,7 @@ describe('Inbox', () => {
 
   test('pauses only the link that reaches its limit, and resumes that link at half the limit', () => {
     const flow: [what: string, link: LinkId, waiting: number][] = [];
+    // How many messages of the first link's burst are in the inbox. Each pause and resume records it.
     let waiting = 0;
     const inbox = new Inbox({
       pause: (link) => void flow.push(['pause', link, waiting]),
@@ -69,11 +70,15 @@ describe('Inbox', () => {
       drain(inbox);
     }
     receive(SECOND);
-    for (waiting = 1; waiting <= 20; waiting++) receive(FIRST);
+    for (let i = 0; i < 20; i++) {
+      waiting++;
+      receive(FIRST);
+    }
     expect(flow).toEqual([['pause', FIRST, 16]]);
-    waiting = 20;
     for (let input = inbox.take(); input; input = inbox.take()) {
-      if (input.kind === 'received') waiting -= input.messages.filter(({ link }) => link === FIRST).length;
+      if (input.kind !== 'received') continue;
+      const takenFromFirst = input.messages.filter(({ link }) => link === FIRST);
+      waiting -= takenFromFirst.length;
     }
     expect(flow.slice(1)).toEqual([['resume', FIRST, 8]]);
     expect(waiting).toBe(0);
