@@ -10,8 +10,8 @@ export interface DnsPeers {
   readonly port: number | undefined;
 }
 
-/** Matches `dns:<host>:<port>` and `dns+srv:<service>`. */
-const DNS_ENTRY = /^dns(?::(?<host>[\w.-]{1,253}):(?<port>\d{1,5})|\+srv:(?<service>[\w.-]{1,253}))$/;
+const HOST_ENTRY = /^dns:(?<host>[\w.-]{1,253}):(?<port>\d{1,5})$/;
+const SERVICE_ENTRY = /^dns\+srv:(?<service>[\w.-]{1,253})$/;
 
 /** Whether an address has the scheme `dns:` or `dns+srv:`. `dns:3001` is a port of the host `dns`. */
 export const isDnsEntry = (address: string): boolean => /^dns(\+srv:|:(?!\d+$))/i.test(address.trim());
@@ -19,8 +19,9 @@ export const isDnsEntry = (address: string): boolean => /^dns(\+srv:|:(?!\d+$))/
 /** Returns `undefined` if the address is not a well-formed DNS entry. */
 export function parseDnsEntry(address: string | number): DnsPeers | undefined {
   const entry = String(address).trim().toLowerCase();
-  const { host, port, service } = DNS_ENTRY.exec(entry)?.groups ?? {};
+  const { service } = SERVICE_ENTRY.exec(entry)?.groups ?? {};
   if (service !== undefined) return { entry, host: service, port: undefined };
+  const { host, port } = HOST_ENTRY.exec(entry)?.groups ?? {};
   const isValid = host !== undefined && Number(port) >= 1 && Number(port) <= MAX_PORT;
   return isValid ? { entry, host, port: Number(port) } : undefined;
 }

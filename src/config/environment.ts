@@ -142,7 +142,8 @@ function findIntendedVariable(name: string, known: readonly string[]): string | 
   const suffixed = known.find((variable) =>
     [`${upper}_MS`, `${upper}_BYTES`, `${upper}_FILE`].includes(variable),
   );
-  return suffixed !== undefined && CLI_VARIABLES.includes(suffixed) ? undefined : suffixed;
+  if (suffixed === undefined || CLI_VARIABLES.includes(suffixed)) return undefined;
+  return suffixed;
 }
 
 interface Field {

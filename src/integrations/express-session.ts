@@ -151,7 +151,8 @@ export class RumeurStore extends Store {
     if (ttlMs === 0) return this.#end(id);
     const { active, data } = this.#getKeys(id);
     const write = { key: data, value: toRecord(session), ttlMs };
-    if (this.#storedIds.get(session) === id || this.#storedIds.get(session.cookie) === id) {
+    const wasStored = this.#storedIds.get(session) === id || this.#storedIds.get(session.cookie) === id;
+    if (wasStored) {
       await Promise.all([
         this.#records.renew(active, ttlMs),
         this.#records.update([{ ...write, ifVersion: '*' }]),

@@ -187,9 +187,12 @@ export interface Operation<R = Reply> extends OperationSpec {
   readonly ndjsonVariant?: Operation | undefined;
 }
 
+/** The type that an argument has after parsing. */
+type Parsed<A> = A extends Argument<infer T> ? T : never;
+
 type Handler<A extends readonly Argument[], O extends OptionSet, R, S extends ServiceName> = (
   caller: Caller<NoInfer<S>>,
-  args: { readonly [I in keyof A]: A[I] extends Argument<infer T> ? T : never },
+  args: { readonly [I in keyof A]: Parsed<A[I]> },
   options: InferOptions<O>,
 ) => MaybePromise<R>;
 
@@ -206,28 +209,53 @@ type ArgumentsFor<Args> = {
   readonly [I in keyof Args]: Args[I] extends readonly unknown[] ? Argument : Argument<Args[I] | undefined>;
 };
 
+/** The fields that all variants of a union have. A schema may describe a union as one object. */
+type CommonFields<Union> = Omit<Union, never>;
+
+/** An object with the same field names, whose values may have any type. */
+type Untyped<Fields> = { [K in keyof Fields]: unknown };
+
+/** Only the field names of an object are checked. The brackets test a union as a whole. */
+type ShapeOf<Value> = [Value] extends [object] ? Untyped<CommonFields<Value>> : unknown;
+
+type ReplyValue<N extends OperationName> = HandlerReply<N>['value'];
+
 /** The schema of a reply must have the fields that the map requires. */
-type OutputFor<Value> = ZodType<{ value: [Value] extends [object] ? FieldsOf<Merged<Value>> : unknown }>;
-type FieldsOf<Value> = { [K in keyof Value]: unknown };
-/** The fields that all members of a union have. A schema may describe a union as one object. */
-type Merged<Union> = Omit<Union, never>;
+type OutputFor<N extends OperationName> = ZodType<{ value: ShapeOf<ReplyValue<N>> }>;
 
 /** A definition without options has the default of `O`, whose keys are all strings. */
 type DeclaredOptions<O extends OptionSet> = string extends keyof O
   ? object
   : Required<OptionalFields<InferOptions<O>>>;
 
-/** Ties the name, the arguments, the options and the output schema of a definition to `OperationMap`. */
-type MatchesMap<N extends OperationName, A extends readonly Argument[], O extends OptionSet> = {
+/** No definition declares `session`, because the dispatcher accepts it for every operation. */
+type ExpectedOptions<N extends OperationName> = Required<Omit<OptionsOf<N>, 'session'>>;
+
+type MatchesOptions<N extends OperationName, O extends OptionSet> = RequireEqual<
+  DeclaredOptions<O>,
+  ExpectedOptions<N>,
+  'the options differ from OperationMap'
+>;
+
+type MatchesArgumentCount<N extends OperationName, A extends readonly Argument[]> = RequireEqual<
+  A['length'],
+  ArgsOf<N>['length'],
+  'the arguments differ from OperationMap'
+>;
+
+/** The name alone selects the entry of the map. `NoInfer` makes the compiler only check the other fields. */
+interface MatchesTypes<N extends OperationName> {
   readonly name: N;
   readonly args?: NoInfer<ArgumentsFor<ArgsOf<N>>>;
-  readonly output: (shared: Schemas) => NoInfer<OutputFor<HandlerReply<N>['value']>>;
-} & RequireEqual<A['length'], ArgsOf<N>['length'], 'the arguments differ from OperationMap'> &
-  RequireEqual<
-    DeclaredOptions<O>,
-    Required<Omit<OptionsOf<N>, 'session'>>,
-    'the options differ from OperationMap'
-  >;
+  readonly output: (shared: Schemas) => NoInfer<OutputFor<N>>;
+}
+
+/** Ties a definition to its entry in `OperationMap`. */
+type MatchesMap<
+  N extends OperationName,
+  A extends readonly Argument[],
+  O extends OptionSet,
+> = MatchesTypes<N> & MatchesArgumentCount<N, A> & MatchesOptions<N, O>;
 
 type Scan = Operation<Reply<readonly unknown[]>>;
 

@@ -113,7 +113,8 @@ export class DatabaseStore<T> implements CacheStore<T> {
   }
 
   revalidate(tags: readonly string[], durations?: TagDurations): Promise<void> {
-    const graceSeconds = durations === undefined ? 0 : (durations.expire ?? Infinity);
+    let graceSeconds = 0;
+    if (durations !== undefined) graceSeconds = durations.expire ?? Infinity;
     const keys = this.#runOutsideRender(() => this.#revalidations.add(tags, graceSeconds * 1000));
     return this.#run(undefined, (bucket) => this.#revalidations.send(bucket, keys));
   }

@@ -73,8 +73,9 @@ export class AdapterGroup {
   readonly #receivers = new Map<string, StreamReceiver>();
   readonly #formerReceivers = new ExpiringMap<string, StreamReceiver>(FORMER_SERVER_TTL_MS);
   readonly #requests = new Map<string, GroupRequest>();
-  /** The callbacks that wait for the first list of servers, or `undefined` once that wait has ended. */
-  #startWaiters: (() => void)[] | undefined = [];
+  /** Whether the wait for the first list of servers has ended. */
+  #isStarted = false;
+  readonly #startWaiters: (() => void)[] = [];
   /** The last failure to use the topic, until a message of this server has come back through it. */
   #outage: RumeurError | undefined;
   readonly #streams = new Set<AsyncStream<unknown>>();
@@ -103,8 +104,8 @@ export class AdapterGroup {
    * read the servers continues alone, as in a partition.
    */
   whenStarted(callback: () => void): void {
-    if (this.#startWaiters) this.#startWaiters.push(callback);
-    else callback();
+    if (this.#isStarted) callback();
+    else this.#startWaiters.push(callback);
   }
 
   /**
@@ -182,8 +183,8 @@ export class AdapterGroup {
   }
 
   #finishStart(): void {
-    const waiters = this.#startWaiters ?? [];
-    this.#startWaiters = undefined;
+    this.#isStarted = true;
+    const waiters = this.#startWaiters.splice(0);
     for (const callback of waiters) callback();
   }
 

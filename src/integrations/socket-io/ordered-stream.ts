@@ -124,8 +124,10 @@ export class StreamReceiver {
   #end = 0;
   #requestedEnd = 0;
   #stalledTicks = 0;
-  /** The start of an incomplete line, or `undefined` if the receiver has missed that start. */
-  #partial: string | undefined;
+  /** The text of the current line that earlier frames have carried. */
+  #partialLine = '';
+  /** Whether the current line is discarded, because its start was missed or it is too long. */
+  #isSkippingLine = true;
 
   /** @param start the number of the first frame to deliver */
   constructor(start: number, listener: ReceiverListener) {
@@ -180,25 +182,31 @@ export class StreamReceiver {
         this.#deliver(frame);
       } else {
         this.#next = Math.min(oldest, ...this.#held.keys());
-        this.#partial = undefined;
+        this.#skipLine();
         this.#listener.onLoss();
       }
     }
   }
 
   #deliver({ text = '', isContinued }: StreamFrame): void {
-    let start = isContinued === true ? this.#partial : '';
-    const lines = text.split('\n');
-    const rest = lines.pop() ?? '';
-    for (const line of lines) {
-      if (start !== undefined) this.#listener.onLine(start + line);
-      start = '';
+    if (isContinued !== true) this.#beginLine();
+    const lineEndings = text.split('\n');
+    const unfinished = lineEndings.pop() ?? '';
+    for (const ending of lineEndings) {
+      if (!this.#isSkippingLine) this.#listener.onLine(this.#partialLine + ending);
+      this.#beginLine();
     }
-    if (start === undefined || start.length > MAX_LINE_LENGTH) {
-      // Skip the rest of a line whose start is lost, or that is too long.
-      this.#partial = undefined;
-      return;
-    }
-    this.#partial = start + rest;
+    if (this.#partialLine.length > MAX_LINE_LENGTH) this.#skipLine();
+    if (!this.#isSkippingLine) this.#partialLine += unfinished;
+  }
+
+  #beginLine(): void {
+    this.#partialLine = '';
+    this.#isSkippingLine = false;
+  }
+
+  #skipLine(): void {
+    this.#partialLine = '';
+    this.#isSkippingLine = true;
   }
 }

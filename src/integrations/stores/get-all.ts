@@ -9,6 +9,7 @@ export async function getAll<T>(bucket: Bucket<T>, keys: readonly string[]): Pro
   } catch (error) {
     if (!hasCode(error, 'BATCH_TOO_LARGE') || keys.length === 1) throw error;
   }
+  // There are too many keys for one call, or their values are too large.
   const middle = Math.ceil(keys.length / 2);
   const first = await getAll(bucket, keys.slice(0, middle));
   const second = await getAll(bucket, keys.slice(middle));

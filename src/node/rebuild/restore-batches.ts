@@ -37,7 +37,7 @@ export function consumeChunk(chunk: BackupChunk): StoreBatch {
   for (const cell of listRestoredCells(chunk)) {
     for (const { meta } of cell) {
       if (!meta?.after) continue;
-      for (const cause of meta.after) vector.add(...cause);
+      for (const [writerId, firstSeq, lastSeq] of meta.after) vector.add(writerId, firstSeq, lastSeq);
     }
     puts.push({ bucket: name, key: getCellKey(cell), before: EMPTY_CELL, after: cell });
   }

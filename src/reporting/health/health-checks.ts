@@ -124,7 +124,8 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
     'They will catch up when they are back.',
   );
   const zones = [...new Set(all.flatMap(({ zone }) => zone ?? []))];
-  const lost = zones.filter((zone) => !peers.some((peer) => peer.zone === zone && peer.status));
+  const respondingZones = new Set(listRespondingPeers(clusterStatus).map(({ zone }) => zone));
+  const lost = zones.filter((zone) => !respondingZones.has(zone));
   const zoneNote =
     lost.length > 0 ? `No peer responds in ${pickForm(lost, 'zone', 'zones')} ${formatList(lost)}. ` : '';
   return {
@@ -278,7 +279,9 @@ const checkBackups: Check = ({ up }) => {
 
 const checkConnectors: Check = ({ clusterStatus }) => {
   const problem = listConnectorProblems(clusterStatus).find(({ code }) => code !== 'CONNECTOR_PAUSED');
-  return problem && { ...problem, state: problem.code === 'CONNECTOR_LAGGING' ? 'behind' : 'fault' };
+  if (!problem) return undefined;
+  const state = problem.code === 'CONNECTOR_LAGGING' ? 'behind' : 'fault';
+  return { ...problem, state };
 };
 
 const checkRefusedBuckets: Check = ({ up }) => {
@@ -394,9 +397,10 @@ const checkConflicts: Check = ({ clusterStatus }) => {
   const names = all.map(([name]) => name);
   const [bucket] = names;
   if (bucket === undefined) return undefined;
+  const subject = keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`;
   return {
     state: 'conflict',
-    sentence: `${keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`} more than one value`,
+    sentence: `${subject} more than one value`,
     detail: `There were concurrent writes in ${formatList(names)}. All values are kept until you resolve the conflict.`,
     remedy: { do: 'resolve', bucket },
   };

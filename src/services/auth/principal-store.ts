@@ -85,7 +85,8 @@ export class PrincipalStore {
       quota: new CallerQuota(config.limits.token, 'token'),
       getEndReason: () => {
         if (!trustStore.state.tokens.has(subject)) return 'this token was revoked';
-        return expiresAt !== null && hooks.clock() >= expiresAt ? 'this token has expired' : undefined;
+        const hasExpired = expiresAt !== null && hooks.clock() >= expiresAt;
+        return hasExpired ? 'this token has expired' : undefined;
       },
     };
   }

@@ -94,7 +94,9 @@ async function fetchWrites(
   const isConnected = (peer: { id: string }): boolean =>
     engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
   let round = await diagnostics.monitor.queryPeers();
-  for (let i = 1; i < MAX_ROUNDS && round.silent.some(isConnected); i++) {
+  for (let rounds = 1; rounds < MAX_ROUNDS; rounds++) {
+    const hasSlowNeighbour = round.silent.some(isConnected);
+    if (!hasSlowNeighbour) break;
     round = await diagnostics.monitor.queryPeers();
   }
   // A peer with a failed store still answers status queries, but sends no writes.
@@ -172,6 +174,7 @@ function isReplicated(engine: Engine, { status }: PeerResponse, name: BucketName
 function countMissingWrites(engine: Engine, peer: PeerResponse, name: BucketName): number {
   if (!isReplicated(engine, peer, name)) {
     const lacksDefinition = isUnknownToCatalog(engine, name) && !isPlain(engine, name);
+    // The definition of the bucket counts as one missing write.
     return lacksDefinition ? 1 : 0;
   }
   const { policy, vector } = engine.bucket(name);

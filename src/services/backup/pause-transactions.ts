@@ -31,10 +31,10 @@ export async function whilePaused<T>(
   // Find all leaders first, so that no bucket stays paused while another one holds an election.
   await resume();
   try {
-    const before = await pauseFor(pauseMs);
+    const indexesBefore = await pauseFor(pauseMs);
     const result = await work();
-    const after = await resume();
-    const changed = buckets.find((_, i) => before[i] !== after[i]);
+    const indexesAfter = await resume();
+    const changed = buckets.find((_, i) => indexesBefore[i] !== indexesAfter[i]);
     if (changed !== undefined) {
       throw createCutError(changed, `its leader changed, or the snapshots took more than ${pauseMs} ms`);
     }

@@ -109,6 +109,7 @@ export class Explainer {
 
   #explainReplaced(bucket: BucketState, replacedEntry: ReplacedEntry): ReplacedWrite {
     const { preview, bytes, replacedAt, arrival } = replacedEntry;
+    // A truncated preview cannot be decoded.
     const isWhole = preview && Buffer.byteLength(preview) === bytes;
     const shown = isWhole ? decodeWriteValue(bucket.policy, { value: preview }) : preview;
     return {

@@ -61,10 +61,12 @@ export class LagTable {
       const { id, name, url, status, clockOffsetMs } = last;
       const earlier = previous.get(id)?.watermarks ?? [];
       const watermarks = [...earlier, watermark].filter((candidate) => !covers(last, candidate));
+      // Keep the oldest watermark, which dates the lag, and the newest ones.
+      const excess = Math.max(0, watermarks.length - MAX_WATERMARKS);
       this.#rows.set(id, {
         last,
         unresponsiveSince: undefined,
-        watermarks: watermarks.toSpliced(1, watermarks.length - MAX_WATERMARKS),
+        watermarks: watermarks.toSpliced(1, excess),
       });
       const lag = countLag(last, watermark);
       const behindSince = watermarks[0]?.at ?? now;

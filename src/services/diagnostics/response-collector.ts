@@ -25,6 +25,7 @@ export const toResponse = (
 ): PeerResponse => ({
   ...rest,
   vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
+  // Only the part of the difference that the round trip cannot explain counts as an offset.
   clockOffsetMs: clock - Math.min(Math.max(clock, requestedAt), now),
 });
 

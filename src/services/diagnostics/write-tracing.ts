@@ -10,6 +10,9 @@ import type {
   WriteArrival,
 } from '../../contract/schemas/diagnostics.js';
 
+/** The index of a write that the status request did not list. */
+const NOT_REQUESTED = -1;
+
 /** Reconstructs how one write spread through the cluster, from the arrival times that the peers report. */
 export class TraceBuilder {
   readonly name: WriteId;
@@ -31,9 +34,9 @@ export class TraceBuilder {
     this.traced = { bucket: bucket as BucketName, ...dotFromText(version) };
   }
 
-  /** @param index the position of this write in the status request, or -1 if it was not requested */
+  /** @param index the position of this write in the status request, or `NOT_REQUESTED` */
   update(responses: readonly PeerResponse[], index: number): void {
-    this.isComplete = index >= 0;
+    this.isComplete = index !== NOT_REQUESTED;
     for (const peer of responses) {
       const vector = peer.vectors.get(this.name.bucket);
       // A peer that does not hold the bucket never receives the write.
@@ -185,7 +188,8 @@ export class TraceSampler {
     }
     this.#untimed.delete(builder);
     const { replicas, ms } = builder.propagation;
-    return replicas > 1 ? (ms ?? timing.lackedMs) : undefined;
+    if (replicas <= 1) return undefined;
+    return ms ?? timing.lackedMs;
   }
 
   #findNewWrites(responses: readonly PeerResponse[], now: number): TraceBuilder[] {
@@ -208,7 +212,7 @@ export class TraceSampler {
         const builder = new TraceBuilder(write);
         if (now - at <= RECENT_MS) this.#untimed.set(builder, { at });
         builder.addArrival(peer, write);
-        builder.update(responses, -1);
+        builder.update(responses, NOT_REQUESTED);
         return builder;
       });
   }

@@ -225,10 +225,11 @@ export class EphemeralService implements EngineListener {
     const ops: LocalOp[] = [];
     const areGone = claims.map(({ key, owner, version, release }) => {
       const [entry] = view.get(name, key);
-      if (entry && isValueOf(entry, owner)) {
-        if (release) ops.push({ key, invalidates: getVersion(entry), owner });
-        else if (getExpiry(entry) > this.#engine.now()) return false;
-      }
+      const isOwned = entry !== undefined && isValueOf(entry, owner);
+      if (isOwned && release) ops.push({ key, invalidates: getVersion(entry), owner });
+      const keepsValue = isOwned && !release && getExpiry(entry) > this.#engine.now();
+      if (keepsValue) return false;
+      // An absent value is gone only if its write has arrived.
       return version === undefined || vector.covers(dotFromText(version));
     });
     return ops.length === 0 ? Promise.resolve(areGone) : this.#engine.write(name, ops, () => areGone);

@@ -117,8 +117,11 @@ export async function updateBucket(
     throw createImmutableError('number of shards', userName);
   }
   let on = options.on?.slice();
-  if (everywhere) on ??= [];
-  if (everywhere && on?.length !== 0) throw invalidArgument('pass either "on" or "everywhere", not both');
+  if (everywhere) {
+    const hasSelectors = on !== undefined && on.length > 0;
+    if (hasSelectors) throw invalidArgument('pass either "on" or "everywhere", not both');
+    on = [];
+  }
   if (definition?.shards === undefined && replicas !== undefined) throw createReplicasError();
   const changesSomething = on !== undefined || replicas !== undefined || recover;
   if (!changesSomething) {

@@ -174,7 +174,8 @@ export class ReadCauses {
     const isRecentMiss = performance.now() - first.at <= LOST_AFTER_MS;
     if (inspector.members().length === 0 && isRecentMiss) return causes;
     const isReportedByAll = (dot: Dot): boolean => others.every((other) => other.covers(dot));
-    return [write, original, first.write].some(isReportedByAll) ? causes.minus(lost) : causes;
+    const isLossConfirmed = [write, original, first.write].some(isReportedByAll);
+    return isLossConfirmed ? causes.minus(lost) : causes;
   }
 
   #recordMiss({ name }: BucketState, { writerId, seq }: Dot, missing: VersionVector): FirstMiss {

@@ -309,7 +309,9 @@ export class SessionService implements EngineListener {
       const error = findCopyError(this.#engine, name);
       const bucket = this.#engine.bucket(name);
       if (error) throw error;
-      if (!missing || bucket.vector.covers(missing)) missing = findMissingWrite(session, name, bucket.vector);
+      // Search the session again only after the write that was missing last time has arrived.
+      if (missing && !bucket.vector.covers(missing)) return false;
+      missing = findMissingWrite(session, name, bucket.vector);
       if (missing) return false;
       // A write does not record the causes that every member has, and this peer may not have them yet.
       if (needsCauses && this.#scope.isFetching) return false;

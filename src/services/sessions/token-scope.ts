@@ -90,7 +90,8 @@ export class TokenScope {
     const isMember = members.includes(peerId);
     this.#hasSynced ||= this.#status.readiness().sync === undefined;
     // A write becomes stable only once every member has it. Nothing waits for another peer in that way.
-    const progress = isMember && this.#hasSynced ? undefined : inspector.measureCatchUp();
+    const hasStableWrites = isMember && this.#hasSynced;
+    const progress = hasStableWrites ? undefined : inspector.measureCatchUp();
     const isFetching = progress?.source !== undefined;
     return {
       until: performance.now() + REFRESH_MS,

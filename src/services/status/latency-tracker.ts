@@ -35,9 +35,11 @@ export class LatencyTracker {
     if (count === 0) return write;
     const startedAt = performance.now();
     const record = (): void => this.#writes.add(performance.now() - startedAt, count);
-    write.then(record, (error: unknown) =>
-      isPeerFault(toRumeurError(error).code) ? this.#writes.fail(count) : record(),
-    );
+    write.then(record, (error: unknown) => {
+      const { code } = toRumeurError(error);
+      if (isPeerFault(code)) this.#writes.fail(count);
+      else record();
+    });
     return write;
   }
 
@@ -146,11 +148,7 @@ export class WindowedHistogram {
     if (succeeded + failed === 0) return undefined;
     const quantile = (share: number): number | null => {
       if (succeeded === 0) return null;
-      let left = share * succeeded;
-      const step = bins.findIndex((count) => {
-        left -= count;
-        return left <= 0;
-      });
+      const step = findBin(bins, share * succeeded);
       const upperBoundMs = MIN_MS * 10 ** (step / STEPS);
       return Number(upperBoundMs.toPrecision(2));
     };
@@ -162,4 +160,14 @@ export class WindowedHistogram {
     };
     return { times, failed };
   }
+}
+
+/** Returns the index of the first bin at which the cumulative count reaches `rank`. */
+function findBin(bins: readonly number[], rank: number): number {
+  let cumulative = 0;
+  for (const [index, count] of bins.entries()) {
+    cumulative += count;
+    if (cumulative >= rank) return index;
+  }
+  return bins.length - 1;
 }

@@ -89,7 +89,7 @@ export class PeerReporter {
     });
     return {
       zone: placement.getLabels(peerId)['zone'],
-      isServing: (store ?? sync ?? writeError) === undefined,
+      isServing: store === undefined && sync === undefined && writeError === undefined,
       known: 1 + rows.length,
       reachable: 1 + reachable.length,
       peers: peers.slice(0, MAX_REPORTED_PEERS),
@@ -102,7 +102,8 @@ export class PeerReporter {
     return placement.catalog.list().flatMap((definition) => {
       const stored = listStoredNames(definition);
       const serving = stored.map((shard) => placement.getCopyState(shard) === 'serving');
-      const shard = stored[serving.indexOf(true)] ?? stored[0];
+      const firstServed = stored.find((_, i) => serving[i]);
+      const shard = firstServed ?? stored[0];
       if (shard === undefined || !placement.isPlaced(shard)) return [];
       const digits = serving.map((isServing) => (isServing ? '1' : '0')).join('');
       return [[toDisplayName(placement, shard), digits] as const];

@@ -195,9 +195,12 @@ function formatLastPart({ expiry, reader }: FeedCursor): string {
   return text;
 }
 
-/** Matches the result of `formatLastPart`: `e<time>`, an optional `w` or `c<time>`, an optional `s<time>.<dot>`. */
-const LAST_PART =
-  /^e(?<upTo>\d{1,15})(?:(?<watch>w)|c(?<caughtUpAt>\d{1,15}))?(?:s(?<scanUpTo>\d{1,15})\.(?<next>.+))?$/;
+const TIME = String.raw`\d{1,15}`;
+const EXPIRY_FIELD = `e(?<upTo>${TIME})`;
+const READER_FIELD = `(?<watch>w)|c(?<caughtUpAt>${TIME})`;
+const SCAN_FIELD = String.raw`s(?<scanUpTo>${TIME})\.(?<next>.+)`;
+/** Matches the result of `formatLastPart`. The reader and the scan are optional. */
+const LAST_PART = new RegExp(`^${EXPIRY_FIELD}(?:${READER_FIELD})?(?:${SCAN_FIELD})?$`);
 
 function parseLastPart(text: string): Pick<FeedCursor, 'expiry' | 'reader'> {
   const { upTo, watch, caughtUpAt, scanUpTo, next } = LAST_PART.exec(text)?.groups ?? {};

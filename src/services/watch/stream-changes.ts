@@ -94,7 +94,8 @@ async function* streamPages(
     const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
     const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
     const isHeartbeat = isIdle && needsCursor;
-    const isUpToDate = !isPartial && (hasCaughtUp || isHeartbeat);
+    const isMarkerDue = hasCaughtUp || isHeartbeat;
+    const isUpToDate = isMarkerDue && !isPartial;
     if (!page) {
       await waitForChange(source, POLL_MS, signal);
     } else if (hasRows || isUpToDate || isHeartbeat) {

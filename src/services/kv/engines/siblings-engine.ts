@@ -98,9 +98,9 @@ export class SiblingLimiter {
   reserve(bucket: BucketState, ops: readonly LocalOp[]): () => void {
     const reserved: string[] = [];
     const release = (): void => reserved.forEach((id) => this.#count(id, -1));
+    if (!bucket.policy.keepsSiblings) return release;
     try {
       for (const op of ops) {
-        if (!bucket.policy.keepsSiblings) break;
         if (!('value' in op) || !op.context) continue;
         const id = `${bucket.name}/${op.key}`;
         const cell = this.#readCell(bucket, op.key);

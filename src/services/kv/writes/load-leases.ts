@@ -21,7 +21,15 @@ import type { Invalidations } from '../tags/invalidations.js';
  * The time, the timestamp, the number of forgotten removals and the bucket's id at the start of a load. The
  * revision of the invalidations follows only if the clock does not advance.
  */
-const GOSSIP_LEASE = /^(\d{1,14})\.([\da-f]{16})\.(\d{1,16})\.(\w+)(?:\.([\w-]+))?$/;
+const GOSSIP_LEASE = new RegExp(
+  [
+    String.raw`^(?<time>\d{1,14})`,
+    String.raw`\.(?<stampText>[\da-f]{16})`,
+    String.raw`\.(?<forgotten>\d{1,16})`,
+    String.raw`\.(?<bucketId>\w+)`,
+    String.raw`(?:\.(?<revision>[\w-]+))?$`,
+  ].join(''),
+);
 /** A placeholder expires this long before it is written, so that a peer with a slower clock hides it too. */
 const PLACEHOLDER_AGE_MS = 15_000;
 /** A timer of this length ends in a later millisecond. */
@@ -82,7 +90,7 @@ export class LoadLeases {
     const bucket = this.#engine.bucket(name);
     const ifAbsent = { ...op, ifVersion: null };
     if (bucket.policy.usesConsensus) return { ...ifAbsent, ifTag: lease };
-    const [, time, stampText = '', forgotten, bucketId, revision] = GOSSIP_LEASE.exec(lease) ?? [];
+    const { time, stampText = '', forgotten, bucketId, revision } = GOSSIP_LEASE.exec(lease)?.groups ?? {};
     const stamp = stampFromText(stampText);
     if (stamp === undefined) {
       throw new RumeurError('ARGUMENT_INVALID', 'the lease was not issued for this bucket', {
