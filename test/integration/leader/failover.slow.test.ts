@@ -36,11 +36,9 @@ beforeAll(async () => {
   }
   [node1, node2, node3] = cluster.peers as [TestPeer, TestPeer, TestPeer];
   await Promise.all(cluster.peers.map((node) => node.start()));
-  await Promise.all(
-    cluster.peers.map(({ url }) =>
-      eventually('the node is ready', async () => (await fetch(`${url}/readyz`)).ok),
-    ),
-  );
+  const waitUntilReady = ({ url }: TestPeer): Promise<boolean> =>
+    eventually('the node is ready', async () => (await fetch(`${url}/readyz`)).ok);
+  await Promise.all(cluster.peers.map(waitUntilReady));
   description = await ApiValidator.fetch(node1.url);
 });
 afterAll(() => cluster.stop());
@@ -56,27 +54,24 @@ async function send(
   return response;
 }
 
-const readStatus = async (node: TestPeer): Promise<Record<string, unknown>> =>
-  (await send(node, 'GET', '/status'))[1];
+const readStatus = async (node: TestPeer): Promise<Record<string, unknown>> => {
+  const [, body] = await send(node, 'GET', '/status');
+  return body;
+};
 
 const lock = (...words: string[]): Promise<CliResult> =>
   cli([node1.config, 'lock', ...words], { cwd: cluster.folder });
 
 /** Runs a script under a lock until it receives a signal. Returns the pid of the `lock` command. */
 async function holdLock(name: string, ttl: string): Promise<{ pid: number; ended: Promise<CliResult> }> {
-  const ended = lock(
-    name,
-    '--ttl',
-    ttl,
-    '--',
-    'sh',
-    '-c',
-    `trap 'exit 7' TERM; tail -f /dev/null & echo $PPID > ${name}; wait`,
+  // The script writes the pid of its parent to a file, then waits. On SIGTERM, it exits with code 7.
+  const script = `trap 'exit 7' TERM; tail -f /dev/null & echo $PPID > ${name}; wait`;
+  const ended = lock(name, '--ttl', ttl, '--', 'sh', '-c', script);
+  const pid = await eventually('the script has started', () =>
+    Number(readFileSync(join(cluster.folder, name), 'utf8')),
   );
   return {
-    pid: await eventually('the script has started', () =>
-      Number(readFileSync(join(cluster.folder, name), 'utf8')),
-    ),
+    pid,
     ended,
   };
 }
@@ -110,15 +105,18 @@ test('node1 is the leader and accepts writes; followers serve reads and name the
 });
 
 test('a write waits for the requested acks, and acks=1 does not wait for a majority', async () => {
-  expect((await send(node1, 'PUT', '/key/w?acks=3', 1))[1]['ackedBy']).toHaveLength(3);
-  expect((await send(node1, 'PUT', '/key/w?acks=majority', 2))[1]).not.toHaveProperty('ackedBy');
-  const signal = (name: string): void =>
+  const [, withThreeAcks] = await send(node1, 'PUT', '/key/w?acks=3', 1);
+  expect(withThreeAcks['ackedBy']).toHaveLength(3);
+  const [, withMajority] = await send(node1, 'PUT', '/key/w?acks=majority', 2);
+  expect(withMajority).not.toHaveProperty('ackedBy');
+  const signalFollowers = (name: string): void =>
     [node2, node3].forEach(({ pid }) => process.kill(pid as number, name));
-  signal('SIGSTOP');
+  signalFollowers('SIGSTOP');
   const both = Promise.all(
     ['acks=1', 'timeoutMs=500'].map((query) => http('PUT', `${node1.url}/key/w?${query}`, 3)),
   );
-  expect(await both.finally(() => signal('SIGCONT'))).toMatchObject([
+  const responses = await both.finally(() => signalFollowers('SIGCONT'));
+  expect(responses).toMatchObject([
     [200, {}],
     [504, { code: 'OUTCOME_UNKNOWN' }],
   ]);
@@ -126,16 +124,16 @@ test('a write waits for the requested acks, and acks=1 does not wait for a major
 });
 
 test('the CLI supports conditions and linearizable reads, and passes a fencing token to a program', async () => {
-  const { version } = JSON.parse((await node1.cli('set', 'seat', 'Ada', '--if-absent', '--json')).stdout) as {
+  const created = await node1.cli('set', 'seat', 'Ada', '--if-absent', '--json');
+  const { version } = JSON.parse(created.stdout) as {
     version: string;
   };
   expect(await node1.cli('set', 'seat', 'Bob', '--if-absent')).toMatchObject({ code: 4 });
   expect(await node1.cli('set', 'seat', 'Eve', '--if-version', version)).toMatchObject({ code: 0 });
   expect(await node1.cli('delete', 'seat', '--if-version', version)).toMatchObject({ code: 4 });
   expect((await node2.cli('get', 'seat', '--consistency', 'linearizable')).stdout).toBe('Eve\n');
-  expect(extractRecords((await node2.cli('export', '-', '--consistency', 'linearizable')).stdout)).toBe(
-    '{"key":"seat","value":"Eve"}\n',
-  );
+  const exported = await node2.cli('export', '-', '--consistency', 'linearizable');
+  expect(extractRecords(exported.stdout)).toBe('{"key":"seat","value":"Eve"}\n');
   expect((await node2.cli('status')).stdout).toContain('bucket default: node1 leads');
   expect(await lock('t', '--', 'sh', '-c', 'echo $RUMEUR_FENCING_TOKEN; exit 9')).toMatchObject({
     code: 9,
@@ -146,9 +144,8 @@ test('the CLI supports conditions and linearizable reads, and passes a fencing t
 test('a lock command that was paused beyond its TTL terminates its program', async () => {
   const { pid, ended } = await holdLock('stopped', '3s');
   process.kill(pid, 'SIGSTOP');
-  const [status] = await send(node2, 'POST', '/locks/stopped?timeoutMs=15000').finally(() =>
-    process.kill(pid, 'SIGCONT'),
-  );
+  const takeover = send(node2, 'POST', '/locks/stopped?timeoutMs=15000');
+  const [status] = await takeover.finally(() => process.kill(pid, 'SIGCONT'));
   expect(status).toBe(200);
   expect(await ended).toMatchObject({ code: 4, stderr: expect.stringContaining('LOCK_LOST') });
 });

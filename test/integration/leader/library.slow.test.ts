@@ -5,9 +5,9 @@ import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 let peers: Peer[];
-/** The peer `outsider` is not a voter. */
 let first: Peer;
 let follower: Peer;
+/** This peer is not a voter. */
 let outsider: Peer;
 
 beforeAll(async () => {
@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));
 
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = [];
   for await (const item of items) found.push(item);
   return found;
@@ -26,7 +26,7 @@ test("the bucket's internal keys are hidden from all reads", async () => {
   await follower.set('a', 1, { idempotencyKey: 'own' });
   using snapshot = await first.snapshot();
   for (const reader of [first, snapshot]) {
-    expect(await all(reader.keys({ reverse: true }))).toEqual(['a']);
+    expect(await toArray(reader.keys({ reverse: true }))).toEqual(['a']);
     expect(await reader.get('\0leader')).toBeUndefined();
   }
   for await (const { key, upToDate } of first.changes({ since: 'start' })) {
@@ -48,14 +48,15 @@ test('exactly one concurrent conditional write wins, and every peer reads its va
     'PRECONDITION_FAILED',
     'done',
   ]);
-  for (const peer of peers) expect(await peer.get('seat')).toBe(peers[codes.indexOf('done')]?.name);
+  const winner = peers[codes.indexOf('done')];
+  for (const peer of peers) expect(await peer.get('seat')).toBe(winner?.name);
 });
 
 test('a connected voter cannot be evicted', async () => {
-  await eventually(
-    'all voters are linked',
-    async () => (await first.voters()).voters.filter((one) => one.linked).length === 3,
-  );
+  await eventually('all voters are linked', async () => {
+    const { voters } = await first.voters();
+    return voters.filter(({ linked }) => linked).length === 3;
+  });
   expect(await getOutcomeCode(first.removePeer('node3', { evict: true }))).toBe('INVALID_STATE');
 });
 
@@ -65,7 +66,8 @@ test('a linearizable read on any peer sees the last transaction', async () => {
       ['x', n],
       ['y', -n - 1],
     ]);
-    expect(await peers[n % 4]?.getMany(['x', 'y'], LINEARIZABLE)).toEqual([n, -n - 1]);
+    const reader = peers[n % peers.length];
+    expect(await reader?.getMany(['x', 'y'], LINEARIZABLE)).toEqual([n, -n - 1]);
   }
 });
 
@@ -74,9 +76,10 @@ test('counters, sets, bytes, tags and TTLs are forwarded to the leader', async (
   expect(sums.toSorted()).toEqual([1, 2, 3, 4]);
   expect(await follower.sadd('s', ['c', 'b', 'a'])).toBe(3);
   expect(await outsider.srem('s', ['b', 'z'])).toBe(1);
-  expect(await all(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
+  expect(await toArray(follower.smembers('s', LINEARIZABLE))).toEqual(['a', 'c']);
   await follower.set('bytes', Uint8Array.of(0, 255));
-  expect([...((await follower.get<Uint8Array>('bytes')) ?? [])]).toEqual([0, 255]);
+  const bytes = (await follower.get<Uint8Array>('bytes')) ?? [];
+  expect([...bytes]).toEqual([0, 255]);
   await first.set('page:1', 1, { tags: ['t'] });
   expect(await outsider.invalidate({ tag: 't' })).toBe(1);
   await first.set('page:2', 1, { tags: ['t'] });
@@ -131,12 +134,11 @@ describe('bad input', () => {
     await using other = (await openVoters(1))[0];
     await Promise.all([one.set('k', 'one'), other.set('k', 'other')]);
     await one.addPeer(other.url);
-    expect(
-      await eventually(
-        'the bucket is rejected',
-        async () => (await one.status()).peers[0]?.refused?.['default'],
-      ),
-    ).toMatch(/bootstrapped twice/);
+    const refusal = await eventually('the bucket is rejected', async () => {
+      const status = await one.status();
+      return status.peers[0]?.refused?.['default'];
+    });
+    expect(refusal).toMatch(/bootstrapped twice/);
     expect(await one.get('k', LINEARIZABLE)).toBe('one');
     expect(await other.get('k', LINEARIZABLE)).toBe('other');
   });

@@ -32,11 +32,13 @@ test('a lock has one holder at a time, and each new holder gets a higher fencing
   const count = (peer: Peer): Promise<unknown> =>
     peer.locks.request('n', async ({ fencingToken }) => {
       tokens.push(fencingToken);
-      await peer.set('n', ((await peer.get<number>('n')) ?? 0) + 1);
+      const previous = (await peer.get<number>('n')) ?? 0;
+      await peer.set('n', previous + 1);
     });
   await Promise.all([...peers, ...peers, ...peers].map(count));
   expect(await one.get('n', { consistency: 'linearizable' })).toBe(9);
-  expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+  const strictlyAscending = [...new Set(tokens)].sort((a, b) => a - b);
+  expect(tokens).toEqual(strictlyAscending);
 });
 
 test('supports shared mode, ifAvailable and abort, and releases the lock when the callback throws', async () => {
@@ -69,7 +71,8 @@ test('an HTTP lock expires unless renewed; the library renews its locks, even af
     const [, { id, fencingToken }] = await http('POST', `${url}?ttl=3.2`);
     expect(await http('POST', `${url}?timeoutMs=5`)).toMatchObject([423, { code: 'LOCKED' }]);
     expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([200, { fencingToken, ttlMs: 3200 }]);
-    expect(await three.locks.request('h', { ttlMs: 3000 }, ({ signal }) => signal.aborted)).toBe(false);
+    const isLostWhenGranted = await three.locks.request('h', { ttlMs: 3000 }, ({ signal }) => signal.aborted);
+    expect(isLostWhenGranted).toBe(false);
     expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([410, { code: 'LOCK_LOST' }]);
     expect(await http('DELETE', `${url}?id=${String(id)}`)).toMatchObject([200, { released: false }]);
     expect(kept.signal.aborted).toBe(false);
@@ -79,7 +82,8 @@ test('an HTTP lock expires unless renewed; the library renews its locks, even af
 test('timeoutMs limits the wait', async () => {
   await one.locks.request('limit', async () => {
     const began = performance.now();
-    expect(await getOutcomeCode(two.locks.request('limit', { timeoutMs: 150 }, () => 1))).toBe('LOCKED');
+    const waiting = two.locks.request('limit', { timeoutMs: 150 }, () => 1);
+    expect(await getOutcomeCode(waiting)).toBe('LOCKED');
     expect(performance.now() - began).toBeGreaterThanOrEqual(150);
     const options = { timeoutMs: 20, ifAvailable: true };
     expect(await three.locks.request('limit', options, (lock) => lock)).toBeNull();
@@ -131,7 +135,10 @@ test('a disconnect does not release a lock that was granted', async () => {
 
 test('a holder that blocks the event loop sees at once that its lock may be lost', async () => {
   const blocked = (lock: Lock): void => {
-    for (const until = performance.now() + 2000; !lock.signal.aborted && performance.now() < until;);
+    const until = performance.now() + 2000;
+    while (!lock.signal.aborted && performance.now() < until) {
+      // Block the event loop.
+    }
     lock.signal.throwIfAborted();
   };
   expect(await getOutcomeCode(two.locks.request('b', { ttlMs: 200 }, blocked))).toBe('LOCK_LOST');
@@ -148,15 +155,22 @@ test('without a leader bucket, the error shows the required config', async () =>
 test('holders and waiters survive a leader change, but not the loss of their peer or of the quorum', async () => {
   const leader = await waitForLeader(peers);
   [two, three] = peers.filter((peer) => peer !== leader) as [Peer, Peer];
-  const closing = (peer: Peer) => (lock: Lock) => peer.close().then(() => waitForLoss(lock));
+  const closeAndWaitForLoss = async (peer: Peer, lock: Lock): Promise<void> => {
+    await peer.close();
+    await waitForLoss(lock);
+  };
   const { fencingToken, next } = await two.locks.request('e', async (lock) => {
     const pendingRequest = three.locks.request('e', (later) => later.fencingToken);
     await waitForPending(1);
-    await expect(leader.locks.request('own', closing(leader))).rejects.toThrow(/has been closed/);
+    const heldByLeader = leader.locks.request('own', (own) => closeAndWaitForLoss(leader, own));
+    await expect(heldByLeader).rejects.toThrow(/has been closed/);
     await waitForPending(1);
     expect(lock.signal.aborted).toBe(false);
     return { fencingToken: lock.fencingToken, next: pendingRequest };
   });
   expect(await next).toBeGreaterThan(fencingToken);
-  await expect(two.locks.request('e', { ttlMs: 300 }, closing(three))).rejects.toThrow(/not be renewed/);
+  const heldWithoutQuorum = two.locks.request('e', { ttlMs: 300 }, (lock) =>
+    closeAndWaitForLoss(three, lock),
+  );
+  await expect(heldWithoutQuorum).rejects.toThrow(/not be renewed/);
 });

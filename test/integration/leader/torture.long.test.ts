@@ -2,5 +2,8 @@ import { expect, test } from '@jest/globals';
 import { torture } from '../../torture/leader/run.js';
 
 test('five voters stay linearizable through 30 s of crashes, pauses, partitions and clock skew', async () => {
-  expect(await torture(0.5, 1)).not.toContainEqual(expect.objectContaining({ isWrong: true }));
+  const minutes = 0.5;
+  const seed = 1;
+  const results = await torture(minutes, seed);
+  expect(results).not.toContainEqual(expect.objectContaining({ isWrong: true }));
 }, 180_000);

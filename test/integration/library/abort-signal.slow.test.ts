@@ -51,7 +51,8 @@ describe('an AbortSignal', () => {
     const onWarning = ({ message }: Error): void => void warnings.push(message);
     process.on('warning', onWarning);
     const { signal } = new AbortController();
-    await Promise.all(Array.from({ length: 50 }, (_, i) => peer.set(`many${i}`, i, { signal })));
+    const writes = Array.from({ length: 50 }, (_, i) => peer.set(`many${i}`, i, { signal }));
+    await Promise.all(writes);
     await new Promise(setImmediate);
     process.off('warning', onWarning);
     expect(warnings).toEqual([]);
@@ -86,8 +87,11 @@ describe.each(LOOPS)('iterating over %s', (name, open) => {
 
   test('ends on asyncDispose', async () => {
     const items = open({});
-    const first = name === 'watch' ? undefined : await items.next();
-    expect(first?.done).not.toBe(true);
+    // A watch has no item until a key changes.
+    if (name !== 'watch') {
+      const first = await items.next();
+      expect(first.done).not.toBe(true);
+    }
     await items[Symbol.asyncDispose]();
     expect(await items.next()).toEqual({ done: true, value: undefined });
   });

@@ -9,7 +9,7 @@ beforeAll(async () => {
 });
 afterAll(() => peer.close());
 
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);
   return list;
@@ -64,12 +64,13 @@ describe('a bucket with a schema', () => {
     const invalid = { code: 'VALUE_INVALID', message: expect.stringContaining('the value of "odd"') };
     await expect(users.get('odd')).rejects.toMatchObject(invalid);
     await expect(users.entry('odd')).rejects.toMatchObject(invalid);
-    await expect(all(users.entries({ from: 'odd' }))).rejects.toMatchObject(invalid);
-    await expect(all(changes)).rejects.toMatchObject(invalid);
-    await expect(all(seen)).rejects.toMatchObject(invalid);
+    await expect(toArray(users.entries({ from: 'odd' }))).rejects.toMatchObject(invalid);
+    await expect(toArray(changes)).rejects.toMatchObject(invalid);
+    await expect(toArray(seen)).rejects.toMatchObject(invalid);
     expect(await changes.next()).toEqual({ done: true, value: undefined });
     await users.delete('odd');
-    expect((await all(users.entries({ from: 'm' }))).map(({ value }) => value.name)).toEqual(['Max']);
+    const remaining = await toArray(users.entries({ from: 'm' }));
+    expect(remaining.map(({ value }) => value.name)).toEqual(['Max']);
   });
 });
 
@@ -106,14 +107,14 @@ test('a bucket without a schema uses its type argument', async () => {
     code: 'PRECONDITION_FAILED',
   });
   await seats.set('Eve', { row: 4 }, { ifVersion: version });
-  expect(await all(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
+  expect(await toArray(seats.keys({ prefix: 'E' }))).toEqual(['Eve']);
   expect(await seats.clear({ prefix: 'E' })).toBe(1);
 });
 
 test('typed bucket handles also support sets and siblings', async () => {
   const tags = peer.bucket('tags');
   expect(await tags.sadd('article', ['b', 'a'])).toBe(2);
-  expect(await all(tags.smembers('article'))).toEqual(['a', 'b']);
+  expect(await toArray(tags.smembers('article'))).toEqual(['a', 'b']);
   const carts = peer.bucket('carts', { schema: z.string() });
   await carts.set('ada', 'milk');
   expect((await carts.siblings('ada')).values).toMatchObject([{ value: 'milk' }]);

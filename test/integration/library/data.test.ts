@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => peer.close());
 
-async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
   for await (const item of items) list.push(item);
   return list;
@@ -25,7 +25,8 @@ test.each([
   ['get', 'at', 'leader'],
 ] as const)('%s rejects the removed option %s as unknown', async (method, name, value) => {
   const options: object = { [name]: value };
-  await expect(method === 'set' ? peer.set('k', 1, options) : peer.get('k', options)).rejects.toMatchObject({
+  const call = method === 'set' ? peer.set('k', 1, options) : peer.get('k', options);
+  await expect(call).rejects.toMatchObject({
     code: 'ARGUMENT_INVALID',
     message: expect.stringMatching(new RegExp(`option .${name}.`)),
   });
@@ -119,8 +120,8 @@ describe('ranges', () => {
       else await peer.set(`r/${n}`, n);
     }
     for (const [range, keys] of ranges) {
-      const listed = (await all(peer.keys({ ...range, bucket }))).join(' ');
-      expect({ range, keys: listed }).toEqual({ range, keys });
+      const listed = await toArray(peer.keys({ ...range, bucket }));
+      expect({ range, keys: listed.join(' ') }).toEqual({ range, keys });
     }
   });
 
@@ -129,10 +130,11 @@ describe('ranges', () => {
     await peer.batch(changes);
     await peer.batch(changes.map(({ key, value }) => ({ key: `${key}/more`, value })));
     await peer.set('clearly', 'another');
+    // Of the numbers below 1,000, 111 start with a 5. Each number has two keys.
     expect(await peer.clear({ prefix: 'clear/', from: 'clear/5', to: 'clear/6' })).toBe(222);
-    expect(await peer.clear({ prefix: 'clear/' })).toBe(1778);
+    expect(await peer.clear({ prefix: 'clear/' })).toBe(2000 - 222);
     expect(await peer.clear({ prefix: 'clear/' })).toBe(0);
-    expect(await all(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
+    expect(await toArray(peer.keys({ prefix: 'clear' }))).toEqual(['clearly']);
     expect(await peer.clear({ bucket: 'tags', prefix: 'r' })).toBe(5);
     await peer.set('o', 1, { bucket: 'orders' });
     await expect(peer.clear({ bucket: 'orders', all: true })).rejects.toMatchObject({
@@ -145,7 +147,7 @@ describe('ranges', () => {
       await expect(peer.clear(span as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
     for (const range of [{ limit: 0 }, { limit: 1.5 }, { reverse: 'yes' }, { form: 'a' }, { from: 7 }]) {
-      await expect(all(peer.keys(range as never))).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
+      await expect(toArray(peer.keys(range as never))).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     }
   });
 });

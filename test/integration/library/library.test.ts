@@ -15,6 +15,10 @@ import { Replica } from '../../../src/replica/replica.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 
+const MIB = 2 ** 20;
+/** With its two quotes, a string of this length reaches the size limit of a value. */
+const MAX_STRING_LENGTH = MIB - 2;
+
 /** Tests the library API the way an application that embeds a peer would use it. */
 describe('Peer', () => {
   let folder: string;
@@ -32,8 +36,8 @@ describe('Peer', () => {
     config: Partial<ConfigInput> = {},
     options: OpenOptions = {},
   ): Promise<Peer> {
-    const own = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
-    const peer = await Peer.open({ ...own, ...config }, options);
+    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
+    const peer = await Peer.open({ ...defaults, ...config }, options);
     open.push(peer);
     return peer;
   }
@@ -42,6 +46,7 @@ describe('Peer', () => {
     const peer = await start('one');
     const value: Json = { list: [1, 'two', null, { deep: true }], __proto__: 3 };
     const { version, timestamp } = await peer.set('city', value);
+    // A version is a writer id and a sequence number.
     expect(version).toMatch(/^[\w-]{21}\.1$/);
     expect(timestamp).toMatch(/^[0-9a-f]{16}$/);
     expect(await peer.get('city')).toEqual(value);
@@ -59,7 +64,9 @@ describe('Peer', () => {
     expect(again.id).toBe(peer.id);
     expect(await again.get('city')).toEqual(value);
     expect(await again.get('gone')).toBeUndefined();
-    expect((await again.set('next', 1)).version).toMatch(new RegExp(`^${version.slice(0, 21)}\\.5$`));
+    const writerId = version.slice(0, 21);
+    const fifthWrite = await again.set('next', 1);
+    expect(fifthWrite.version).toMatch(new RegExp(`^${writerId}\\.5$`));
   });
 
   test('iterates over any number of keys and entries in byte order', async () => {
@@ -81,20 +88,18 @@ describe('Peer', () => {
 
   test('limits a page of large values by its size in bytes, long before the limit of 1,000 rows', async () => {
     const peer = await start('one', { storage: 'memory' });
-    const value = 'x'.repeat(2 ** 18);
+    const value = 'x'.repeat(MIB / 4);
     for (let i = 0; i < 20; i++) await peer.set(`k${i}`, value);
-    await peer.set('l', 'y'.repeat(2 ** 20 - 2));
+    await peer.set('l', 'y'.repeat(MAX_STRING_LENGTH));
     const scan = jest.spyOn(KvService.prototype, 'scan');
     const seen: string[] = [];
     for await (const { key } of peer.entries()) seen.push(key);
     const pages = await Promise.all(
-      scan.mock.results.map(
-        async ({ value }) => (await (value as ReturnType<KvService['scan']>)).rows.length,
-      ),
+      scan.mock.results.map(async ({ value }) => value as ReturnType<KvService['scan']>),
     );
     scan.mockRestore();
     expect(seen).toHaveLength(21);
-    expect(pages).toEqual([3, 3, 3, 3, 3, 3, 2, 1]);
+    expect(pages.map(({ rows }) => rows.length)).toEqual([3, 3, 3, 3, 3, 3, 2, 1]);
   });
 
   test('setMany is atomic', async () => {
@@ -107,7 +112,8 @@ describe('Peer', () => {
     await expect(peer.setMany(rows)).rejects.toMatchObject({ code: 'KEY_EMPTY' });
     expect(await peer.get('a')).toBeUndefined();
     const written = await peer.setMany(rows.slice(0, 2));
-    expect(written.map(({ version }) => version.split('.')[1])).toEqual(['1', '2']);
+    const sequenceNumbers = written.map(({ version }) => version.split('.')[1]);
+    expect(sequenceNumbers).toEqual(['1', '2']);
     expect(await peer.get('a')).toBe(2);
   });
 
@@ -130,21 +136,18 @@ describe('Peer', () => {
     await two.set('colour', null);
     await two.delete('city');
     await watching;
-    expect(changes.map(({ key, value, deleted }) => [key, value, deleted])).toEqual([
-      ['city', 'Lyon', undefined],
-      ['colour', null, undefined],
-      ['city', undefined, true],
+    expect(changes.map(({ key, value, deleted }) => ({ key, value, deleted }))).toEqual([
+      { key: 'city', value: 'Lyon' },
+      { key: 'colour', value: null },
+      { key: 'city', deleted: true },
     ]);
   });
 
   test('an unread watch ends with WATCH_OVERFLOW instead of buffering without limit', async () => {
     const peer = await start('one', { storage: 'memory' });
     const changes = peer.watch();
-    for (let i = 0; i < 70; i++) await peer.set('k', 'x'.repeat(2 ** 20 - 2));
-    const read = async (): Promise<void> => {
-      while (!(await changes.next()).done);
-    };
-    await expect(read()).rejects.toMatchObject({ code: 'WATCH_OVERFLOW' });
+    for (let i = 0; i < 70; i++) await peer.set('k', 'x'.repeat(MAX_STRING_LENGTH));
+    await expect(drain(changes)).rejects.toMatchObject({ code: 'WATCH_OVERFLOW' });
     expect(await changes.next()).toEqual({ done: true, value: undefined });
   });
 
@@ -174,9 +177,9 @@ describe('Peer', () => {
   });
 
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
-    ['after, too long', (peer) => all(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
-    ['after, a number', (peer) => all(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
-    ['prefix, a number', (peer) => all(peer.keys({ prefix: 5 as never })), 'ARGUMENT_INVALID'],
+    ['after, too long', (peer) => toArray(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
+    ['after, a number', (peer) => toArray(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
+    ['prefix, a number', (peer) => toArray(peer.keys({ prefix: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],
     ['removePeer, a fraction', (peer) => peer.removePeer(30.01 as never), 'ARGUMENT_INVALID'],
@@ -185,7 +188,7 @@ describe('Peer', () => {
     ['options of set, null', (peer) => peer.set('k', 1, null as never), 'ARGUMENT_INVALID'],
     ['options of delete, null', (peer) => peer.delete('k', null as never), 'ARGUMENT_INVALID'],
     ['options of setMany, null', (peer) => peer.setMany([['k', 1]], null as never), 'ARGUMENT_INVALID'],
-    ['options of entries, null', (peer) => all(peer.entries(null as never)), 'ARGUMENT_INVALID'],
+    ['options of entries, null', (peer) => toArray(peer.entries(null as never)), 'ARGUMENT_INVALID'],
     ['options of watch, null', (peer) => peer.watch(null as never).next(), 'ARGUMENT_INVALID'],
   ])('throws a RumeurError for an invalid argument: %s', async (_what, act, code) => {
     const peer = await start('one', { storage: 'memory' });
@@ -199,7 +202,8 @@ describe('Peer', () => {
   test('a port or data directory in use fails with IN_USE and leaves nothing behind', async () => {
     const peer = await start('one');
     await expect(start('two', { port: peer.port })).rejects.toMatchObject({ code: 'IN_USE' });
-    expect(readdirSync(join(folder, 'two')).filter((name) => name.endsWith('.log'))).toEqual([]);
+    const logFiles = readdirSync(join(folder, 'two')).filter((name) => name.endsWith('.log'));
+    expect(logFiles).toEqual([]);
     await expect(start('three', { dataDir: join(folder, 'one') })).rejects.toMatchObject({ code: 'IN_USE' });
     await start('two');
   });
@@ -226,8 +230,7 @@ describe('Peer', () => {
     const changes = peer.watch();
     const writes = Array.from({ length: 500 }, (_, i) => peer.set(`k${i}`, i).then(() => i));
     const [outcomes] = await Promise.all([Promise.allSettled(writes), peer.close(), peer.close()]);
-    let more = true;
-    while (more) more = !(await changes.next()).done;
+    await drain(changes);
     await expect(peer.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
     await expect(peer.watch().next()).rejects.toThrow(/closed/);
     const again = await start('one');
@@ -259,7 +262,7 @@ describe('Peer', () => {
       async () => (await two.status()).inSync && (await states()).length === 2,
     );
     await eventually('both are linked', async () => (await states()).every((state) => state === 'connected'));
-    const restore = breakReplica(two.id);
+    const repairReplica = breakReplica(two.id);
     await expect(two.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
     expect(await two.status()).toMatchObject({
       readOnly: true,
@@ -269,9 +272,13 @@ describe('Peer', () => {
       buckets: { default: { inSync: false } },
     });
     expect((await states()).filter((state) => state === 'connected')).toEqual([]);
-    expect((await two.status()).peers.filter(({ traffic }) => traffic !== undefined)).toEqual([]);
-    await eventually('the peer is readable', async () => (await two.get('k').catch(() => undefined)) === 1);
-    restore();
+    const peersWithTraffic = (await two.status()).peers.filter(({ traffic }) => traffic !== undefined);
+    expect(peersWithTraffic).toEqual([]);
+    await eventually('the peer is readable', async () => {
+      const value = await two.get('k').catch(() => undefined);
+      return value === 1;
+    });
+    repairReplica();
     await eventually('the peer is writable', async () => !(await two.status()).readOnly);
     await two.set('k', 3);
     await eventually('the write is replicated', async () => (await one.get('k')) === 3);
@@ -282,7 +289,7 @@ describe('Peer', () => {
     const buckets = { default: { policy: 'leader', voters: [port] } } as const;
     const peer = await start('one', { port, buckets, log: { level: 'silent' } });
     await eventually('the peer is the leader', () => peer.set('k', 1));
-    const restore = breakReplica(peer.id);
+    const repairReplica = breakReplica(peer.id);
     await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
     const failed = {
       leadership: { role: 'follower', leader: null, failureTolerance: -1 },
@@ -291,17 +298,18 @@ describe('Peer', () => {
     const { buckets: status } = await peer.status();
     const clusterStatus = peer.clusterStatus();
     expect(status['default']).toMatchObject(failed);
-    expect((await clusterStatus).peers[0]?.status?.buckets['default']).toMatchObject(failed);
-    restore();
+    const [ownRow] = (await clusterStatus).peers;
+    expect(ownRow?.status?.buckets['default']).toMatchObject(failed);
+    repairReplica();
   });
 
   test('a standalone in-memory peer also recovers from an internal error', async () => {
     const peer = await start('one', { storage: 'memory', log: { level: 'silent' } });
     await peer.set('k', 1);
-    const restore = breakReplica(peer.id);
+    const repairReplica = breakReplica(peer.id);
     await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
     expect(await peer.status()).toMatchObject({ readOnly: true, inSync: false, peers: [] });
-    restore();
+    repairReplica();
     await eventually('the peer is writable', async () => !(await peer.status()).readOnly);
     expect(await peer.get('k')).toBe(1);
   });
@@ -313,14 +321,19 @@ describe('Peer', () => {
     await one.set('k', 'in default');
     await one.set('k', 'in notes', { bucket: 'notes' });
     await eventually('both have arrived', async () => {
-      return (
-        (await two.get('k')) === 'in default' && (await two.get('k', { bucket: 'notes' })) === 'in notes'
-      );
+      if ((await two.get('k')) !== 'in default') return false;
+      return (await two.get('k', { bucket: 'notes' })) === 'in notes';
     });
   });
 });
 
-async function all(items: AsyncIterable<unknown>): Promise<unknown[]> {
+/** Reads and discards the items until the iterator ends. */
+async function drain(items: AsyncIterator<unknown>): Promise<void> {
+  let result = await items.next();
+  while (!result.done) result = await items.next();
+}
+
+async function toArray(items: AsyncIterable<unknown>): Promise<unknown[]> {
   const read: unknown[] = [];
   for await (const item of items) read.push(item);
   return read;
@@ -328,7 +341,7 @@ async function all(items: AsyncIterable<unknown>): Promise<unknown[]> {
 
 /**
  * Makes the peer's replica throw on every event that it handles.
- * @returns a function that restores the replica
+ * @returns a function that repairs the replica
  */
 function breakReplica(peer: string): () => void {
   // eslint-disable-next-line @typescript-eslint/unbound-method -- called with an explicit `this` below

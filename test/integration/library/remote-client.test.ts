@@ -41,7 +41,8 @@ async function openThroughProxy(
 ): Promise<{ peer: Peer; proxy: Proxy; db: Database }> {
   const peer = await openPeer();
   const proxy = track(await Proxy.to(peer.port));
-  return { peer, proxy, db: track(await connect(`127.0.0.1:${proxy.port}`, options)) };
+  const db = track(await connect(`127.0.0.1:${proxy.port}`, options));
+  return { peer, proxy, db };
 }
 
 const getCode = (call: Promise<unknown>): Promise<unknown> =>
@@ -66,17 +67,16 @@ describe('when the connection drops', () => {
     expect(await getCode(db.watch().next())).toBe('PEER_UNREACHABLE');
     proxy.heal();
     const changes = db.watch();
-    expect((await Promise.all([db.get('k'), db.set('k', 3)]))[0]).toBe(1);
+    const [valueBefore] = await Promise.all([db.get('k'), db.set('k', 3)]);
+    expect(valueBefore).toBe(1);
     expect((await changes.next()).value).toMatchObject({ key: 'k', value: 3 });
   });
 
   test('calls reject after timeoutMs if the drop is silent', async () => {
     const { proxy, db } = await openThroughProxy({ timeoutMs: 2000 });
     proxy.hold('both');
-    expect(await Promise.all([db.get('k'), db.set('k', 1)].map(getCode))).toEqual([
-      'TIMEOUT',
-      'OUTCOME_UNKNOWN',
-    ]);
+    const calls = [db.get('k'), db.set('k', 1)].map(getCode);
+    expect(await Promise.all(calls)).toEqual(['TIMEOUT', 'OUTCOME_UNKNOWN']);
   });
 
   test('a lock is kept across a reconnect, and lost if the peer stays unreachable', async () => {
@@ -103,15 +103,18 @@ test('a slow reader loses no feed items, and can resume a watch that overflowed'
   for (const key of keys) await db.set(key, 'x'.repeat(1_000_000));
   const seen = new Set<string>();
   for await (const { key } of feed) {
-    if (key !== undefined && seen.add(key).size === keys.length) break;
+    if (key !== undefined) seen.add(key);
+    if (seen.size === keys.length) break;
   }
   const error = (await watch.toArray().catch((thrown: unknown) => thrown)) as { details: { cursor: string } };
   expect(error).toMatchObject({ code: 'WATCH_OVERFLOW' });
-  expect((await db.changes({ since: error.details.cursor }).next()).value).toHaveProperty('key');
+  const resumed = db.changes({ since: error.details.cursor });
+  expect((await resumed.next()).value).toHaveProperty('key');
 }, 60_000);
 
 test('a batch above the message limit is rejected, and the connection stays open', async () => {
-  const db = track(await connect((await openPeer()).url));
+  const peer = await openPeer();
+  const db = track(await connect(peer.url));
   const changes = db.watch();
   const rows = Array.from({ length: 6 }, (_, i) => [`k${i}`, 'x'.repeat(1_000_000)] as const);
   expect(await getCode(db.setMany(rows))).toBe('BATCH_TOO_LARGE');
@@ -164,20 +167,24 @@ test('the browser bundle contains no engine code, loads the cluster client on de
     write: false,
     metafile: true,
   });
-  const allowed =
-    /^src\/(client|contract|model\/base)\/|node_modules\/(@socket\.io|socket\.io|engine\.io|cockatiel)[-/]/;
-  expect(Object.keys(metafile.inputs).filter((path) => !allowed.test(path))).toEqual([]);
-  const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => ({
-    isLazy: entryPoint === 'src/client/on-demand.ts',
-    isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
-    inputs: Object.keys(inputs),
-    bytes: gzipSync(outputFiles.find((file) => file.path.endsWith(basename(path)))?.contents ?? '').length,
-  }));
+  const allowedSource = /^src\/(client|contract|model\/base)\//;
+  const allowedPackage = /node_modules\/(@socket\.io|socket\.io|engine\.io|cockatiel)[-/]/;
+  const isAllowed = (path: string): boolean => allowedSource.test(path) || allowedPackage.test(path);
+  expect(Object.keys(metafile.inputs).filter((path) => !isAllowed(path))).toEqual([]);
+  const chunks = Object.entries(metafile.outputs).map(([path, { entryPoint, inputs }]) => {
+    const output = outputFiles.find((file) => file.path.endsWith(basename(path)));
+    return {
+      isLazy: entryPoint === 'src/client/on-demand.ts',
+      isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
+      inputs: Object.keys(inputs),
+      bytes: gzipSync(output?.contents ?? '').length,
+    };
+  });
   const eager = chunks.filter(({ isLazy, isPlatform }) => !isLazy && !isPlatform);
-  expect(
-    eager.flatMap(({ inputs }) => inputs).filter((path) => /cockatiel|client\/cluster/.test(path)),
-  ).toEqual([]);
-  expect(eager.reduce((total, { bytes }) => total + bytes, 0)).toBeLessThanOrEqual(30_000);
+  const eagerInputs = eager.flatMap(({ inputs }) => inputs);
+  expect(eagerInputs.filter((path) => /cockatiel|client\/cluster/.test(path))).toEqual([]);
+  const eagerBytes = eager.reduce((total, { bytes }) => total + bytes, 0);
+  expect(eagerBytes).toBeLessThanOrEqual(30_000);
   expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
   // A browser loads this chunk only after a failed attempt to connect.
   expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);
@@ -191,7 +198,8 @@ test('the code of docs/guides/client.md runs, prints what its comments say, and 
   const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');
   // test/integration/failover/client.slow.test.ts runs the rest of the page, which needs three peers.
   const onePeerSections = guide.slice(0, guide.indexOf('## Survive the failure of a peer'));
-  const code = [...onePeerSections.matchAll(/^```js\n(.*?)^```/gms)].map(([, block]) => block).join('');
+  const jsBlocks = [...onePeerSections.matchAll(/^```js\n(.*?)^```/gms)];
+  const code = jsBlocks.map(([, block]) => block).join('');
   const contents = code
     .replaceAll('localhost:3001', `localhost:${peer.port}`)
     .replaceAll('10.0.0.1:3031', `127.0.0.1:${secure.port}`);
@@ -205,9 +213,11 @@ test('the code of docs/guides/client.md runs, prints what its comments say, and 
     bundle: true,
     outfile,
   });
-  const env = { RUMEUR_TOKEN: token, RUMEUR_FINGERPRINT: `cluster.${(await secure.status()).fingerprint}` };
+  const status = await secure.status();
+  const env = { RUMEUR_TOKEN: token, RUMEUR_FINGERPRINT: `cluster.${status.fingerprint}` };
   const { stdout } = await promisify(execFile)(process.execPath, [outfile], { cwd: peers.folder, env });
-  const expected = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)].map(([, line]) => line);
+  const logCallsWithComments = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)/g)];
+  const expected = logCallsWithComments.map(([, line]) => line);
   expect(expected.length).toBeGreaterThan(5);
   expect(stdout.trimEnd().split('\n')).toEqual(expected);
 });

@@ -45,6 +45,16 @@ const fetchText = async (url: string, init: RequestInit = {}): Promise<[status: 
   return [response.status, await response.text()];
 };
 
+async function fetchStatus(url: string, init?: RequestInit): Promise<number> {
+  const [status] = await fetchText(url, init);
+  return status;
+}
+
+async function fetchBody(url: string): Promise<string> {
+  const [, body] = await fetchText(url);
+  return body;
+}
+
 describe("a peer that shares an application's HTTP server", () => {
   test('serves Socket.IO, HTTP and other peers, even if the server starts listening later', async () => {
     const other = await Peer.open({ port: 0, log: { level: 'silent' } });
@@ -58,9 +68,9 @@ describe("a peer that shares an application's HTTP server", () => {
       (await other.getPeers()).some(({ url }) => url === peer.url),
     );
 
-    expect((await fetchText(`${host}/rumeur/key/city`, { method: 'PUT', body: 'Lyon' }))[0]).toBe(200);
+    expect(await fetchStatus(`${host}/rumeur/key/city`, { method: 'PUT', body: 'Lyon' })).toBe(200);
     expect(await fetchText(`${host}/rumeur/key/city?raw`)).toEqual([200, 'Lyon']);
-    expect((await fetchText(`${host}/rumeur/openapi.json`))[1]).toContain(`"url":"http://${host}/rumeur"`);
+    expect(await fetchBody(`${host}/rumeur/openapi.json`)).toContain(`"url":"http://${host}/rumeur"`);
     const client = io(`http://${host}`, { path: '/rumeur/socket.io/' });
     expect(await client.emitWithAck('get', 'city')).toMatchObject({ ok: true, value: 'Lyon' });
     client.disconnect();
@@ -112,25 +122,27 @@ describe("a peer that shares an application's HTTP server", () => {
     const [, greeting] = await fetchText(`${host}/rumeur/`);
     expect(greeting).toContain(`io("http://${host}", { path: "/rumeur/socket.io/" })`);
     expect(greeting).toContain(`Other peers list http://${host} in`);
-    expect((await fetchText(`${host}/rumeur/asyncapi.json`))[1]).toContain('"pathname":"/rumeur/socket.io"');
-    expect((await fetchText(`${host}/rumeur/docs`))[1]).not.toContain('href="/');
-    expect((await fetchText(`${host}/rumeur/socket.io/socket.io.js`))[1]).toContain('Socket.IO v4');
+    expect(await fetchBody(`${host}/rumeur/asyncapi.json`)).toContain('"pathname":"/rumeur/socket.io"');
+    expect(await fetchBody(`${host}/rumeur/docs`)).not.toContain('href="/');
+    expect(await fetchBody(`${host}/rumeur/socket.io/socket.io.js`)).toContain('Socket.IO v4');
   });
 
   test('leaves other paths to the application, and restores the server on close', async () => {
-    const found = server.eventNames().map((name) => [name, server.listeners(name)]);
+    const listListeners = (): unknown[] => server.eventNames().map((name) => [name, server.listeners(name)]);
+    const listenersBefore = listListeners();
     const host = await listen();
     const peer = await share();
     for (const path of ['/', '/key/city', '/status', '/rumeur', '/socket.io/']) {
       expect(await fetchText(host + path)).toEqual([200, `the app at ${path}`]);
     }
     const socket = new WebSocket(`ws://${host}/own`);
-    expect(String((await once(socket, 'message'))[0])).toBe('the app');
+    const [message] = (await once(socket, 'message')) as [Buffer];
+    expect(String(message)).toBe('the app');
 
     const feed = await fetch(`http://${host}/rumeur/changes?since=start`);
     expect(feed.status).toBe(200);
     await Promise.all([peer.close(), feed.text().catch(() => undefined)]);
-    expect(server.eventNames().map((name) => [name, server.listeners(name)])).toEqual(found);
+    expect(listListeners()).toEqual(listenersBefore);
     expect(Object.hasOwn(server, 'emit')).toBe(false);
     expect(await fetchText(`${host}/rumeur/status`)).toEqual([200, 'the app at /rumeur/status']);
     expect(socket.readyState).toBe(WebSocket.OPEN);
@@ -141,9 +153,9 @@ describe("a peer that shares an application's HTTP server", () => {
     const host = await listen();
     const peer = await share();
     const foreign = { headers: { origin: 'http://evil.example' } };
-    expect((await fetchText(`${host}/rumeur/status`, foreign))[0]).toBe(403);
-    expect((await fetchText(`${host}/rumeur/socket.io/?EIO=4&transport=polling`, foreign))[0]).toBe(403);
-    expect((await fetchText(host, foreign))[0]).toBe(200);
+    expect(await fetchStatus(`${host}/rumeur/status`, foreign)).toBe(403);
+    expect(await fetchStatus(`${host}/rumeur/socket.io/?EIO=4&transport=polling`, foreign)).toBe(403);
+    expect(await fetchStatus(host, foreign)).toBe(200);
 
     const outer = Object.values(networkInterfaces())
       .flatMap((addresses = []) => addresses)
@@ -151,10 +163,10 @@ describe("a peer that shares an application's HTTP server", () => {
     if (!outer) return;
     const remoteHost = `${outer.address}:${peer.port}`;
     expect(await fetchText(remoteHost)).toEqual([200, 'the app at /']);
-    expect((await fetchText(`${remoteHost}/rumeur/status`))[1]).toContain('this peer has no authentication');
+    expect(await fetchBody(`${remoteHost}/rumeur/status`)).toContain('this peer has no authentication');
     await peer.close();
     await share({ security: { mode: 'off' } });
-    expect((await fetchText(`${remoteHost}/rumeur/status`))[0]).toBe(200);
+    expect(await fetchStatus(`${remoteHost}/rumeur/status`)).toBe(200);
   });
 
   test('rejects a second peer, a port option and an invalid server', async () => {

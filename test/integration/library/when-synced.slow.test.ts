@@ -20,13 +20,15 @@ beforeAll(async () => {
 afterAll(() => void mute.close());
 
 test('whenSynced resolves immediately on a standalone peer', async () => {
-  await (await start()).whenSynced({ timeoutMs: 1 });
+  const peer = await start();
+  await peer.whenSynced({ timeoutMs: 1 });
 });
 
 test("a joining peer has the cluster's data when whenSynced resolves", async () => {
   const first = await start();
-  for (let at = 0; at < 5000; at += 1000) {
-    await first.setMany(Array.from({ length: 1000 }, (_, i) => [`k${at + i}`, 'x'.repeat(100)] as const));
+  for (let offset = 0; offset < 5000; offset += 1000) {
+    const rows = Array.from({ length: 1000 }, (_, i) => [`k${offset + i}`, 'x'.repeat(100)] as const);
+    await first.setMany(rows);
   }
   const second = await start({ peers: [first.url] });
   await Promise.all([second.whenSynced(), second.whenSynced()]);

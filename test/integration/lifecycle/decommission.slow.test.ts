@@ -31,7 +31,13 @@ function open(index: number, voters: number, more: Partial<ConfigInput> = {}): P
   });
 }
 
-async function openAll(count: number, voters: number): Promise<[Peer, Peer, Peer, Peer]> {
+async function openAll({
+  count,
+  voters,
+}: {
+  count: number;
+  voters: number;
+}): Promise<[Peer, Peer, Peer, Peer]> {
   const all = await Promise.all(Array.from({ length: count }, (_, i) => open(i, voters)));
   await waitUntilAllAreMembers(all);
   await eventually('the bucket has a leader', () => all[0]?.set('seat', 'Ada', { bucket: 'locks' }));
@@ -43,8 +49,8 @@ async function waitUntilAllAreMembers(all: readonly Peer[]): Promise<void> {
   for (const peer of all) await peer.set('member', peer.name, { acks: all.length, timeoutMs: 20_000 });
 }
 
-const decommission = (at: Peer, ...words: string[]): Promise<CliResult> =>
-  cli(['--url', at.url, 'decommission', ...words]);
+const decommission = (target: Peer, ...words: string[]): Promise<CliResult> =>
+  cli(['--url', target.url, 'decommission', ...words]);
 const listVoters = async (peer: Peer): Promise<string> =>
   (await peer.voters()).voters
     .map(({ name }) => name)
@@ -54,15 +60,20 @@ const listVoters = async (peer: Peer): Promise<string> =>
 const waitUntilForgotten = (gone: Peer, others: readonly Peer[]): Promise<unknown> =>
   eventually(`${gone.name} is forgotten`, async () => {
     for (const peer of others) {
-      const rows = [...(await peer.getPeers()), ...(await peer.clusterStatus()).peers];
-      if (rows.some(({ name }) => name === gone.name) || !(await peer.status()).inSync) return false;
+      const neighbours = await peer.getPeers();
+      const clusterStatus = await peer.clusterStatus();
+      const rows = [...neighbours, ...clusterStatus.peers];
+      if (rows.some(({ name }) => name === gone.name)) return false;
+      const { inSync } = await peer.status();
+      if (!inSync) return false;
     }
     return true;
   });
 
 test('the leader retires under load, stays out after a restart, and joins again when emptied', async () => {
-  const all = await openAll(4, 3);
+  const all = await openAll({ count: 4, voters: 3 });
   const leader = await waitForLeader(all);
+  const [, , , spare] = all;
   const index = all.indexOf(leader);
   const others = all.filter((peer) => peer !== leader);
   const names = others.map(({ name }) => name).join();
@@ -71,34 +82,41 @@ test('the leader retires under load, stays out after a restart, and joins again 
   );
 
   let acknowledged = 0;
-  const writing = (async () => {
-    for (;;) await leader.set('count', acknowledged + 1).then(() => acknowledged++);
-  })().catch((error: unknown) => error);
+  const writeUntilRefused = async (): Promise<never> => {
+    for (;;) {
+      await leader.set('count', acknowledged + 1);
+      acknowledged++;
+    }
+  };
+  const writing = writeUntilRefused().catch((error: unknown) => error);
   // The command goes to another peer, so the CLI must find the leader by itself.
-  const { code, stdout } = await decommission(all[3], leader.name, '--json');
+  const { code, stdout } = await decommission(spare, leader.name, '--json');
   expect(code).toBe(0);
   expect(JSON.parse(stdout)).toMatchObject({ id: leader.id, remaining: [] });
   expect(await writing).toMatchObject({ code: 'READ_ONLY' });
   await waitUntilForgotten(leader, others);
-  expect(await all[3].get('count')).toBe(acknowledged);
-  await eventually('p3 has the vote', async () => (await listVoters(all[3])) === names);
-  expect((await all[3].set('key', 1, { acks: 'all' })).ackedBy).toHaveLength(3);
+  expect(await spare.get('count')).toBe(acknowledged);
+  await eventually('p3 has the vote', async () => (await listVoters(spare)) === names);
+  expect((await spare.set('key', 1, { acks: 'all' })).ackedBy).toHaveLength(3);
 
   await leader.close();
   const restarted = await open(index, 3);
-  expect(await (await fetch(`${restarted.url}/readyz`)).text()).toContain('this peer was decommissioned');
+  const readiness = await fetch(`${restarted.url}/readyz`);
+  expect(await readiness.text()).toContain('this peer was decommissioned');
   expect((await fetch(`${restarted.url}/livez`)).status).toBe(200);
-  for (const again of [await decommission(restarted), await decommission(all[3], leader.name)]) {
+  const repetitions = [await decommission(restarted), await decommission(spare, leader.name)];
+  for (const again of repetitions) {
     expect(again).toMatchObject({ code: 0, stdout: `${leader.name} is decommissioned\n` });
   }
 
   await restarted.close();
   rmSync(join(peers.folder, leader.name), { recursive: true });
-  await waitUntilAllAreMembers([...others, await open(index, 3)]);
+  const emptied = await open(index, 3);
+  await waitUntilAllAreMembers([...others, emptied]);
 }, 90_000);
 
 test('an interrupted decommission survives a restart, and the command completes it', async () => {
-  const [first, second] = await openAll(2, 1);
+  const [first, second] = await openAll({ count: 2, voters: 1 });
   await first.set('key', 1);
   await http('POST', `${first.url}/peers/p0/decommission`);
   await first.close();
@@ -123,7 +141,7 @@ test('the last copy and the last voter are refused, and the peer stays in servic
 });
 
 test('a dead voter is replaced and evicted, with a warning', async () => {
-  const [first, second, dead, spare] = await openAll(4, 3);
+  const [first, second, dead, spare] = await openAll({ count: 4, voters: 3 });
   await dead.close();
   await eventually('the link has closed', async () =>
     (await first.getPeers()).some(({ id, state }) => id === dead.id && state === 'down'),
@@ -164,14 +182,19 @@ test.each(['running', 'dead'])(
     const copy = await peers.open('copy', { peers: [original.url, other.url] });
     await waitUntilAllAreMembers([original, other, copy]);
     if (state === 'dead') await copy.close();
-    const at = state === 'dead' ? other : copy;
-    const config = { name: at.name, port: at.port, dataDir: at.name, security: { mode: 'required' } };
+    const target = state === 'dead' ? other : copy;
+    const config = {
+      name: target.name,
+      port: target.port,
+      dataDir: target.name,
+      security: { mode: 'required' },
+    };
     const path = peers.write('at.json', JSON.stringify(withTestCluster(config)));
     await eventually(
       'the command succeeds',
       async () => (await cli([path, 'decommission', 'copy'])).code === 0,
     );
-    expect(peers.read(at, 'trustStore')).not.toContain('evict');
+    expect(peers.read(target, 'trustStore')).not.toContain('evict');
     await waitUntilForgotten(copy, [other]);
     await waitUntilAllAreMembers([original, other]);
   },
@@ -187,8 +210,10 @@ test('a peer is not evicted while no other member has its last write', async () 
     await waitUntilAllAreMembers([stayer, leaver]);
     proxy.hold('both');
     await leaver.set('last', 'write');
-    const step = async (): Promise<string> =>
-      (await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' })).text();
+    const step = async (): Promise<string> => {
+      const response = await fetch(`${leaver.url}/peers/p1/decommission`, { method: 'POST' });
+      return response.text();
+    };
     expect(await step()).toContain('last copy');
     // The link can also fail after the checks have passed.
     await leaver.close();

@@ -12,7 +12,7 @@ let cluster: RemovalCluster;
 let office: Peer;
 let shop: Peer;
 
-async function joinAsMember(city: string): Promise<void> {
+async function joinWithMemberRole(city: string): Promise<void> {
   const { invitation } = await office.invite({ role: 'member', labels: { city } });
   await shop.join(invitation);
 }
@@ -28,15 +28,15 @@ describe('a join as a member', () => {
   test('is refused until the peer has deleted the buckets that it created', async () => {
     await shop.createBucket('own');
     await shop.bucket('own').set('k', 1);
-    await expect(joinAsMember('lyon')).rejects.toThrow('buckets or peers of its own');
+    await expect(joinWithMemberRole('lyon')).rejects.toThrow('buckets or peers of its own');
     expect(await shop.bucket('own').get('k')).toBe(1);
     await shop.deleteBucket('own');
-    await joinAsMember('lyon');
+    await joinWithMemberRole('lyon');
   });
 
   test('is refused for a peer with data in a plain config bucket, also while it is stopped', async () => {
     await shop.set('k', 1);
-    await expect(joinAsMember('lyon')).rejects.toThrow('has data');
+    await expect(joinWithMemberRole('lyon')).rejects.toThrow('has data');
     expect(await shop.get('k')).toBe(1);
     await shop.close();
     const { invitation } = await office.invite({ role: 'member' });
@@ -47,7 +47,7 @@ describe('a join as a member', () => {
   test('is refused for a peer with data in a sharded config bucket', async () => {
     shop = await cluster.open('nice', { buckets: { events: { shards: 2 } } });
     await eventually('the bucket accepts a write', () => shop.bucket('events').set('k', 1));
-    await expect(joinAsMember('nice')).rejects.toThrow('has data');
+    await expect(joinWithMemberRole('nice')).rejects.toThrow('has data');
   });
 
   test('is accepted for a stopped peer that has deleted its bucket', async () => {
@@ -61,13 +61,13 @@ describe('a join as a member', () => {
 
   test('is refused for an admin of other peers', async () => {
     await cluster.invite('till', shop);
-    await expect(joinAsMember('lyon')).rejects.toThrow('buckets or peers of its own');
+    await expect(joinWithMemberRole('lyon')).rejects.toThrow('buckets or peers of its own');
   });
 });
 
 describe('a config bucket, which a member does not replicate', () => {
   beforeEach(async () => {
-    await joinAsMember('lyon');
+    await joinWithMemberRole('lyon');
     await office.set('k', 1);
   });
 
@@ -94,11 +94,11 @@ describe('a config bucket, which a member does not replicate', () => {
 
 describe('the only copy of a bucket, stranded at a relabelled member', () => {
   beforeEach(async () => {
-    await joinAsMember('lyon');
+    await joinWithMemberRole('lyon');
     await office.createBucket('orders', { on: ['city=lyon'] });
     await waitForHolders(office, 'orders', ['shop']);
     await shop.bucket('orders').set('k', 1);
-    await joinAsMember('nice');
+    await joinWithMemberRole('nice');
     await eventually('the copy is stranded', async () => {
       const { warnings } = await office.showBucket('orders');
       return warnings.some(({ code }) => code === 'stranded-copy');

@@ -23,7 +23,8 @@ const probe = async (peer: Peer): Promise<string> => (await fetch(`${peer.url}/r
 test('a peer that is fetching writes stays unready beyond the bounded wait', async () => {
   const limits = { deltaChunkBytes: 1024 };
   const source = await open('source', { limits });
-  await source.setMany(Array.from({ length: 500 }, (_, i) => [`k${i}`, 'x'.repeat(200)] as const));
+  const rows = Array.from({ length: 500 }, (_, i) => [`k${i}`, 'x'.repeat(200)] as const);
+  await source.setMany(rows);
   const proxy = await Proxy.to(source.port);
   proxy.delayMs = 100;
   try {

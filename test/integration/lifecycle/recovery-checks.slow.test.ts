@@ -8,7 +8,9 @@ jest.setTimeout(90_000);
 const NO_DISCOVERY = { gossip: { discovery: false } };
 let cluster: RemovalCluster;
 
-beforeEach(() => void (cluster = new RemovalCluster()));
+beforeEach(() => {
+  cluster = new RemovalCluster();
+});
 afterEach(() => cluster.close());
 
 test('a quorum recovery and its dry run are refused while a leader runs behind another peer', async () => {

@@ -20,9 +20,9 @@ export class RemovalCluster {
     return this.#peers.open(name, config);
   }
 
-  async invite(name: string, by: Peer, more: Partial<ConfigInput> = {}): Promise<Peer> {
+  async invite(name: string, inviter: Peer, more: Partial<ConfigInput> = {}): Promise<Peer> {
     const peer = await this.open(name, more);
-    const { invitation } = await by.invite();
+    const { invitation } = await inviter.invite();
     await peer.join(invitation);
     return peer;
   }
@@ -32,7 +32,9 @@ export class RemovalCluster {
     const all: Peer[] = [];
     for (const name of names) {
       const config = { labels: { name } };
-      all.push(await (all[0] ? this.invite(name, all[0], config) : this.open(name, config)));
+      const [founder] = all;
+      const peer = founder ? await this.invite(name, founder, config) : await this.open(name, config);
+      all.push(peer);
     }
     for (const peer of all) await waitForHolders(peer, 'default', all.length);
     await waitUntilLinked(...all);
@@ -42,7 +44,8 @@ export class RemovalCluster {
   /** Runs a command with the admin token of a peer. */
   run({ name, port }: Peer, ...words: string[]): Promise<CliResult> {
     const config = withTestCluster({ name, port, dataDir: name, security: { mode: 'required' } });
-    return cli([this.#peers.write(`${name}.json`, JSON.stringify(config)), ...words]);
+    const configFile = this.#peers.write(`${name}.json`, JSON.stringify(config));
+    return cli([configFile, ...words]);
   }
 
   getPath(file: string): string {
@@ -60,7 +63,7 @@ export async function stop(peer: Peer, witness: Peer): Promise<void> {
   await peer.close();
   await eventually('the link has closed', async () => {
     const rows = await witness.getPeers();
-    return rows.every((row) => row.id !== id || row.direction === null);
+    return !rows.some((row) => row.id === id && row.direction !== null);
   });
 }
 

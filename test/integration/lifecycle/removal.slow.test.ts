@@ -9,7 +9,9 @@ jest.setTimeout(90_000);
 const NO_DISCOVERY = { gossip: { discovery: false } };
 let cluster: RemovalCluster;
 
-beforeEach(() => void (cluster = new RemovalCluster()));
+beforeEach(() => {
+  cluster = new RemovalCluster();
+});
 afterEach(() => cluster.close());
 
 /** Returns an admin that has missed the bucket and the token of `creator`. All other peers are stopped. */

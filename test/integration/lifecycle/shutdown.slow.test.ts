@@ -4,6 +4,9 @@ import { Cluster } from '../../tools/peer-process.js';
 import { connect } from '../../tools/socket-client.js';
 import { isLong } from '../../tools/long.js';
 
+const SIGNALS: NodeJS.Signals[] = isLong ? ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] : ['SIGHUP'];
+const WRITES_IN_FLIGHT = 32;
+
 describe('shutdown', () => {
   let cluster: Cluster;
   beforeEach(() => {
@@ -11,9 +14,7 @@ describe('shutdown', () => {
   });
   afterEach(() => cluster.stop());
 
-  test.each(
-    isLong ? (['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR2'] as const) : (['SIGHUP'] as const),
-  )('%s flushes and exits within 2 seconds under load', async (signal) => {
+  test.each(SIGNALS)('%s flushes and exits within 2 seconds under load', async (signal) => {
     const one = await cluster.start('one', { port: 0 });
     const two = await cluster.start('two', { port: 0, peers: [one.url] });
     await two.connected(1);
@@ -23,14 +24,14 @@ describe('shutdown', () => {
     await poller.emitWithAck('watch', {});
     const acknowledged: number[] = [];
     let sent = 0;
-    const more = (): void => {
+    const keepWriting = (): void => {
       const n = ++sent;
       writer.emit('set', `k${n}`, n, (ack: { ok: boolean }) => {
         if (ack.ok) acknowledged.push(n);
-        if (writer.connected) more();
+        if (writer.connected) keepWriting();
       });
     };
-    for (let i = 0; i < 32; i++) more();
+    for (let i = 0; i < WRITES_IN_FLIGHT; i++) keepWriting();
     await eventually('writes are in flight', () => acknowledged.length > 200);
 
     const began = performance.now();

@@ -33,7 +33,9 @@ test('a killed temporary peer blocks nothing, and is not offered to clients', as
   expect((await main.delete('key', { acks: 'all' })).ackedBy).toHaveLength(1);
   await eventually('the tombstone is collected', async () => {
     const { buckets, inSync } = await main.status();
-    return buckets['default']?.tombstones === 0 && inSync && (await main.getPeers()).length === 0;
+    if (buckets['default']?.tombstones !== 0) return false;
+    if (!inSync) return false;
+    return (await main.getPeers()).length === 0;
   });
   expect((await main.clusterStatus()).peers.map(({ name }) => name)).toEqual(['main']);
 });
@@ -42,7 +44,8 @@ test('a temporary peer that stops responding does not keep the cluster out of sy
   const main = await peers.open('main', { ...insecure, gossip: { pingMs: 50, pingTimeoutMs: 600_000 } });
   proxy = await Proxy.to(main.port);
   const config = { gossip: { discovery: false }, peers: [proxy.port], temporary: true };
-  await (await peers.open('sidecar', { ...insecure, ...config })).whenSynced();
+  const sidecar = await peers.open('sidecar', { ...insecure, ...config });
+  await sidecar.whenSynced();
   proxy.hold('both');
   await main.set('key', 1);
   await eventually('the peer counts as gone', async () => (await main.getPeers()).length === 0);
@@ -68,7 +71,8 @@ test('close refuses new writes, fails the readiness probe, and waits for a membe
     const response = await fetch(`${sidecar.url}/key/late`, { method: 'PUT', body: '{"value":1}', headers });
     return (await response.text()).includes('READ_ONLY');
   });
-  expect(await (await fetch(`${sidecar.url}/readyz`)).text()).toContain('the peer is stopping');
+  const readiness = await fetch(`${sidecar.url}/readyz`);
+  expect(await readiness.text()).toContain('the peer is stopping');
   expect((await fetch(`${sidecar.url}/livez`)).status).toBe(200);
   proxy.heal();
   await closed;
@@ -93,7 +97,8 @@ test('a failed handover counts the writes at risk, and the next run hands them o
 });
 
 test('temporary peers add no security records, accept tokens, and can be evicted', async () => {
-  const cluster = { secretFile: peers.write('secret', randomBytes(32).toString('base64')) };
+  const secret = randomBytes(32).toString('base64');
+  const cluster = { secretFile: peers.write('secret', secret) };
   const main = await peers.open('main', { cluster });
   const { token } = await main.createToken('app', { grants: ['read *:*', 'write *:*'] });
   const config = { cluster, peers: [main.url], temporary: true };
@@ -114,14 +119,15 @@ test('temporary peers add no security records, accept tokens, and can be evicted
   const stolen = await peers.open('stolen', { ...config, gossip });
   await eventually('the peer is linked', () => isLinked(main, stolen));
   await main.removePeer('stolen', { evict: true });
-  await eventually('its key is refused', async () =>
-    (await stolen.getPeers())[0]?.failure?.message.includes('evicted'),
-  );
+  await eventually('its key is refused', async () => {
+    const [seed] = await stolen.getPeers();
+    return seed?.failure?.message.includes('evicted');
+  });
   const stranger = await peers.open('stranger', { peers: [main.url], temporary: true });
-  await eventually(
-    'a peer without the secret is refused',
-    async () => (await stranger.getPeers())[0]?.failure?.cause === 'INVITATION_NEEDED',
-  );
+  await eventually('a peer without the secret is refused', async () => {
+    const [seed] = await stranger.getPeers();
+    return seed?.failure?.cause === 'INVITATION_NEEDED';
+  });
 });
 
 test('a peer that reaches only its sidecar is not in sync', async () => {

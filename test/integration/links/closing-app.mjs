@@ -10,9 +10,17 @@ process.on('warning', ({ name }) => {
   if (name === 'MaxListenersExceededWarning') process.exitCode = 1;
 });
 
+function buildTlsOptions() {
+  if (fingerprint) return trustFingerprint(fingerprint);
+  return ca ? { ca } : undefined;
+}
+
 async function open() {
-  if (config) return (await import('rumeur')).Peer.open(config);
-  const tls = fingerprint ? trustFingerprint(fingerprint) : ca && { ca };
+  if (config) {
+    const { Peer } = await import('rumeur');
+    return Peer.open(config);
+  }
+  const tls = buildTlsOptions();
   const options = { token, tls, timeoutMs: FOR_EVER_MS };
   return connect(url ?? { endpoints, discover: false }, options);
 }

@@ -24,7 +24,8 @@ test('the library and HTTP report the same failure, from addPeer and from getPee
     body: JSON.stringify({ url: two.url }),
   });
   expect(await added.json()).toEqual({ success: true, connected: false, failure });
-  expect(await (await fetch(`${one.url}/peers`)).json()).toMatchObject([{ failure }]);
+  const listed = await fetch(`${one.url}/peers`);
+  expect(await listed.json()).toMatchObject([{ failure }]);
 });
 
 test('a refusal that follows the hello does not count as a link', async () => {
@@ -41,7 +42,8 @@ test('addPeer reports the refusal of an evicted peer', async () => {
   const two = await peers.openInvited('two', one);
   await one.removePeer(two.id, { evict: true });
   await eventually('the link is closed', async () => !(await isLinked(two, one)));
-  expect((await one.addPeer(two.url, WAIT))?.failure?.message).toContain('evicted');
+  const outcome = await one.addPeer(two.url, WAIT);
+  expect(outcome?.failure?.message).toContain('evicted');
 });
 
 test('addPeer names another address of the peer itself', async () => {
@@ -56,12 +58,14 @@ test('secure peers with one secret and two names are in different clusters', asy
   const secretFile = peers.write('secret', '0f8b1c6e5d2a49738c1e7b90a4d35f62c8e1b7a09d4f3526');
   const one = await peers.open('one', { cluster: { secretFile } });
   const two = await peers.open('two', { cluster: { secretFile, name: 'other' } });
-  expect((await one.addPeer(two.url, WAIT))?.failure?.cause).toBe('CLUSTER_MISMATCH');
+  const outcome = await one.addPeer(two.url, WAIT);
+  expect(outcome?.failure?.cause).toBe('CLUSTER_MISMATCH');
 });
 
 test('a peer of an existing cluster is told to invite the newcomer', async () => {
   const one = await peers.open('one');
   await peers.openInvited('two', one);
   const newcomer = await peers.open('newcomer');
-  expect((await one.addPeer(newcomer.url, WAIT))?.failure?.fix).toContain('`rumeur <config> invite` here');
+  const outcome = await one.addPeer(newcomer.url, WAIT);
+  expect(outcome?.failure?.fix).toContain('`rumeur <config> invite` here');
 });

@@ -31,22 +31,25 @@ afterEach(() => {
 afterAll(() => peers.close());
 
 /** Forwards to the peer. After `freeze`, it neither reads nor closes any socket, like a stopped process. */
-async function startRelay(allowsWebSocket = true) {
+async function startRelay({ allowsWebSocket = true } = {}) {
   const sockets: Socket[] = [];
-  const track = (socket: Socket): unknown => sockets.push(socket.on('error', () => undefined));
+  const track = (socket: Socket): void => {
+    socket.on('error', () => undefined);
+    sockets.push(socket);
+  };
   const state = { isFrozen: false, stalledDials: 0 };
-  const server = createServer({ allowHalfOpen: true }, (near) => {
-    track(near);
-    near.once('data', (head: Buffer) => {
+  const server = createServer({ allowHalfOpen: true }, (downstream) => {
+    track(downstream);
+    downstream.once('data', (head: Buffer) => {
       if (state.isFrozen) {
         state.stalledDials++;
       } else if (!allowsWebSocket && head.includes('transport=websocket')) {
-        near.destroy();
+        downstream.destroy();
       } else {
-        const far = connect(peer.port, '127.0.0.1');
-        track(far);
-        far.write(head);
-        near.pipe(far).pipe(near);
+        const upstream = connect(peer.port, '127.0.0.1');
+        track(upstream);
+        upstream.write(head);
+        downstream.pipe(upstream).pipe(downstream);
       }
     });
   });
@@ -85,9 +88,10 @@ describe.each([
   ['a cluster', 'polling'],
 ])('a process exits after closing the client of %s over %s', (kind, transport) => {
   async function start() {
-    const relay = await startRelay(transport !== 'polling');
+    const relay = await startRelay({ allowsWebSocket: transport !== 'polling' });
     const target = kind === 'one peer' ? { url: relay.url } : { endpoints: [relay.url] };
-    return { relay, app: await startApp({ ...target, ...credentials[transport] }) };
+    const app = await startApp({ ...target, ...credentials[transport] });
+    return { relay, app };
   }
 
   test('if the peer is frozen', async () => {
@@ -134,7 +138,8 @@ test.each(['off', 'required'])(
     ]) {
       const client = connect({ port: app.port, host: '127.0.0.1', allowHalfOpen: true });
       cleanups.push(() => client.destroy());
-      client.on('error', () => undefined).write(`${request}host: localhost\r\n\r\n`);
+      client.on('error', () => undefined);
+      client.write(`${request}host: localhost\r\n\r\n`);
       await once(client, 'data');
     }
     linked.freeze();

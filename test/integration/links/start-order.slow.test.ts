@@ -18,7 +18,7 @@ const CLIENTS: Record<string, (url: string, options: ConnectOptions) => Promise<
 
 const opened: { close(): unknown }[] = [];
 afterEach(async () => {
-  for (const one of opened.splice(0).reverse()) await one.close();
+  for (const resource of opened.splice(0).reverse()) await resource.close();
 });
 
 /** Starts a server that responds like a proxy without a backend. */
@@ -47,9 +47,13 @@ describe.each(Object.entries(CLIENTS))('%s', (_name, open) => {
     const connecting = open(url, { timeoutMs: FOR_EVER_MS });
     await eventually('the client has tried again', () => state.polls >= 2);
     server.close();
-    opened.push(
-      await Peer.open({ port, cluster: TEST_CLUSTER, storage: 'memory', log: { level: 'silent' } }),
-    );
+    const peer = await Peer.open({
+      port,
+      cluster: TEST_CLUSTER,
+      storage: 'memory',
+      log: { level: 'silent' },
+    });
+    opened.push(peer);
     const db = await connecting;
     opened.push(db);
     await db.set('city', 'Lyon');

@@ -35,19 +35,21 @@ async function open(
     { clock },
   );
   peers.push(peer);
-  await eventually(
-    'the peer is linked',
-    async () =>
-      (
-        await Promise.all(to.map(async (other) => (await other.getPeers()).some(({ id }) => id === peer.id)))
-      ).every(Boolean) && (await peer.getPeers()).every(({ state }) => state === 'connected'),
-  );
+  await eventually('the peer is linked', async () => {
+    for (const seed of to) {
+      const neighbours = await seed.getPeers();
+      if (!neighbours.some(({ id }) => id === peer.id)) return false;
+    }
+    const links = await peer.getPeers();
+    return links.every(({ state }) => state === 'connected');
+  });
   return peer;
 }
 
 const expectHeadline = (peer: Peer, sentence: RegExp): Promise<boolean> =>
   eventually('the headline matches', async () => {
-    expect(runHealthChecks(await peer.clusterStatus())[0].sentence).toMatch(sentence);
+    const [headline] = runHealthChecks(await peer.clusterStatus());
+    expect(headline.sentence).toMatch(sentence);
     return true;
   });
 
@@ -67,16 +69,17 @@ test('the peer at one end of a chain reports on all peers, and traces an earlier
     ],
   });
   await expectHeadline(a, /^All 3 peers hold the same data$/);
-  expect((await cli(['--url', a.url, 'status', '--cluster'])).stdout).toMatch(
-    /^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/,
+  const status = await cli(['--url', a.url, 'status', '--cluster']);
+  // The headline comes first. The row of b lists its neighbours, a and c.
+  expect(status.stdout).toMatch(/^All 3 peers hold the same data\n[^]*\nb +\S+ +in sync +a c\n/);
+  const trace = await cli(['--url', a.url, 'trace', 'city']);
+  // The row of a shows that the write came from b, after two hops.
+  expect(trace.stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
+  const latency = await eventually(
+    'the convergence latency is measured',
+    async () => (await a.recentMetrics()).convergenceLatency,
   );
-  expect((await cli(['--url', a.url, 'trace', 'city'])).stdout).toMatch(/\na +\d+ ms +\w+ +b +2\n/);
-  expect(
-    await eventually(
-      'the convergence latency is measured',
-      async () => (await a.recentMetrics()).convergenceLatency,
-    ),
-  ).toMatchObject({
+  expect(latency).toMatchObject({
     count: 1,
   });
   await expect(a.trace('city')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
@@ -101,22 +104,20 @@ test('reports a wrong clock, a mismatched policy and a stopped peer', async () =
 const disk = SmallDisk.mount(8);
 afterAll(() => disk?.unmount());
 
-(disk ? test : test.skip)(
-  'reports a peer whose disk is full, even though that peer has closed its links',
-  async () => {
-    const a = await open('a');
-    const b = await open('b', [a], { storage: 'disk', dataDir: `${disk?.path}/b` });
-    // A peer remembers a disconnected neighbour only if it has received that neighbour's member record.
-    await eventually('b is a member', async () =>
-      (await a.showBucket('default')).placement.some(({ holders }) =>
-        holders.some(({ name }) => name === 'b'),
-      ),
-    );
-    disk?.fill(0);
-    await expect(b.set('large', 'x'.repeat(500_000))).rejects.toMatchObject({ code: 'DISK_FULL' });
-    await expectHeadline(a, /^The disk of b is full$/);
-  },
-);
+const testWithDisk = disk ? test : test.skip;
+testWithDisk('reports a peer whose disk is full, even though that peer has closed its links', async () => {
+  const a = await open('a');
+  const b = await open('b', [a], { storage: 'disk', dataDir: `${disk?.path}/b` });
+  // A peer remembers a disconnected neighbour only if it has received that neighbour's member record.
+  await eventually('b is a member', async () => {
+    const { placement } = await a.showBucket('default');
+    const holders = placement.flatMap((shard) => shard.holders);
+    return holders.some(({ name }) => name === 'b');
+  });
+  disk?.fill(0);
+  await expect(b.set('large', 'x'.repeat(500_000))).rejects.toMatchObject({ code: 'DISK_FULL' });
+  await expectHeadline(a, /^The disk of b is full$/);
+});
 
 test('1,000 concurrent callers share one status request, and an invalid response is treated as no response', async () => {
   const a = await open('a');
@@ -134,13 +135,13 @@ test('1,000 concurrent callers share one status request, and an invalid response
 });
 
 test('a peer survives malformed responses from an address that it dials or probes', async () => {
-  const server = createServer((_request, response) => response.write('['.repeat(2 ** 21))).listen(
-    0,
-    '127.0.0.1',
-  );
+  const oversizedBody = '['.repeat(2 ** 21);
+  const server = createServer((_request, response) => response.write(oversizedBody));
+  server.listen(0, '127.0.0.1');
   let dials = 0;
   new WebSocketServer({ server }).on('connection', (socket) => {
     dials++;
+    // Complete the Engine.IO handshake, then send a Socket.IO connect error whose message is not a string.
     socket.send('0{"sid":"a","upgrades":[],"pingInterval":9000,"pingTimeout":9000}');
     socket.on('message', () => socket.send('44{"message":{"toString":1}}'));
   });
@@ -160,7 +161,8 @@ test('a peer survives malformed responses from an address that it dials or probe
 
 test('reports an unresponsive peer that is two hops away', async () => {
   const a = await open('a');
-  const raw = await RawPeer.join((await open('b', [a])).url);
+  const b = await open('b', [a]);
+  const raw = await RawPeer.join(b.url);
   await expectHeadline(a, /is unreachable/);
   raw.destroy();
 });

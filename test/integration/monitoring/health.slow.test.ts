@@ -57,15 +57,16 @@ const fetchText = (peer: Peer, path: string): Promise<string> =>
 
 /** Runs the first `rumeur` command that is suggested in the message. */
 async function runAdvice(peer: Peer, message: string, ...more: string[]): Promise<void> {
-  const words = /`rumeur <config> (.*?)`/.exec(message)?.[1]?.split(' ') ?? [];
+  const command = /`rumeur <config> (.*?)`/.exec(message)?.[1];
+  const words = command?.split(' ') ?? [];
   expect(await cli(['--url', peer.url, ...words, ...more])).toMatchObject({ code: 0, stderr: '' });
 }
 
 const waitUntilHealthy = (peer: Peer): Promise<boolean> =>
-  eventually(
-    'the health checks pass',
-    async () => runHealthChecks(await peer.clusterStatus())[0].state === 'sync',
-  );
+  eventually('the health checks pass', async () => {
+    const [headline] = runHealthChecks(await peer.clusterStatus());
+    return headline.state === 'sync';
+  });
 
 test('a voter that lost its disk is reported, and the recommended commands repair it', async () => {
   const [one, , three] = await openAll();
@@ -89,7 +90,8 @@ test('a voter that lost its disk is reported, and the recommended commands repai
   expect(metrics).toContain('rumeur_replaced_members 1');
   const { stdout } = await cli(['--url', one.url, 'status', '--cluster']);
   expect(stdout).toContain('The bucket default is missing the voter node3: no more may fail');
-  for (const line of stdout.split('\n').filter((text) => text.includes('`rumeur'))) {
+  const adviceLines = stdout.split('\n').filter((text) => text.includes('`rumeur'));
+  for (const line of adviceLines) {
     await runAdvice(one, line);
   }
   await waitUntilHealthy(one);
@@ -132,10 +134,10 @@ test('after a restore, every status report shows that writes fail and names the 
   }
   const hint = expect.stringContaining('--recover-quorum');
   await expect(peers[0].set('seat', 'Bob', { timeoutMs: 50 })).rejects.toMatchObject({ hint });
-  expect(runHealthChecks(await peers[0].clusterStatus())[0]).toMatchObject({ hint });
-  expect((await cli(['--url', peers[0].url, 'status'])).stdout).toMatch(
-    /writes fail, NOT_LEADER.*--recover-quorum/,
-  );
+  const [headline] = runHealthChecks(await peers[0].clusterStatus());
+  expect(headline).toMatchObject({ hint });
+  const status = await cli(['--url', peers[0].url, 'status']);
+  expect(status.stdout).toMatch(/writes fail, NOT_LEADER.*--recover-quorum/);
 });
 
 test('a bucket without a leader does not fail the readiness probe', async () => {
@@ -178,14 +180,16 @@ test.each(['off', 'required'] as const)(
 test('a peer reports being out of sync when none of its neighbours respond', async () => {
   const config = { log, port: 0, storage: 'memory', gossip: { pingMs: 50, pingTimeoutMs: 60_000 } } as const;
   const one = await Peer.open(config);
-  const proxy = await Proxy.to(Number(new URL(one.url).port));
+  const proxy = await Proxy.to(one.port);
   const two = await Peer.open({ ...config, peers: [proxy.port] });
   opened.push(one, two);
   try {
-    await eventually(
-      'the round trip is measured',
-      async () => (await two.status()).inSync && (await two.getPeers())[0]?.rttMs,
-    );
+    await eventually('the round trip is measured', async () => {
+      const { inSync } = await two.status();
+      if (!inSync) return false;
+      const [neighbour] = await two.getPeers();
+      return neighbour?.rttMs;
+    });
     proxy.hold('both');
     await eventually('the neighbour is suspect', async () => (await two.getPeers())[0]?.state === 'suspect');
     expect((await two.status()).inSync).toBe(false);

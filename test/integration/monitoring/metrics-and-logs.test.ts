@@ -25,12 +25,16 @@ const folder = mkdtempSync(join(tmpdir(), 'rumeur-'));
 const peers: Peer[] = [];
 beforeAll(async () => {
   for (const name of ['one', 'two']) {
-    const known = peers.map(({ url }) => url);
+    const seeds = peers.map(({ url }) => url);
     const config = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
     const backup = { to: join(folder, 'backups') };
-    peers.push(
-      await Peer.open({ ...config, backup, peers: known, buckets: { locks: { policy: 'leader' } } }),
-    );
+    const peer = await Peer.open({
+      ...config,
+      backup,
+      peers: seeds,
+      buckets: { locks: { policy: 'leader' } },
+    });
+    peers.push(peer);
   }
 });
 afterAll(async () => {
@@ -43,19 +47,30 @@ afterAll(async () => {
  * appear only in later scrapes.
  */
 async function scrape(): Promise<Sample[]> {
-  const texts = await Promise.all(peers.map(({ url }) => fetch(`${url}/metrics`).then((one) => one.text())));
-  return texts.flatMap((text) =>
-    [...text.matchAll(/^(\w+)(?:\{(.*)\})? \S+$/gm)].map(([, name = '', labels = '']) => ({
-      name,
-      labels: parseLabels(labels),
-    })),
-  );
+  const texts = await Promise.all(peers.map(fetchMetrics));
+  return texts.flatMap(parseSamples);
 }
 
-const parseLabels = (text: string): Record<string, string> =>
-  Object.fromEntries(
-    [...text.matchAll(/(\w+)="([^"]*)"/g)].map(([, label = '', value = '']) => [label, value]),
-  );
+async function fetchMetrics({ url }: Peer): Promise<string> {
+  const response = await fetch(`${url}/metrics`);
+  return response.text();
+}
+
+/** Parses the lines `name{labels} value`. The labels are optional. */
+function parseSamples(text: string): Sample[] {
+  const lines = [...text.matchAll(/^(\w+)(?:\{(.*)\})? \S+$/gm)];
+  return lines.map(([, name = '', labels = '']) => ({ name, labels: parseLabels(labels) }));
+}
+
+/** Parses a list of `label="value"`. */
+function parseLabels(text: string): Record<string, string> {
+  const pairs = [...text.matchAll(/(\w+)="([^"]*)"/g)];
+  return Object.fromEntries(pairs.map(([, label = '', value = '']) => [label, value]));
+}
+
+/** Returns the first group of each match. */
+const listCaptures = (text: string, pattern: RegExp): string[] =>
+  [...text.matchAll(pattern)].map(([, capture = '']) => capture);
 
 const read = (file: string): string => readFileSync(join(ROOT, 'docs/monitoring', file), 'utf8');
 
@@ -63,7 +78,7 @@ function alerts(): Expression[] {
   const rules = read('alerts.yml').split('- alert: ').slice(1);
   return rules.map((rule) => ({
     text: /expr: (.*)/.exec(rule)?.[1] ?? '',
-    shown: [...rule.matchAll(/\$labels\.(\w+)/g)].map(([, label = '']) => label),
+    shown: listCaptures(rule, /\$labels\.(\w+)/g),
   }));
 }
 
@@ -74,34 +89,41 @@ function panels(): Expression[] {
   return dashboard.panels.flatMap(({ targets = [] }) =>
     targets.map(({ expr, legendFormat }) => ({
       text: expr,
-      shown: [...legendFormat.matchAll(/\{\{(\w+)\}\}/g)].map(([, label = '']) => label),
+      shown: listCaptures(legendFormat, /\{\{(\w+)\}\}/g),
     })),
   );
 }
 
 /** Returns the metrics and labels that an expression uses but that no peer exports. */
 function findMissing({ text, shown }: Expression, samples: readonly Sample[]): string[] {
+  // A selector is `rumeur_name`, optionally followed by `{conditions}`.
   const selectors = [...text.matchAll(/\b(rumeur_\w+)(?:\{(.*?)\})?/g)];
-  const grouped = [...text.matchAll(/by \((.*?)\)/g)].flatMap(([, labels = '']) => labels.split(', '));
-  const matching = selectors.map(([, name = '', conditions = '']) =>
-    samples.filter((sample) => sample.name === name && matchesConditions(sample, conditions)),
-  );
-  const labels = new Set([
-    ...PROMETHEUS_LABELS,
-    ...matching.flat().flatMap((sample) => Object.keys(sample.labels)),
-  ]);
-  return [
-    ...selectors.flatMap(([selector], i) => (matching[i]?.length === 0 ? [selector] : [])),
-    ...[...grouped, ...shown].filter((label) => !labels.has(label)).map((label) => `${label} in ${text}`),
-  ];
+  const groupedBy = listCaptures(text, /by \((.*?)\)/g).flatMap((labels) => labels.split(', '));
+  const exportedLabels = [...PROMETHEUS_LABELS];
+  const missing: string[] = [];
+  for (const [selector, name, conditions = ''] of selectors) {
+    const matching = samples.filter(
+      (sample) => sample.name === name && matchesConditions(sample, conditions),
+    );
+    if (matching.length === 0) missing.push(selector);
+    for (const { labels } of matching) exportedLabels.push(...Object.keys(labels));
+  }
+  for (const label of [...groupedBy, ...shown]) {
+    if (!exportedLabels.includes(label)) missing.push(`${label} in ${text}`);
+  }
+  return missing;
 }
 
 function matchesConditions({ labels }: Sample, conditions: string): boolean {
-  return [...conditions.matchAll(/(\w+)(=~|!=|=)"(.*?)"/g)].every(([, label = '', how, wanted = '']) => {
+  // A matcher is a label, an operator and a quoted value, as in `state!="down"`.
+  const matchers = [...conditions.matchAll(/(\w+)(=~|!=|=)"(.*?)"/g)];
+  return matchers.every(([, label = '', operator, wanted = '']) => {
     if (PROMETHEUS_LABELS.includes(label)) return true;
     const value = labels[label];
     if (value === undefined) return false;
-    return how === '=~' ? new RegExp(`^(?:${wanted})$`).test(value) : (value === wanted) === (how === '=');
+    if (operator === '=~') return new RegExp(`^(?:${wanted})$`).test(value);
+    if (operator === '!=') return value !== wanted;
+    return value === wanted;
   });
 }
 
@@ -113,9 +135,10 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
   await fetch(`${one.url}/key/city/incr`, { method: 'POST' });
   await one.set('city', 'Lyon');
   await eventually('the write is replicated', () => two.get('city'));
-  await eventually('both have pinged each other', async () =>
-    (await Promise.all(peers.map(async (peer) => (await peer.getPeers())[0]?.rttMs))).every(Boolean),
-  );
+  await eventually('both have pinged each other', async () => {
+    const neighbourLists = await Promise.all(peers.map((peer) => peer.getPeers()));
+    return neighbourLists.every(([neighbour]) => neighbour?.rttMs);
+  });
   await publishStatus(one, { name: 'orders' });
   const samples = await scrape();
   expect(expressions.flatMap((expression) => findMissing(expression, samples))).toEqual([]);
@@ -126,10 +149,11 @@ test('exports latencies as summaries, and the replication lag in both directions
   const [one, two] = peers as [Peer, Peer];
   await one.set('country', 'France');
   await eventually('the write is replicated', () => two.get('country'));
-  const text = await (await fetch(`${one.url}/metrics`)).text();
+  const text = await fetchMetrics(one);
   expect(text).toContain('# TYPE rumeur_write_duration_seconds summary\n');
   expect(text).toContain('# TYPE rumeur_replication_delay_seconds summary\n');
-  const labels = (pattern: RegExp): unknown[] => [...text.matchAll(pattern)].map(([, value]) => value);
-  expect(labels(/^rumeur_write_duration_seconds\{quantile="(.*)"\}/gm)).toEqual(['0.5', '0.95', '0.99']);
-  expect(labels(/^rumeur_replication_lag_writes\{peer=".+",direction="(.*)"\}/gm)).toEqual(['in', 'out']);
+  const quantiles = listCaptures(text, /^rumeur_write_duration_seconds\{quantile="(.*)"\}/gm);
+  expect(quantiles).toEqual(['0.5', '0.95', '0.99']);
+  const directions = listCaptures(text, /^rumeur_replication_lag_writes\{peer=".+",direction="(.*)"\}/gm);
+  expect(directions).toEqual(['in', 'out']);
 });

@@ -17,7 +17,7 @@ const peer = await Peer.open({
 });
 const value = 'x'.repeat(Number(valueBytes));
 /** The number of writes issued per event loop turn. It deliberately exceeds the `pendingWrites` limit. */
-const EACH_TURN = 300;
+const WRITES_PER_TURN = 300;
 const codes = {};
 let written = 0;
 let inFlight = 0;
@@ -46,8 +46,8 @@ const usedMemory = () => memoryUsage().heapUsed + memoryUsage().external;
 await peer.set('beside', 1);
 const before = usedMemory();
 const until = performance.now() + Number(ms);
-for (let i = 0; performance.now() < until;) {
-  for (let k = 0; k < EACH_TURN; k++) write(i++);
+for (let issued = 0; performance.now() < until; issued += WRITES_PER_TURN) {
+  for (let i = 0; i < WRITES_PER_TURN; i++) write(issued + i);
   const startedAt = performance.now();
   await peer.get('beside');
   await nextTurn();

@@ -9,7 +9,7 @@ import { isLong } from '../../tools/long.js';
 
 const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));
 const VALUE_BYTES = '100000';
-const MS = '800';
+const DURATION_MS = '800';
 
 interface FloodResult {
   readonly written: number;
@@ -18,7 +18,8 @@ interface FloodResult {
   readonly slowestMs: number;
 }
 
-test.each(isLong ? ['fsync', 'buffered', 'memory'] : ['fsync'])(
+const DURABILITIES = isLong ? ['fsync', 'buffered', 'memory'] : ['fsync'];
+test.each(DURABILITIES)(
   'durability %s: a flooding writer gets OVERLOADED, memory stays bounded and reads are served',
   async (durability) => {
     const folder = mkdtempSync(join(tmpdir(), 'rumeur-flood-'));
@@ -28,7 +29,7 @@ test.each(isLong ? ['fsync', 'buffered', 'memory'] : ['fsync'])(
         folder,
         durability,
         VALUE_BYTES,
-        MS,
+        DURATION_MS,
       ]);
       const { written, codes, peakBytes, slowestMs } = JSON.parse(stdout) as FloodResult;
       expect(written).toBeGreaterThan(0);

@@ -4,8 +4,10 @@ import { Peer } from '../../../dist/src/index.js';
 
 const config = JSON.parse(readFileSync(process.argv[2], 'utf8'));
 const peer = await Peer.open({ ...config, storage: 'memory' });
+const allocate64Kib = () => new Array(8192).fill(0.5);
 let ballast = [];
 process.on('SIGUSR2', () => {
-  ballast = ballast.length > 0 ? [] : Array.from({ length: 1200 }, () => new Array(8192).fill(0.5));
+  if (ballast.length > 0) ballast = [];
+  else ballast = Array.from({ length: 1200 }, allocate64Kib);
 });
 console.log(`ready host ${peer.url} ${peer.id}`);

@@ -8,9 +8,13 @@ import type { Ack } from '../../tools/socket-client.js';
 const TEST_MS = 900_000;
 const SLOW = { withinMs: 240_000, everyMs: 250 };
 const BATCH = 1000;
+/** The number of a batch that `fill` never writes, so its keys are new. */
+const UNUSED_BATCH = 5000;
 
 let cluster: Cluster;
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(() => cluster.stop());
 
 async function startPeer(
@@ -26,18 +30,17 @@ async function startPeer(
 
 /** Returns `ok` or the error code. */
 async function call(peer: TestPeer, event: string, ...args: unknown[]): Promise<string> {
-  const ack = (await (await peer.socket()).timeout(SLOW.withinMs).emitWithAck(event, ...args)) as Ack;
+  const socket = await peer.socket();
+  const ack = (await socket.timeout(SLOW.withinMs).emitWithAck(event, ...args)) as Ack;
   return ack.error?.code ?? 'ok';
 }
 
 const makeKeys = (batch: number): string[] => Array.from({ length: BATCH }, (_, i) => `user:${batch}:${i}`);
 
-const writeBatch = (peer: TestPeer, batch: number): Promise<string> =>
-  call(
-    peer,
-    'setMany',
-    makeKeys(batch).map((key) => [key, 1]),
-  );
+const writeBatch = (peer: TestPeer, batch: number): Promise<string> => {
+  const rows = makeKeys(batch).map((key) => [key, 1]);
+  return call(peer, 'setMany', rows);
+};
 
 /** Writes batches of new keys until one is rejected. Returns the number of accepted batches. */
 async function fill(write: (batch: number) => Promise<string>): Promise<number> {
@@ -71,7 +74,8 @@ test(
     expect(peer.log).toMatch(/memory-warning[^]*memory-full/);
     expect(await peer.get('user:0:0')).toBe(1);
     expect(await countKeys(peer)).toBe(batches * BATCH);
-    expect(await (await fetch(`${peer.url}/metrics`)).text()).toMatch(/^rumeur_memory_state [12]$/m);
+    const metrics = await fetch(`${peer.url}/metrics`);
+    expect(await metrics.text()).toMatch(/^rumeur_memory_state [12]$/m);
 
     // Each log frame uses some heap until compaction merges it with other frames. The frames written by this
     // loop use 24 MB of heap.
@@ -87,7 +91,11 @@ test(
     expect(more).toBeLessThan(batches / 3);
 
     for (const prefix of ['user:1', 'user:2']) expect(await call(peer, 'clear', { prefix })).toBe('ok');
-    await eventually('a new key is accepted', async () => (await writeBatch(peer, 5000)) === 'ok', SLOW);
+    await eventually(
+      'a new key is accepted',
+      async () => (await writeBatch(peer, UNUSED_BATCH)) === 'ok',
+      SLOW,
+    );
   },
   TEST_MS,
 );
@@ -96,13 +104,15 @@ test(
   'keys with a TTL and tags, and members of sets, do not overflow the heap',
   async () => {
     const cache = await startPeer('cache', 128);
-    await fill((batch) =>
-      call(
-        cache,
-        'batch',
-        makeKeys(batch).map((key) => ({ key, value: 1, ttlMs: 3_600_000, tags: ['a', `b${batch}`] })),
-      ),
-    );
+    await fill((batch) => {
+      const changes = makeKeys(batch).map((key) => ({
+        key,
+        value: 1,
+        ttlMs: 3_600_000,
+        tags: ['a', `b${batch}`],
+      }));
+      return call(cache, 'batch', changes);
+    });
     expect(await cache.get('user:0:0')).toBe(1);
     expect(cache.log).not.toContain('memory-critical');
     await cache.kill();
@@ -127,7 +137,11 @@ test(
     await cluster.converged(SLOW.withinMs);
     for (const prefix of ['user:1', 'user:2']) expect(await call(b, 'clear', { prefix })).toBe('ok');
     for (const peer of [a, b]) {
-      await eventually('a new key is accepted', async () => (await writeBatch(peer, 5000)) === 'ok', SLOW);
+      await eventually(
+        'a new key is accepted',
+        async () => (await writeBatch(peer, UNUSED_BATCH)) === 'ok',
+        SLOW,
+      );
     }
     await cluster.converged(SLOW.withinMs);
   },
@@ -152,9 +166,8 @@ test(
     expect(inSync).toBe(false);
     expect(await small.get('user:0:0')).toBe(1);
     expect(await call(large, 'set', 'k', 1, { acks: 'all', timeoutMs: 2000 })).toBe('QUORUM_NOT_REACHED');
-    expect((await cli(['--url', large.url, 'status', '--cluster'])).stdout).toContain(
-      'small is out of memory',
-    );
+    const clusterStatus = await cli(['--url', large.url, 'status', '--cluster']);
+    expect(clusterStatus.stdout).toContain('small is out of memory');
 
     await small.kill();
     await small.start();
@@ -184,7 +197,7 @@ test(
     expect(await call(host, 'set', 'user:0:0', 2)).toBe('ok');
     process.kill(host.pid as number, 'SIGUSR2');
     await eventually('the state is ok', async () => (await readState(host)) === 'ok', SLOW);
-    expect(await writeBatch(host, 5000)).toBe('ok');
+    expect(await writeBatch(host, UNUSED_BATCH)).toBe('ok');
   },
   TEST_MS,
 );

@@ -65,11 +65,10 @@ async function measureGrowth(
 /** Writes `count` megabytes to a few keys, in 4 concurrent batches of 1 MB each. */
 async function writeMegabytes(peer: TestPeer, count: number): Promise<void> {
   const value = 'x'.repeat(100_000);
-  const batch = (i: number): Promise<unknown> =>
-    peer.value(
-      'setMany',
-      Array.from({ length: 10 }, (_, k) => [`key ${i % 4} ${k}`, value]),
-    );
+  const batch = (i: number): Promise<unknown> => {
+    const rows = Array.from({ length: 10 }, (_, k) => [`key ${i % 4} ${k}`, value]);
+    return peer.value('setMany', rows);
+  };
   for (let i = 0; i < count; i += 4) await Promise.all([batch(i), batch(i + 1), batch(i + 2), batch(i + 3)]);
 }
 
@@ -112,19 +111,16 @@ describe('overload', () => {
         io(peer.url, { ...WEBSOCKET, forceNew: true, reconnection: false }),
       );
       const refusals: unknown[] = [];
-      await Promise.all(
-        clients.map(
-          (client) =>
-            new Promise<void>((resolve) => {
-              // Send a request, because the peer may disconnect an idle client to make room for new clients.
-              client.once('connect', () => void call(client, 'get', 'k').then(() => resolve(), resolve));
-              client.once('connect_error', (error) => {
-                refusals.push((error as { data?: unknown }).data);
-                resolve();
-              });
-            }),
-        ),
-      );
+      const waitUntilServedOrRefused = (client: Socket): Promise<void> =>
+        new Promise<void>((resolve) => {
+          // Send a request, because the peer may disconnect an idle client to make room for new clients.
+          client.once('connect', () => void call(client, 'get', 'k').then(() => resolve(), resolve));
+          client.once('connect_error', (error) => {
+            refusals.push((error as { data?: unknown }).data);
+            resolve();
+          });
+        });
+      await Promise.all(clients.map(waitUntilServedOrRefused));
       const served = clients.filter(({ connected }) => connected);
       expect(served).toHaveLength(1000);
       expect(refusals).toHaveLength(200);
@@ -190,10 +186,11 @@ describe('a peer that stops reading after HELLO', () => {
   });
 
   test('causes bounded memory growth when it keeps requesting deltas', async () => {
+    const requestsPerPortion = 60;
     const nothing = new VersionVector();
     const growth = await measureGrowth(peer, async (n) => {
-      for (let i = 1; i <= 60 && !raw.closed; i++) {
-        const request = 60 * n + i;
+      for (let i = 1; i <= requestsPerPortion && !raw.closed; i++) {
+        const request = requestsPerPortion * n + i;
         const bucket = 'default' as BucketName;
         const horizon = Date.now();
         raw.send({
@@ -219,7 +216,9 @@ longTest('a peer that floods the link is throttled or disconnected', async () =>
   const ms = Date.now();
   const isDrained = (): boolean => raw.closed || raw.backlog <= 1e6;
   const growth = await measureGrowth(peer, async () => {
-    for (let sent = 0; sent < (WRITTEN_MB / PORTIONS) * 1e6 && !raw.closed;) {
+    const portionBytes = (WRITTEN_MB / PORTIONS) * 1e6;
+    let sent = 0;
+    while (sent < portionBytes && !raw.closed) {
       const writerId = nanoid<WriterId>();
       const writes = Array.from({ length: 100 }, (_, i) =>
         buildWrite(writerId, i + 1, `key ${i}`, { json, ms, counter: i }),

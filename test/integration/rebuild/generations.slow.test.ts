@@ -5,15 +5,19 @@ import { backUp, restartEmpty } from './simulated-backup.js';
 
 const SEEDS = Array.from({ length: 20 }, (_, i) => i + 1);
 
-const has = (peer: SimPeer, key: string): boolean => (peer.view.get(BUCKET, key)[0]?.value ?? null) !== null;
+const has = (peer: SimPeer, key: string): boolean => {
+  const [entry] = peer.view.get(BUCKET, key);
+  return typeof entry?.value === 'string';
+};
 const listRefused = (peer: SimPeer): string[] => peer.replica.core.refusedPeers.map(({ name }) => name);
 
 /** Starts peers that each dial the one before them. The key `lost` is newer than the backup. */
-function startChain(seed: number, length: number, discovery = true) {
+function startChain(seed: number, length: number, { discovery = true } = {}) {
   const world = new World(seed, { network: { delayMs: [1, 40] } });
-  const peers = Array.from({ length }, (_, i) =>
-    world.addPeer({ peers: i === 0 ? [] : [buildPeerUrl(i - 1)], discovery }),
-  ) as [SimPeer, SimPeer, SimPeer, SimPeer];
+  const peers = Array.from({ length }, (_, i) => {
+    const seeds = i === 0 ? [] : [buildPeerUrl(i - 1)];
+    return world.addPeer({ peers: seeds, discovery });
+  }) as [SimPeer, SimPeer, SimPeer, SimPeer];
   const wait = (ms: number): boolean => world.run(world.now + ms);
   peers[0].setAll(['kept', 'deleted'], 'old');
   wait(2000);
@@ -55,7 +59,7 @@ test('a peer stops reporting a survivor that is gone', () => {
 });
 
 test.each(SEEDS)('empty peers do not bridge two generations (seed %i)', (seed) => {
-  const { world, peers, wait, restore } = startChain(seed, 4, false);
+  const { world, peers, wait, restore } = startChain(seed, 4, { discovery: false });
   const [survivor, left, right, rebuilt] = peers;
   for (const peer of peers) peer.crash();
   for (const peer of [left, right]) restartEmpty(peer);
@@ -68,13 +72,15 @@ test.each(SEEDS)('empty peers do not bridge two generations (seed %i)', (seed) =
   wait(20_000);
   for (const peer of peers) {
     expect(has(peer, 'kept')).toBe(true);
-    expect(has(peer, 'lost')).toBe(peer.replica.core.generation === undefined);
+    const isInOldGeneration = peer.replica.core.generation === undefined;
+    expect(has(peer, 'lost')).toBe(isInOldGeneration);
   }
 });
 
 test('peers that restore different backups refuse each other', () => {
   const { world, peers, wait, restore } = startChain(1, 2);
-  backUp(peers[0], world.time, 'c')(peers[0]);
+  const restoreLaterBackup = backUp(peers[0], world.time, 'c');
+  restoreLaterBackup(peers[0]);
   restore(peers[1]);
   wait(10_000);
   expect(has(peers[1], 'lost')).toBe(false);

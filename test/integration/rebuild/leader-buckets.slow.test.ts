@@ -16,7 +16,8 @@ function startCluster(seed: number, settings: Partial<ReplicaSettings> = {}) {
   const lock = (name = `lock ${locks++}`): number => {
     expect(cluster.within(10_000, () => cluster.leaders.length > 0)).toBe(true);
     cluster.within(500);
-    const result = cluster.execute(cluster.leaders[0] as SimPeer, { ...LOCK, name, id: `${locks++}` });
+    const id = `${locks++}`;
+    const result = cluster.execute(cluster.leaders[0] as SimPeer, { ...LOCK, name, id });
     expect(result).toHaveProperty('held');
     return (result as { held: { fencingToken: number } }).held.fencingToken;
   };
@@ -42,7 +43,8 @@ const CASES = [[0], [2], [3], [0, 1, 2, 3]].flatMap((peers) =>
 test.each(CASES)('a leader bucket continues after the peers %j restore it (seed %i)', (restoring, seed) => {
   // Even seeds configure the number of voters instead of their addresses.
   const buckets = { default: { policy: 'leader', voters: 3 } } as const;
-  const { cluster, world, lock, rebuild } = startCluster(seed, seed % 2 === 0 ? { buckets } : {});
+  const settings = seed % 2 === 0 ? { buckets } : {};
+  const { cluster, world, lock, rebuild } = startCluster(seed, settings);
   const lost = lock();
   rebuild(restoring);
   expect(lock('held')).toBeGreaterThan(lost);
@@ -70,7 +72,8 @@ test('fencing tokens increase through quorum recoveries and repeated rebuilds fr
     rebuild([0, 1, 2, 3]);
     tokens.push(lock());
   }
-  expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+  const strictlyAscending = [...new Set(tokens)].sort((a, b) => a - b);
+  expect(tokens).toEqual(strictlyAscending);
   expect(tokens.every(Number.isSafeInteger)).toBe(true);
 });
 
@@ -79,7 +82,8 @@ test('the other voters elect no leader while they lack the indexes that the boot
   const lost = lock();
   rebuild([0, 1, 2, 3]);
   const [first, second] = world.peers as [SimPeer, SimPeer];
-  world.run(world.now + 5000, () => getRaftGroup(second).context.log.hardState.bootstrapConfig !== null);
+  const isBootstrapped = () => getRaftGroup(second).context.log.hardState.bootstrapConfig !== null;
+  world.run(world.now + 5000, isBootstrapped);
   first.crash();
   expect(cluster.within(3000, () => cluster.leaders.length > 0)).toBe(false);
   first.start();

@@ -11,15 +11,18 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let cluster: Cluster;
 const clients: Database[] = [];
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));
   await cluster.stop();
 });
 
 async function open({ url }: TestPeer): Promise<Database> {
-  clients.push(await connect(url));
-  return clients.at(-1) as Database;
+  const client = await connect(url);
+  clients.push(client);
+  return client;
 }
 
 async function destroy(peer: TestPeer): Promise<void> {
@@ -56,13 +59,14 @@ function startLoad(db: Database, name: string) {
 }
 
 test('a cluster that is backed up under load and destroyed has every acknowledged write after a rebuild', async () => {
-  const urls = (await findFreePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const ports = await findFreePorts(3);
+  const urls = ports.map((port) => `127.0.0.1:${port}`);
   const buckets = {
     visits: { policy: 'counter' },
     seats: { policy: 'leader', voters: urls, forward: true },
   } as const;
-  const peers = urls.map((url, i) =>
-    cluster.configure(`p${i}`, { port: Number(url.split(':')[1]), peers: urls, buckets, storage: 'disk' }),
+  const peers = ports.map((port, i) =>
+    cluster.configure(`p${i}`, { port, peers: urls, buckets, storage: 'disk' }),
   ) as [TestPeer, TestPeer, TestPeer];
   await Promise.all(peers.map((peer) => peer.start()));
   for (const peer of peers) await peer.connected(2);
@@ -84,17 +88,17 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
     expect(token).toBeGreaterThan(lastToken);
     lastToken = token;
     await cluster.converged();
-    for (const db of await Promise.all(peers.map(open))) {
+    const readers = await Promise.all(peers.map(open));
+    for (const db of readers) {
       for (const [i, { name, rounds }] of loads.entries()) {
         const read = (bucket: string, consistency?: 'linearizable') =>
           db.entries<number>({ bucket, prefix: `${name}/`, consistency }).toArray();
         const count = await eventually('the counter arrives', () =>
           db.get<number>(name, { bucket: 'visits' }),
         );
-        for (const rows of [
-          await read('default'),
-          await eventually('the leader responds', () => read('seats', 'linearizable')),
-        ]) {
+        const plainRows = await read('default');
+        const leaderRows = await eventually('the leader responds', () => read('seats', 'linearizable'));
+        for (const rows of [plainRows, leaderRows]) {
           expect(rows.map(({ value }) => value)).toEqual(Array(10).fill(rows[0]?.value));
           expect(rows[0]?.value).toBeGreaterThanOrEqual(acknowledged[i] as number);
         }
@@ -109,7 +113,8 @@ test('after kill -9 during the load, the peer starts only with the flag, and the
   const source = await Peer.open({ cluster: TEST_CLUSTER, port: 0, log: { level: 'silent' } });
   clients.push(source);
   for (let at = 0; at < 100_000; at += 1000) {
-    await source.setMany(Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const));
+    const rows = Array.from({ length: 1000 }, (_, i) => [`key ${at + i}`, i] as const);
+    await source.setMany(rows);
   }
   const file = join(cluster.folder, 'one.backup');
   writeFileSync(file, await takeBackup(source));

@@ -35,7 +35,10 @@ const open = (name: string, config: Partial<ConfigInput> = {}, restoreFrom?: str
     { restoreFrom, clock },
   );
 
-const backUp = async (peer: Peer): Promise<string> => (await openDestination(backups)).write(peer.backup());
+const backUp = async (peer: Peer): Promise<string> => {
+  const destination = await openDestination(backups);
+  return destination.write(peer.backup());
+};
 
 async function openOld(config: Partial<ConfigInput> = {}): Promise<Peer> {
   const old = await open('old', config);
@@ -68,7 +71,8 @@ test('restores exact entries, and neither ephemeral keys nor expired values', as
   await a.addPeer(b.url);
   await waitUntilLinked(a, b);
   expect(await b.keys().toArray()).toEqual(['city', 'long']);
-  for await (const { cells } of (await readBackup(b.backup())).chunks) {
+  const backup = await readBackup(b.backup());
+  for await (const { cells } of backup.chunks) {
     expect(cells.map(getCellKey)).not.toContain('online');
   }
   expect(await b.entry('long')).toEqual(await old.entry('long'));
@@ -89,7 +93,8 @@ test('old cursors and session tokens fail by name, and new ones work at a peer t
     await expect(readCursor(peer, 'default', cursor)).rejects.toMatchObject({ code: 'CURSOR_EXPIRED' });
     await expect(peer.session(token).get('city')).rejects.toMatchObject({ code: 'SESSION_INVALID' });
   }
-  await readCursor(added, 'default', await readCursor(rebuilt, 'default'));
+  const newCursor = await readCursor(rebuilt, 'default');
+  await readCursor(added, 'default', newCursor);
   expect(await added.session(rebuilt.sessionToken()).get('city')).toBe('Lyon');
 });
 
@@ -218,8 +223,10 @@ test('refuses a backup that does not fit, and writes no log', async () => {
     ['CLOCK_DRIFT', () => open('a', {}, file, () => Date.now() - 3_600_000)],
   ] as const;
   for (const [code, start] of cases) await expect(start()).rejects.toMatchObject({ code });
-  expect(readdirSync(join(peers.folder, 'a')).filter((name) => name.endsWith('.log'))).toEqual([]);
-  await (await open('a', {}, file)).close();
+  const logFiles = readdirSync(join(peers.folder, 'a')).filter((name) => name.endsWith('.log'));
+  expect(logFiles).toEqual([]);
+  const rebuilt = await open('a', {}, file);
+  await rebuilt.close();
   const newer = await backUp(old);
   await old.close();
   for (const name of ['old', 'a']) {
@@ -228,7 +235,8 @@ test('refuses a backup that does not fit, and writes no log', async () => {
 });
 
 test('restores into memory', async () => {
-  const rebuilt = await open('a', { storage: 'memory' }, await backUp(await openOld()));
+  const file = await backUp(await openOld());
+  const rebuilt = await open('a', { storage: 'memory' }, file);
   expect(await rebuilt.get('city')).toBe('Lyon');
 });
 
@@ -251,14 +259,16 @@ test.each(['nothing', 'records', 'a private key'])(
     const bytes = old.backup({ withKeys: content !== 'nothing' });
     const key = { pem: peers.read(old, 'key'), fingerprint: (await old.status()).fingerprint as string };
     const destination = await openDestination(backups);
-    const file = await destination.write(content === 'a private key' ? addPrivateKey(bytes, key) : bytes);
+    const backup = content === 'a private key' ? addPrivateKey(bytes, key) : bytes;
+    const file = await destination.write(backup);
     await Promise.all([old.close(), other.close()]);
     const [a, b] = await Promise.all([open('a', secure, file), open('b', secure, file)]);
     const c = await open('c', { ...secure, peers: [a.url, b.url] }, file);
     await waitUntilLinked(a, b, c);
     for (const peer of [a, b, c]) {
       expect(await peer.get('city')).toBe('Lyon');
-      expect((await peer.tokens()).map(({ name }) => name)).toEqual(content === 'nothing' ? [] : ['web']);
+      const expectedTokens = content === 'nothing' ? [] : ['web'];
+      expect((await peer.tokens()).map(({ name }) => name)).toEqual(expectedTokens);
       const read = connect(`127.0.0.1:${peer.port}`, { token, tls }).then((db) =>
         db.get('city').finally(() => db.close()),
       );

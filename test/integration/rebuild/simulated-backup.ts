@@ -8,10 +8,15 @@ export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer:
   const chunks = [...source.replica.core.buckets.values()].map((state) => {
     const { name, policy, vector, gcWatermark, droppedUpTo } = state;
     const bucket: BackupBucket = {
-      ...{ name, policy: policy.name, droppedUpTo, hash: '' },
-      ...{ vector: vector.clone(), gcWatermark: gcWatermark.clone() },
+      name,
+      policy: policy.name,
+      droppedUpTo,
+      hash: '',
+      vector: vector.clone(),
+      gcWatermark: gcWatermark.clone(),
     };
-    return { bucket, cells: Array.from(source.view.cells(name, {}), (cell) => cell.map(sealEntry)) };
+    const cells = Array.from(source.view.cells(name, {}), (cell) => cell.map(sealEntry));
+    return { bucket, cells };
   });
   const header = {
     id: letter.repeat(21),

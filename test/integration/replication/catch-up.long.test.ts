@@ -27,6 +27,7 @@ test('a peer that missed 1,000 of 100,000 keys downloads at most 1.5 times the s
   await cluster.converged();
 
   await two.kill('SIGTERM');
+  // A prime stride scatters the missed keys over the key space.
   const missed = Array.from({ length: MISSED }, (_, i) => row((i * 97) % KEYS, 'second'));
   await load(one, missed);
   await two.start();

@@ -13,9 +13,9 @@ test.each([1, 2, 3, 4, 5, 6])(
     const target = await open();
     /** Waits until the link is up and `isInSync` returns true, then returns the target's key count. */
     const countWhen = async (peer: Peer, isInSync: () => boolean | Promise<boolean>): Promise<unknown> => {
-      while (!(await isInSync()) || !(await isLinked(peer, peer === source ? target : source))) {
-        await nextTurn();
-      }
+      const neighbour = peer === source ? target : source;
+      const isReady = async (): Promise<boolean> => (await isInSync()) && isLinked(peer, neighbour);
+      while (!(await isReady())) await nextTurn();
       return (await target.buckets())['default']?.keys;
     };
     try {
@@ -25,7 +25,8 @@ test.each([1, 2, 3, 4, 5, 6])(
         countWhen(target, async () => (await target.checkSync()).inSync),
         countWhen(target, async () => (await target.status()).inSync),
       ]);
-      await (run % 2 === 0 ? source.addPeer(target.url) : target.addPeer(source.url));
+      if (run % 2 === 0) await source.addPeer(target.url);
+      else await target.addPeer(source.url);
       expect(await counts).toEqual([ROWS.length, ROWS.length, ROWS.length]);
     } finally {
       await Promise.all([source.close(), target.close()]);

@@ -27,22 +27,21 @@ describe('clock skew', () => {
     return peer;
   }
 
-  const connected = (peer: Peer, count: number): Promise<boolean> =>
-    eventually(
-      'connected',
-      async () => (await peer.getPeers()).filter(({ state }) => state === 'connected').length === count,
-    );
+  const waitForLinks = (peer: Peer, count: number): Promise<boolean> =>
+    eventually('connected', async () => {
+      const neighbours = await peer.getPeers();
+      return neighbours.filter(({ state }) => state === 'connected').length === count;
+    });
 
-  const has = (peer: Peer, key: string, value: unknown): Promise<boolean> =>
+  const waitForValue = (peer: Peer, key: string, value: unknown): Promise<boolean> =>
     eventually(`${peer.name} has ${key} = ${String(value)}`, async () => (await peer.get(key)) === value);
 
   const converged = (): Promise<boolean> =>
-    eventually(
-      'all peers have converged',
-      async () =>
-        new Set(await Promise.all(peers.map(async (peer) => (await peer.status()).buckets['default']?.hash)))
-          .size === 1,
-    );
+    eventually('all peers have converged', async () => {
+      const statuses = await Promise.all(peers.map((peer) => peer.status()));
+      const hashes = statuses.map(({ buckets }) => buckets['default']?.hash);
+      return new Set(hashes).size === 1;
+    });
 
   test.each([
     ['ahead', HOUR],
@@ -54,13 +53,13 @@ describe('clock skew', () => {
       const one = await open('one', []);
       const two = await open('two', [one]);
       const wrong = await open('wrong', [one, two], () => Date.now() + offset);
-      await Promise.all([connected(one, 2), connected(two, 2), connected(wrong, 2)]);
+      await Promise.all([waitForLinks(one, 2), waitForLinks(two, 2), waitForLinks(wrong, 2)]);
 
       await expect(wrong.set('mine', 1)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
       expect((await wrong.status()).buckets['default']?.writeError).toMatchObject({ code: 'CLOCK_DRIFT' });
       expect((await fetch(`${wrong.url}/readyz?writes`)).status).toBe(503);
       await one.set('theirs', 'from one');
-      await has(two, 'theirs', 'from one');
+      await waitForValue(two, 'theirs', 'from one');
 
       offset = 0;
       await eventually('writes are accepted again', () =>
@@ -70,8 +69,8 @@ describe('clock skew', () => {
         ),
       );
       expect((await wrong.status()).buckets['default']?.writeError).toBeUndefined();
-      await has(one, 'mine', 2);
-      await has(wrong, 'theirs', 'from one');
+      await waitForValue(one, 'mine', 2);
+      await waitForValue(wrong, 'theirs', 'from one');
       await converged();
     },
   );
@@ -84,7 +83,7 @@ describe('clock skew', () => {
     await wrong.set('only there', 'kept');
 
     const right = await open('right', [wrong], () => Date.now() + shift);
-    await connected(right, 1);
+    await waitForLinks(right, 1);
     // The peer with the correct clock postpones the writes whose timestamps are in the future. Until it
     // applies them, it returns its own value for the key.
     await right.set('both', 'from now');
@@ -100,7 +99,7 @@ describe('clock skew', () => {
     // timestamps. Only keys that already have a future timestamp cannot be overwritten yet.
     offset = 0;
     const { version: former } = await wrong.set('new', 'sound');
-    await has(right, 'new', 'sound');
+    await waitForValue(right, 'new', 'sound');
     await expect(wrong.set('both', 'again')).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
     expect(former).toBeDefined();
 
@@ -115,14 +114,14 @@ describe('clock skew', () => {
     );
     await converged();
     await right.set('both', 'the end');
-    await has(wrong, 'both', 'the end');
+    await waitForValue(wrong, 'both', 'the end');
     await converged();
   });
 
   test('one neighbour with a wrong clock does not block writes', async () => {
     const one = await open('one', []);
     const two = await open('two', [one], () => Date.now() + HOUR);
-    await connected(one, 1);
+    await waitForLinks(one, 1);
     await expect(one.set('k', 1)).resolves.toBeDefined();
     await two.close();
     peers.splice(peers.indexOf(two), 1);

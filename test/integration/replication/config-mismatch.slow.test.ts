@@ -47,7 +47,8 @@ describe('a config that contradicts the stored data', () => {
   test('is also rejected when the store is corrupt and must be salvaged', async () => {
     const log = join(dataDir, '1.log');
     const bytes = readFileSync(log);
-    const middle = bytes.length >> 1;
+    const middle = Math.floor(bytes.length / 2);
+    // Invert one byte.
     bytes[middle] = (bytes[middle] ?? 0) ^ 255;
     writeFileSync(log, bytes);
     await expectRefusals();

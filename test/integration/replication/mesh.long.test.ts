@@ -24,8 +24,10 @@ describe('peer processes that join one by one, each with a single seed', () => {
   }, TEST_MS);
   afterAll(() => mesh.close());
 
-  const counts = async (): Promise<Counts> =>
-    sumCounts((await mesh.statuses()).map(({ counters }) => counters));
+  const counts = async (): Promise<Counts> => {
+    const statuses = await mesh.statuses();
+    return sumCounts(statuses.map(({ counters }) => counters));
+  };
 
   const writeAll = async (prefix: string, peers: readonly TestPeer[]): Promise<void> => {
     for (let round = 0; round < ROUNDS; round++) {
@@ -63,7 +65,9 @@ describe('peer processes that join one by one, each with a single seed', () => {
           const from = performance.now();
           await new Promise((resolve) => setTimeout(resolve, IDLE_MS));
           const { bytesSent = 0 } = minus(await counts(), idle);
-          return bytesSent / ((performance.now() - from) / 1000) / countLinks(PEERS) < MAX_IDLE_BYTES;
+          const seconds = (performance.now() - from) / 1000;
+          const bytesPerSecondPerLink = bytesSent / seconds / countLinks(PEERS);
+          return bytesPerSecondPerLink < MAX_IDLE_BYTES;
         },
         { withinMs: WITHIN_MS },
       );

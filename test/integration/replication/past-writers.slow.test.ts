@@ -27,7 +27,7 @@ describe('peers with thousands of past writers', () => {
     await createHistory(join(folder, 'a'), WRITERS, WRITERS, true);
   });
   afterEach(async () => {
-    await Promise.all(open.splice(0).map((one) => one.close()));
+    await Promise.all(open.splice(0).map((resource) => resource.close()));
     rmSync(folder, { recursive: true, force: true });
   });
 
@@ -54,7 +54,8 @@ describe('peers with thousands of past writers', () => {
     await waitForKey(b, 'later');
     expect((await readFeed(b, cursor)).keys).toEqual(['later']);
     await Promise.all([a.close(), b.close()]);
-    expect((await readFeed(await start('b'), cursor)).keys).toEqual(['later']);
+    const restarted = await start('b');
+    expect((await readFeed(restarted, cursor)).keys).toEqual(['later']);
   });
 
   test('reconnect and report their status without sending the full list of writers', async () => {
@@ -71,10 +72,10 @@ describe('peers with thousands of past writers', () => {
     await b.addPeer(`127.0.0.1:${proxy.port}`);
     await Promise.all([waitForKey(a, 'from b'), waitForKey(b, 'from a')]);
     expect(proxy.bytes).toBeLessThan(15_000);
-    expect((await a.status()).buckets['default']?.writers).toEqual(
-      (await b.status()).buckets['default']?.writers,
-    );
-    expect((await a.status()).buckets['default']?.writers?.count).toBe(WRITERS + 2);
+    const writersAtA = (await a.status()).buckets['default']?.writers;
+    const writersAtB = (await b.status()).buckets['default']?.writers;
+    expect(writersAtA).toEqual(writersAtB);
+    expect(writersAtA?.count).toBe(WRITERS + 2);
     expect(JSON.stringify(await a.status()).length).toBeLessThan(3000);
   });
 });

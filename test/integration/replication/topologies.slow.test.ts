@@ -95,14 +95,22 @@ async function waitForTenRounds(peers: readonly TestPeer[]): Promise<void> {
   const before = await Promise.all(peers.map((peer) => rounds(peer)));
   await eventually('ten further rounds on every link', async () => {
     const now = await Promise.all(peers.map((peer) => rounds(peer)));
-    return now.every((links, i) =>
-      [...links].every(([id, count]) => count >= (before[i]?.get(id) ?? 0) + 10),
-    );
+    for (const [i, links] of now.entries()) {
+      for (const [id, count] of links) {
+        const countBefore = before[i]?.get(id) ?? 0;
+        if (count < countBefore + 10) return false;
+      }
+    }
+    return true;
   });
 }
 
 /** Returns the number of completed anti-entropy rounds on each link, keyed by the remote peer's id. */
 async function rounds(peer: TestPeer): Promise<Map<string, number>> {
   const { peers } = await peer.status();
-  return new Map(peers.flatMap(({ id, traffic }) => (traffic ? [[id, traffic.rounds] as const] : [])));
+  const counts = new Map<string, number>();
+  for (const { id, traffic } of peers) {
+    if (traffic) counts.set(id, traffic.rounds);
+  }
+  return counts;
 }

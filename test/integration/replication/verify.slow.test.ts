@@ -21,13 +21,15 @@ interface Verified {
   readonly comparisons: readonly BucketComparison[];
 }
 
-const runVerify = async (peer: TestPeer, ...args: string[]): Promise<Verified> =>
-  JSON.parse((await peer.cli('verify', '--json', ...args)).stdout) as Verified;
+const runVerify = async (peer: TestPeer, ...args: string[]): Promise<Verified> => {
+  const result = await peer.cli('verify', '--json', ...args);
+  return JSON.parse(result.stdout) as Verified;
+};
 
 describe('verify between peers', () => {
   const gossip = { antiEntropyMs: [4000, 4000] } as const;
 
-  async function two(config: object = {}): Promise<[TestPeer, TestPeer]> {
+  async function startPair(config: object = {}): Promise<[TestPeer, TestPeer]> {
     const [first = 0, second = 0] = await findFreePorts(2);
     const a = await cluster.start('a', { port: first, gossip, ...config });
     const b = await cluster.start('b', { port: second, peers: [first], gossip, ...config });
@@ -36,7 +38,7 @@ describe('verify between peers', () => {
   }
 
   test('exits with 0 for equal peers, and prints a table or JSON', async () => {
-    const [a, b] = await two({ buckets: { tags: { policy: 'set' } } });
+    const [a, b] = await startPair({ buckets: { tags: { policy: 'set' } } });
     await a.set('city', 'Lyon');
     await cluster.converged();
     expect((await b.cli('wait', '--synced')).code).toBe(0);
@@ -64,25 +66,24 @@ describe('verify between peers', () => {
   longTest(
     'reports a key that has the same version but different contents on two peers, which then repair it',
     async () => {
-      const [a, b] = await two();
+      const [a, b] = await startPair();
       const raw = { a: await RawPeer.join(a.url), b: await RawPeer.join(b.url) };
       const writerId = nanoid<WriterId>();
       // Retry with a new key each time, because the peers may repair the difference before `verify` runs.
       let seq = 0;
-      const named = await eventually('verify finds the difference', async () => {
+      const report = await eventually('verify finds the difference', async () => {
         const key = `key ${++seq}`;
         raw.a.send(buildPush([buildWrite(writerId, seq, key, { json: '"one"' })]));
         raw.b.send(buildPush([buildWrite(writerId, seq, key, { json: '"another"' })]));
         await Promise.all([a, b].map((peer) => eventually('the write has arrived', () => peer.get(key))));
         const { code, stdout } = await a.cli('verify', b.url);
-        return code === 4 && stdout.includes(key) && { key, stdout };
+        const isReported = code === 4 && stdout.includes(key);
+        return isReported ? stdout : undefined;
       });
       const version = `${writerId}.${seq}`;
-      expect(named).toMatchObject({ stdout: expect.stringMatching(/ default +different +0 +0 +1 +/) });
-      expect((named as { stdout: string }).stdout).toContain(
-        `  key ${seq}  present at both peers with different content (${version})\n`,
-      );
-      expect((named as { stdout: string }).stdout).toMatch(/something differs\n$/);
+      expect(report).toMatch(/ default +different +0 +0 +1 +/);
+      expect(report).toContain(`  key ${seq}  present at both peers with different content (${version})\n`);
+      expect(report).toMatch(/something differs\n$/);
       await cluster.converged();
       // Compare only with peer b, because the scripted peers would never respond.
       await eventually('nothing differs', async () => (await runVerify(a, b.id)).equal);

@@ -37,7 +37,8 @@ test('peers that restore a backup before they meet each other and the original h
   const { values, context } = await origin.siblings('several', carts);
   expect(values.map(({ value }) => value)).toEqual(['x', 'y', 'x']);
   expect(await restore(origin, file, '--mode', 'replace')).toMatchObject({ unchanged: 6 });
-  expect(await restore(origin, await cluster.backUp(origin))).toMatchObject({ unchanged: 6 });
+  const laterFile = await cluster.backUp(origin);
+  expect(await restore(origin, laterFile)).toMatchObject({ unchanged: 6 });
   await origin.set('several', 'merged', { ...carts, context: context as string });
   expect((await origin.siblings('several', carts)).values).toHaveLength(1);
 }, 90_000);

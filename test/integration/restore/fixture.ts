@@ -33,8 +33,10 @@ export async function restore(peer: { url: string }, ...args: string[]): Promise
 }
 
 /** Returns the version vector of each bucket, which changes with every write. */
-export const readVectors = async (peer: Pick<Peer, 'status'>): Promise<unknown> =>
-  Object.values((await peer.status()).buckets).map(({ vector }) => vector);
+export const readVectors = async (peer: Pick<Peer, 'status'>): Promise<unknown> => {
+  const status = await peer.status();
+  return Object.values(status.buckets).map(({ vector }) => vector);
+};
 
 export const createKeys = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`);

@@ -73,7 +73,8 @@ test('missing undoes a clear at all peers, and keeps a newer write', async () =>
   expect((await restore(a, file, '--prefix', 'u:')).buckets).toEqual(planned.buckets);
   await sync();
   expect(await callAt(b, 'get', 'u:big', { raw: true })).toBe('12345678901234567890.10');
-  expect([...((await b.get('u:bytes')) as Uint8Array)]).toEqual([...bytes]);
+  const restoredBytes = (await b.get('u:bytes')) as Uint8Array;
+  expect([...restoredBytes]).toEqual([...bytes]);
   expect(await b.entry('u:ttl')).toMatchObject({ value: 1, tags: ['x'], expiresAt });
   expect(await b.getMany(['u:newer', 'u:ephemeral', 'outside'])).toEqual(['new', undefined, undefined]);
 });
@@ -127,8 +128,11 @@ test('all siblings return, in their order', async () => {
   const { context } = await a.siblings('cart', carts);
   for (const value of ['x', 'y', 'z']) await a.set('cart', value, { ...carts, context: context as string });
   const file = await backUp();
-  const read = () =>
-    sync().then(async () => (await a.siblings('cart', carts)).values.map(({ value }) => value));
+  const read = async () => {
+    await sync();
+    const { values } = await a.siblings('cart', carts);
+    return values.map(({ value }) => value);
+  };
   await a.delete('cart', carts);
   expect(await restore(b, file, '--bucket', 'carts')).toMatchObject({ created: 1 });
   expect(await read()).toEqual(['x', 'y', 'z']);
@@ -170,6 +174,7 @@ test('missing never overwrites a write that races with it at the leader', async 
   const socket = await connect(b.url, { transports: ['websocket'] });
   for (const key of keys) {
     const restored = callForValue(socket, 'restore', [{ key, value: '"old"' }], exact).catch(() => undefined);
+    // Delay each write by one more event loop turn than the last, to try many interleavings.
     for (let turn = 0; turn < keys.indexOf(key); turn++) await new Promise(setImmediate);
     await Promise.all([a.set(key, 'new', exact), restored]);
   }

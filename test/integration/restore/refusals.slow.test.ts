@@ -38,12 +38,15 @@ async function expectRefusal(peer: Peer, args: readonly string[], error: RegExp)
 
 test.each<[string, (bytes: Buffer) => Buffer]>([
   ['truncated', (bytes) => bytes.subarray(0, -1)],
+  // Flip one bit of the last byte.
   ['corrupt', (bytes) => bytes.fill((bytes.at(-1) ?? 0) ^ 1, bytes.length - 1)],
+  // Bytes 8 to 11 hold the format version.
   ['newer format', (bytes) => bytes.fill(9, 8, 12)],
 ])('writes nothing from a backup with the defect "%s"', async (defect, damage) => {
   const path = join(peers.folder, 'damaged');
   writeFileSync(path, damage(readFileSync(file)));
-  await expectRefusal(await open(), [path], new RegExp(`${defect}.*BACKUP_INVALID`));
+  const emptyPeer = await open();
+  await expectRefusal(emptyPeer, [path], new RegExp(`${defect}.*BACKUP_INVALID`));
 });
 
 test.each<[string, Partial<ConfigInput>, RegExp]>([
@@ -89,7 +92,8 @@ test('a token must cover all selected keys', async () => {
 });
 
 test('writes nothing if the file is replaced after it was verified', async () => {
-  const source = await openSource(await saveBackup(await open(), peers.folder));
+  const emptyPeer = await open();
+  const source = await openSource(await saveBackup(emptyPeer, peers.folder));
   const header = await readHeader(source.read());
   const job = new RestoreJob({ source, header, buckets: [] } as unknown as RestorePlan);
   await job.verify();

@@ -22,7 +22,9 @@ function start(size = 3) {
     read: (peer: number) => counterValue(readCell(peer)),
     backUp: (peer: number) => toRestoreEntries(counter, readCell(peer)),
     restore(peer: number, backup: readonly RestoreEntry[] = BACKUP): void {
-      for (const op of planKey(counter, readCell(peer), backup, true)?.ops ?? []) world.write(at(peer), op);
+      const replace = true;
+      const plan = planKey(counter, readCell(peer), backup, replace);
+      for (const op of plan?.ops ?? []) world.write(at(peer), op);
     },
   };
 }

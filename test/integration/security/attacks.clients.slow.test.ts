@@ -10,30 +10,38 @@ import { connect, disconnected, callForError, callForValue } from '../../tools/s
 import { closing, exchange, open, request } from '../../unit/net/raw-http.js';
 
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';
 const get = (path: string, more = ''): string => `GET ${path} HTTP/1.1\r\nhost: localhost\r\n${more}\r\n`;
 const createToken = async (peer: Peer): Promise<string> =>
   (await peer.createToken('web', { grants: ['read,write default:k*'] })).token;
-const connectWithToken = async (peer: Peer, transport = 'websocket'): Promise<Socket> =>
-  connect(peer.url, { auth: { token: await createToken(peer) }, transports: [transport] });
-const fetchStatus = async ({ port }: Peer, path: string, token?: string, method?: string): Promise<number> =>
-  (
-    await request(
-      port,
-      path,
-      { host: 'localhost', ...(token && { authorization: `Bearer ${token}` }) },
-      method,
-    )
-  ).status;
+const connectWithToken = async (peer: Peer, transport = 'websocket'): Promise<Socket> => {
+  const token = await createToken(peer);
+  return connect(peer.url, { auth: { token }, transports: [transport] });
+};
+const fetchStatus = async (
+  { port }: Peer,
+  path: string,
+  token?: string,
+  method?: string,
+): Promise<number> => {
+  const headers = { host: 'localhost', ...(token && { authorization: `Bearer ${token}` }) };
+  const response = await request(port, path, headers, method);
+  return response.status;
+};
 
 describe('without a token', () => {
   test('abandoning a request that is pipelined behind a long poll does not leak a connection slot', async () => {
     const peer = await peers.open('a', { limits: { anonymous: { connections: 1 } } });
-    const sid = /"sid":"(.+?)"/.exec(await (await fetch(peer.url + POLLING)).text())?.[1];
-    await closing((await open(peer.port)).end(get(`${POLLING}&sid=${sid}`) + get('/livez')));
+    const handshake = await fetch(peer.url + POLLING);
+    const openPacket = await handshake.text();
+    const sid = /"sid":"(.+?)"/.exec(openPacket)?.[1];
+    const connection = await open(peer.port);
+    await closing(connection.end(get(`${POLLING}&sid=${sid}`) + get('/livez')));
     expect(await fetchStatus(peer, '/livez')).toBe(200);
   });
 
@@ -43,7 +51,8 @@ describe('without a token', () => {
     ['/', 'expect: x\r\n'],
   ])('%s %j, which counts against no quota, gets only one response per connection', async (path, more) => {
     const { port } = await peers.open('a');
-    expect((await exchange(port, get(path, more).repeat(2))).match(/HTTP\/1.1 4/g)).toHaveLength(1);
+    const responses = await exchange(port, get(path, more).repeat(2));
+    expect(responses.match(/HTTP\/1.1 4/g)).toHaveLength(1);
   });
 
   test.each([`${POLLING}&j=0`, '/socket.io/?EIO=4&transport=websocket'])('%s is not served', async (path) => {
@@ -93,18 +102,20 @@ describe('a token with limited grants', () => {
   test('cannot submit a huge pattern or an oversized batch', async () => {
     const socket = await connectWithToken(await peers.open('a'));
     for (const option of ['pattern', 'prefix']) {
-      expect((await callForError(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) })).code).toBe(
-        'KEY_TOO_LONG',
-      );
+      const error = await callForError(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) });
+      expect(error.code).toBe('KEY_TOO_LONG');
     }
-    expect((await callForError(socket, 'batch', Array(1001).fill(0))).code).toBe('ARGUMENT_INVALID');
+    const oversizedBatch = Array(1001).fill(0);
+    expect((await callForError(socket, 'batch', oversizedBatch)).code).toBe('ARGUMENT_INVALID');
   });
 
   test('uses up more of its watch quota when it passes a long cursor', async () => {
-    const socket = await connectWithToken(await peers.open('a', { limits: { token: { watches: 2 } } }));
+    const peer = await peers.open('a', { limits: { token: { watches: 2 } } });
+    const socket = await connectWithToken(peer);
     const codes = [];
     for (const length of [3000, 3000, 5000]) {
-      codes.push((await callForError(socket, 'watch', { prefix: 'k', since: 'x'.repeat(length) })).code);
+      const error = await callForError(socket, 'watch', { prefix: 'k', since: 'x'.repeat(length) });
+      codes.push(error.code);
     }
     expect(codes).toEqual(['ARGUMENT_INVALID', 'ARGUMENT_INVALID', 'RATE_LIMITED']);
   });
@@ -119,7 +130,9 @@ describe('a token with limited grants', () => {
 
   test('may send as many packets in one polling request as its per-second operation limit allows', async () => {
     const peer = await peers.open('a');
-    const { id } = (await connectWithToken(peer, 'polling')).io.engine;
+    const socket = await connectWithToken(peer, 'polling');
+    const { id } = socket.io.engine;
+    // Engine.IO noop packets, separated by the record separator.
     const body = `${'6\x1e'.repeat(20_000)}6`;
     expect((await fetch(`${peer.url}${POLLING}&sid=${id}`, { method: 'POST', body })).status).toBe(200);
   });
@@ -127,9 +140,16 @@ describe('a token with limited grants', () => {
   test('cannot complete a write that was in flight when it was revoked', async () => {
     const peer = await peers.open('a');
     const connection = await open(peer.port);
-    connection.write(
-      `PUT /key/k HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer ${await createToken(peer)}\r\nexpect: 100-continue\r\ncontent-length: 1\r\nconnection: close\r\n\r\n`,
-    );
+    const token = await createToken(peer);
+    const head = [
+      'PUT /key/k HTTP/1.1',
+      'host: localhost',
+      `authorization: Bearer ${token}`,
+      'expect: 100-continue',
+      'content-length: 1',
+      'connection: close',
+    ];
+    connection.write(`${head.join('\r\n')}\r\n\r\n`);
     await once(connection, 'data');
     const closed = closing(connection);
     await peer.revokeToken('web');
@@ -175,18 +195,16 @@ test('a shared server requires tokens for HTTP and Socket.IO, and a slow applica
     log: { level: 'silent' },
   });
   try {
-    await closing((await open(peer.port)).end(get('/slow') + get('/rumeur/livez')));
+    const connection = await open(peer.port);
+    await closing(connection.end(get('/slow') + get('/rumeur/livez')));
     expect(await fetchStatus(peer, '/keys')).toBe(200);
     expect(await fetchStatus(peer, '/rumeur/keys')).toBe(401);
     expect(await fetchStatus(peer, '/rumeur/keys', await createToken(peer))).toBe(403);
     const path = '/rumeur/socket.io/';
     await expect(connect(peer.url, { path })).rejects.toThrow('UNAUTHENTICATED');
-    await callForValue(
-      await connect(peer.url, { path, auth: { token: await createToken(peer) } }),
-      'set',
-      'k',
-      1,
-    );
+    const token = await createToken(peer);
+    const socket = await connect(peer.url, { path, auth: { token } });
+    await callForValue(socket, 'set', 'k', 1);
   } finally {
     await peer.close();
     server.close();

@@ -12,7 +12,9 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => {
   intruder.close();
   return peers.close();
@@ -45,16 +47,17 @@ async function publish(to: Peer, register: TrustStore): Promise<void> {
   await m.close();
 }
 
-async function authenticate(at: Peer, as: TrustStore): Promise<Socket> {
-  const channel = await intruder.dial(at);
-  await channel.claim(as);
+async function authenticate(peer: Peer, identity: TrustStore): Promise<Socket> {
+  const channel = await intruder.dial(peer);
+  await channel.claim(identity);
   await channel.exchange({ name: 'm', cluster: TEST_CLUSTER });
   return channel.socket;
 }
 
 test('a connection that authenticated before its key was evicted can no longer open a link or read the node summary', async () => {
   const [a, stolen] = await openWithStolenKey();
-  expect(await requestStatus(await authenticate(a, stolen), buildRequest('/node-summary'))).toBe(200);
+  const beforeEviction = await authenticate(a, stolen);
+  expect(await requestStatus(beforeEviction, buildRequest('/node-summary'))).toBe(200);
   const forLink = await authenticate(a, stolen);
   const forReport = await authenticate(a, stolen);
   await a.removePeer(stolen.self, { evict: true });
@@ -89,7 +92,8 @@ test('an evicted voter loses its links, and the other two voters keep working', 
   const [a, b, m] = await Promise.all([open(0), open(1), open(2)]);
   await eventually('a leader is elected', () => a.set('city', 'Lyon'));
   await waitUntilLinked(a, b, m);
-  await a.removePeer((await m.status()).fingerprint ?? '', { evict: true });
+  const status = await m.status();
+  await a.removePeer(status.fingerprint ?? '', { evict: true });
   await eventually('the links are closed', async () => !(await isLinked(a, m)) && !(await isLinked(b, m)), {
     withinMs: 2000,
   });
@@ -101,7 +105,8 @@ test('an evicted key cannot admit another key', async () => {
   const second = createUnknownIdentity();
   stolen.declare({ kind: 'admit', subject: second.self, name: 'second' });
   await a.removePeer(stolen.self, { evict: true });
-  expect(await (await intruder.dial(a)).claim(second, { path: serializeRecords(stolen) })).toEqual({
+  const channel = await intruder.dial(a);
+  expect(await channel.claim(second, { path: serializeRecords(stolen) })).toEqual({
     refused: 'stranger',
   });
 });
@@ -116,7 +121,8 @@ test('a member cannot evade eviction by admitting a second key, evicting that ke
   await a.removePeer(stolen.self, { evict: true });
   expect((await a.getPeers()).filter(({ fingerprint }) => fingerprint)).toEqual([]);
   hidden.declare({ kind: 'admit', subject: successor.self, name: 'heir' });
-  expect(await (await intruder.dial(a)).claim(successor, { path: serializeRecords(hidden) })).toEqual({
+  const channel = await intruder.dial(a);
+  expect(await channel.claim(successor, { path: serializeRecords(hidden) })).toEqual({
     refused: 'stranger',
   });
 });
@@ -130,7 +136,8 @@ test('an eviction stays in effect when its record in the trust file is truncated
   // uses memory storage, so it can learn of the eviction only from the repaired file.
   for (const config of [{}, { storage: 'memory' }] as const) {
     const again = await peers.open('a', config);
-    expect(await (await intruder.dial(again)).claim(stolen)).toEqual({ refused: 'evicted' });
+    const channel = await intruder.dial(again);
+    expect(await channel.claim(stolen)).toEqual({ refused: 'evicted' });
     await again.close();
   }
 });
@@ -138,9 +145,6 @@ test('an eviction stays in effect when its record in the trust file is truncated
 test('in permissive mode, an unauthenticated link is not offered the trust records', async () => {
   const a = await peers.open('a', { security: { mode: 'permissive' } });
   const raw = await RawPeer.dial(a.url, undefined, intruder.connect(a));
-  expect((await raw.waitFor('hello')).buckets.map(({ bucket }) => bucket)).toEqual([
-    'default',
-    'rumeur-writers',
-    'rumeur-catalog',
-  ]);
+  const hello = await raw.waitFor('hello');
+  expect(hello.buckets.map(({ bucket }) => bucket)).toEqual(['default', 'rumeur-writers', 'rumeur-catalog']);
 });

@@ -28,8 +28,10 @@ afterEach(() => {
  */
 async function countWrites(peer: Peer): Promise<number> {
   let count = 0;
-  for (const until = performance.now() + 2000; performance.now() < until;) {
-    await peer.set('count', ++count, { acks: 2 });
+  const until = performance.now() + 2000;
+  while (performance.now() < until) {
+    count++;
+    await peer.set('count', count, { acks: 2 });
   }
   return count;
 }
@@ -68,7 +70,8 @@ async function measureSlowdown(flood: Flood): Promise<number> {
     await intruder.upgrade({ port }, intruder.connect({ port }, '127.0.0.2'));
     return countWrites(b);
   });
-  const calm = (before + (await countWrites(b))) / 2;
+  const after = await countWrites(b);
+  const calm = (before + after) / 2;
   process.stderr.write(`${flood}: ${flooded} writes, ${calm} without\n`);
   return calm / flooded;
 }
@@ -90,6 +93,7 @@ test.each<Flood>([
 test('silent connections are closed at every stage of the handshake', async () => {
   const a = await peers.open('a');
   const halfTls = intruder.connect(a);
+  // This is the first byte of a TLS handshake record.
   halfTls.write(Uint8Array.of(0x16));
   const silent = [
     intruder.connect(a),

@@ -17,7 +17,9 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
 const intruder = new Intruder();
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => {
   intruder.close();
   return peers.close();
@@ -55,9 +57,8 @@ test('no URL path opens an unauthenticated link, either in plain text or over cl
   expect(await findAcceptedRequests(() => intruder.connect(a))).toEqual([]);
   expect(await findAcceptedRequests(() => intruder.encrypt(intruder.connect(a)))).toEqual([]);
   for (const transport of ['polling', 'websocket']) {
-    expect(
-      await requestStatus(intruder.connect(a), buildRequest(`/rumeur/?EIO=4&transport=${transport}`)),
-    ).toBe(426);
+    const request = buildRequest(`/rumeur/?EIO=4&transport=${transport}`);
+    expect(await requestStatus(intruder.connect(a), request)).toBe(426);
   }
 });
 

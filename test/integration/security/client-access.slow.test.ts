@@ -18,7 +18,9 @@ import {
 } from '../../tools/socket-client.js';
 
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 const grants = ['read,write default:*', 'read @topics:*'];
@@ -29,14 +31,16 @@ const send = (
   token: string | undefined,
   path: string,
   init: RequestInit = {},
-): Promise<Response> =>
-  fetch(peer.url + path, { headers: token ? { authorization: `Bearer ${token}` } : {}, ...init });
+): Promise<Response> => {
+  const headers: Record<string, string> = token ? { authorization: `Bearer ${token}` } : {};
+  return fetch(peer.url + path, { headers, ...init });
+};
 const fetchStatus = async (...args: Parameters<typeof send>): Promise<number> => (await send(...args)).status;
 const connectWithToken = (peer: Peer, token?: string, transport = 'websocket'): Promise<Socket> =>
   connect(peer.url, { auth: { token }, transports: [transport] });
 const refusal = (code: string) => ({ data: { code } });
 
-describe('sessions', () => {
+describe('logins', () => {
   test.each(['revoked at another peer', 'expired'])(
     'end within a second when their token is %s',
     async (how) => {
@@ -69,7 +73,8 @@ describe('sessions', () => {
     expect(await fetchStatus(peer, undefined, '/login', { method: 'POST' })).toBe(401);
     const response = await send(peer, await createToken(peer), '/login', { method: 'POST' });
     const auth = (await response.json()) as { proof: string };
-    const extraHeaders = { cookie: response.headers.get('set-cookie')?.split(';')[0] ?? '' };
+    const setCookie = response.headers.get('set-cookie');
+    const extraHeaders = { cookie: setCookie?.split(';')[0] ?? '' };
     for (const half of [{ auth }, { extraHeaders }]) {
       await expect(connect(peer.url, half)).rejects.toMatchObject(refusal('UNAUTHENTICATED'));
     }
@@ -113,9 +118,8 @@ describe('a client without a token', () => {
     const { url } = await peers.open('a');
     const connection = dial(Number(new URL(url).port), '127.0.0.1');
     connection.write(`PUT ${path} HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000000\r\n\r\n`);
-    expect((await connection.toArray()).join('')).toMatch(
-      new RegExp(`^HTTP/1.1 ${status}[^]*connection: close`, 'i'),
-    );
+    const chunks = await connection.toArray();
+    expect(chunks.join('')).toMatch(new RegExp(`^HTTP/1.1 ${status}[^]*connection: close`, 'i'));
   });
 
   test('may send only small messages, and cannot take the slots of authenticated clients', async () => {
@@ -126,7 +130,9 @@ describe('a client without a token', () => {
     const polling = '/socket.io/?EIO=4&transport=polling';
     let sid: string | undefined;
     for (let i = 0; i < 105; i++) {
-      sid = /"sid":"(.+?)"/.exec(await (await send(peer, undefined, polling)).text())?.[1];
+      const handshake = await send(peer, undefined, polling);
+      const openPacket = await handshake.text();
+      sid = /"sid":"(.+?)"/.exec(openPacket)?.[1];
     }
     await expect(
       send(peer, undefined, `${polling}&sid=${sid}`, { method: 'POST', body: '6'.repeat(5000) }),
@@ -149,7 +155,8 @@ describe('quotas', () => {
     const feed = await send(peer, token, '/changes');
     expect((await callForError(socket, 'subscribe', '*')).code).toBe('RATE_LIMITED');
     await expect(connectWithToken(peer, token)).rejects.toMatchObject(refusal('RATE_LIMITED'));
-    await callForValue(await connectWithToken(peer, await createToken(peer)), 'watch');
+    const withOtherToken = await connectWithToken(peer, await createToken(peer));
+    await callForValue(withOtherToken, 'watch');
     await feed.body?.cancel();
     await eventually('the quota is released', () => callForValue(socket, 'watch'));
     expect(await fetchStatus(peer, token, '/changes')).toBe(429);
@@ -169,25 +176,29 @@ describe('quotas', () => {
       fetchStatus(peer, undefined, '/', {
         headers: { accept: 'text/html', 'x-forwarded-for': address, 'x-forwarded-proto': 'https' },
       });
-    expect(await Promise.all([1, 2, 3, 4, 5].map((i) => from(`2001:db8::${i}`)))).toContain(429);
+    const fromOneSubnet = [1, 2, 3, 4, 5].map((i) => from(`2001:db8::${i}`));
+    expect(await Promise.all(fromOneSubnet)).toContain(429);
     expect(await from('192.0.2.1')).toBe(200);
   });
 
   test('for bytes include the size of responses', async () => {
     const peer = await peers.open('a', { limits: { token: { bytesPerSecond: 1024 } } });
     await peer.set('k', 'x'.repeat(8000));
-    const one = await createToken(peer);
-    const other = await createToken(peer);
-    await callForValue(await connectWithToken(peer, one), 'get', 'k');
-    await (await send(peer, other, '/key/k')).text();
-    for (const token of [one, other]) {
+    const socketToken = await createToken(peer);
+    const httpToken = await createToken(peer);
+    await callForValue(await connectWithToken(peer, socketToken), 'get', 'k');
+    const response = await send(peer, httpToken, '/key/k');
+    await response.text();
+    for (const token of [socketToken, httpToken]) {
       await expect(connectWithToken(peer, token)).rejects.toMatchObject(refusal('RATE_LIMITED'));
     }
   });
 
   test('abort a polling request that contains too many packets', async () => {
     const peer = await peers.open('a');
-    const { id } = (await connectWithToken(peer, await createToken(peer), 'polling')).io.engine;
+    const socket = await connectWithToken(peer, await createToken(peer), 'polling');
+    const { id } = socket.io.engine;
+    // Engine.IO noop packets, separated by the record separator.
     const body = '6\x1e'.repeat(200_000);
     await expect(
       send(peer, undefined, `/socket.io/?EIO=4&transport=polling&sid=${id}`, { method: 'POST', body }),
@@ -222,7 +233,10 @@ describe('the audit log', () => {
     >;
     await call(admin, 'revokeToken', token);
     await send(peer, token, '/key/k%0A', { method: 'PUT', body: 'canary' });
-    for (const path of ['/keys', '/status', '/changes']) await (await send(peer, token, path)).body?.cancel();
+    for (const path of ['/keys', '/status', '/changes']) {
+      const response = await send(peer, token, path);
+      await response.body?.cancel();
+    }
     await send(peer, 'canary', '/keys');
     await peer.close();
     expect(readAuditLines('administration')).toMatchObject([
@@ -240,7 +254,8 @@ describe('the audit log', () => {
     ]);
     for (const file of readdirSync(getAuditPath())) {
       expect(readFileSync(getAuditPath(file), 'utf8')).not.toMatch(/canary|rumeur_/);
-      expect(statSync(getAuditPath(file)).mode & 0o077).toBe(0);
+      const groupAndOtherPermissions = statSync(getAuditPath(file)).mode & 0o077;
+      expect(groupAndOtherPermissions).toBe(0);
     }
     expect(peers.read(peer, 'trustStore')).not.toContain(token);
   });
@@ -248,9 +263,11 @@ describe('the audit log', () => {
   test('is rotated per category, and rejected requests do not cause a rotation', async () => {
     const peer = await peers.open('a', { audit: { fileBytes: 12_000, files: 1 } });
     const socket = await connectWithToken(peer, await createToken(peer));
-    await Promise.all(
-      Array.from({ length: 115 }, () => [call(socket, 'set', 'k', 1), call(socket, 'status')]).flat(),
-    );
+    const calls = Array.from({ length: 115 }, () => [
+      call(socket, 'set', 'k', 1),
+      call(socket, 'status'),
+    ]).flat();
+    await Promise.all(calls);
     await peer.close();
     expect(readdirSync(getAuditPath()).sort()).toEqual([
       'logins.ndjson',

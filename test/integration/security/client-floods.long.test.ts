@@ -12,13 +12,17 @@ import { connect, callForValue } from '../../tools/socket-client.js';
 const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));
 
 let cluster: Cluster;
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(() => cluster.stop());
 
 async function readsPerMs(socket: Socket, forMs: number): Promise<number> {
   let count = 0;
-  for (const until = performance.now() + forMs; performance.now() < until; count++) {
+  const until = performance.now() + forMs;
+  while (performance.now() < until) {
     await callForValue(socket, 'get', 'k');
+    count++;
   }
   return count / forMs;
 }
@@ -30,29 +34,36 @@ async function start(name: string) {
   });
   const connectWithToken = (token: string): Promise<Socket> =>
     connect(url, { auth: { token }, transports: ['websocket'] });
-  const admin = await connectWithToken(readFileSync(getKeyFilePaths(dataDir).adminToken, 'utf8').trim());
-  const newToken = async (): Promise<string> =>
-    ((await callForValue(admin, 'createToken', 'web', { grants: ['read default:*'] })) as { token: string })
-      .token;
+  const adminToken = readFileSync(getKeyFilePaths(dataDir).adminToken, 'utf8').trim();
+  const admin = await connectWithToken(adminToken);
+  const newToken = async (): Promise<string> => {
+    const created = (await callForValue(admin, 'createToken', 'web', { grants: ['read default:*'] })) as {
+      token: string;
+    };
+    return created.token;
+  };
   await fetch(`${url}/livez`);
-  return { url, dataDir, reader: await connectWithToken(await newToken()), narrow: await newToken() };
+  const reader = await connectWithToken(await newToken());
+  return { url, dataDir, reader, narrow: await newToken() };
 }
 
-test.each(
-  ['http', 'events'].flatMap((transport) =>
-    (['no', 'a wrong', 'a narrow'] as const).map((kind) => [transport, kind] as const),
-  ),
-)('a flood over %s with %s token at most halves the throughput of other clients', async (transport, kind) => {
-  // Measure an identical peer at the same time, so that other load on the machine slows both equally.
-  const [{ url, dataDir, reader, narrow }, twin] = await Promise.all([start('flooded'), start('twin')]);
-  const TOKEN = { no: '', 'a wrong': 'guess', 'a narrow': narrow }[kind];
-  const flood = fork(CHILD, [transport, url], { env: { TOKEN } });
-  try {
-    await once(flood, 'message');
-    const [beside, alone] = await Promise.all([readsPerMs(reader, 6000), readsPerMs(twin.reader, 6000)]);
-    expect(beside).toBeGreaterThan(alone / 2);
-    expect(readFileSync(join(dataDir, 'audit', 'refusals.ndjson'), 'utf8')).toContain('127.0.0.2');
-  } finally {
-    flood.kill();
-  }
-});
+const CASES = ['http', 'events'].flatMap((transport) =>
+  (['no', 'a wrong', 'a narrow'] as const).map((kind) => [transport, kind] as const),
+);
+test.each(CASES)(
+  'a flood over %s with %s token at most halves the throughput of other clients',
+  async (transport, kind) => {
+    // Measure an identical peer at the same time, so that other load on the machine slows both equally.
+    const [{ url, dataDir, reader, narrow }, twin] = await Promise.all([start('flooded'), start('twin')]);
+    const TOKEN = { no: '', 'a wrong': 'guess', 'a narrow': narrow }[kind];
+    const flood = fork(CHILD, [transport, url], { env: { TOKEN } });
+    try {
+      await once(flood, 'message');
+      const [beside, alone] = await Promise.all([readsPerMs(reader, 6000), readsPerMs(twin.reader, 6000)]);
+      expect(beside).toBeGreaterThan(alone / 2);
+      expect(readFileSync(join(dataDir, 'audit', 'refusals.ndjson'), 'utf8')).toContain('127.0.0.2');
+    } finally {
+      flood.kill();
+    }
+  },
+);

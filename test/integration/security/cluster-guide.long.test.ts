@@ -8,11 +8,12 @@ import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '..
 import { NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
 import { Machine } from './machine.js';
 
+// The section runs up to the next heading of the same level.
 const [SECTION = ''] = /^## Start and join$.*?^## /ms.exec(readPage('docs/guides/cluster.md').text) ?? [];
-const [FIRST = [], FURTHER = [], CLIENTS = []] = (SECTION.match(/^```sh$.*?^```$/gms) ?? []).map(parseSteps);
-const FORWARDING = parseCodeBlocks(readPage('docs/guides/proxies.md')).findLast(
-  ({ language }) => language === 'nginx',
-)?.text;
+const SHELL_BLOCKS = SECTION.match(/^```sh$.*?^```$/gms) ?? [];
+const [FIRST = [], FURTHER = [], CLIENTS = []] = SHELL_BLOCKS.map(parseSteps);
+const PROXY_BLOCKS = parseCodeBlocks(readPage('docs/guides/proxies.md'));
+const FORWARDING = PROXY_BLOCKS.findLast(({ language }) => language === 'nginx')?.text;
 
 /** An nginx config with a plain web site, naive proxies, and the proxy that the docs recommend. */
 const NGINX = `daemon off; pid nginx.pid; error_log stderr notice; events {}
@@ -63,20 +64,26 @@ async function runCommand(machine: Machine, command: string, user?: number): Pro
   return stdout + stderr;
 }
 
-const until = (machine: Machine, command: string, shown: RegExp): Promise<boolean> =>
+const waitForOutput = (machine: Machine, command: string, shown: RegExp): Promise<boolean> =>
   eventually(
     `${command} shows ${shown}`,
-    async () => shown.test((await machine.type(command).ended).stdout),
+    async () => {
+      const result = await machine.type(command).ended;
+      return shown.test(result.stdout);
+    },
     { withinMs: 60_000 },
   );
 
-const invite = async (options = ''): Promise<string> =>
-  (await host1.type(`node cli.js host1 invite ${options}`).ended).stdout.trim();
+const invite = async (options = ''): Promise<string> => {
+  const result = await host1.type(`node cli.js host1 invite ${options}`).ended;
+  return result.stdout.trim();
+};
 
 jest.setTimeout(180_000);
 
 // Only root can run processes as several users.
-(process.getuid?.() === 0 ? describe : describe.skip)('a new user (root only)', () => {
+const describeAsRoot = process.getuid?.() === 0 ? describe : describe.skip;
+describeAsRoot('a new user (root only)', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'rumeur-newcomer-'));
     chmodSync(folder, 0o755);
@@ -102,7 +109,7 @@ jest.setTimeout(180_000);
     await follow(host1, FIRST.slice(-1));
     await follow(host3, FURTHER);
     for (const machine of [host2, host3]) {
-      await until(machine, 'node cli.js status', /^in sync, 2 of 2 other peers connected/m);
+      await waitForOutput(machine, 'node cli.js status', /^in sync, 2 of 2 other peers connected/m);
     }
     const seconds = (performance.now() - begun) / 1000;
     transcript.push(`-- a full mesh after ${seconds.toFixed(1)} s\n`);
@@ -149,7 +156,7 @@ jest.setTimeout(180_000);
     expect(existsSync(join(host4.home, 'rumeur.json'))).toBe(false);
     expect(await runCommand(host4, joinAt(8002))).toMatch(/^member of "rumeur" with host1, host\d, host\d\n/);
     await host4.type('node cli.js start').waitForOutput('ready ');
-    await until(host4, 'node cli.js get city', /^London/);
+    await waitForOutput(host4, 'node cli.js get city', /^London/);
   });
 
   test('falls back to polling when a proxy does not forward WebSockets', async () => {
@@ -163,6 +170,6 @@ jest.setTimeout(180_000);
     await host3.powerOff();
     await runCommand(host2, 'node cli.js set city Brest');
     await host3.type('node cli.js start').waitForOutput('ready ');
-    await until(host3, 'node cli.js get city', /^Brest/);
+    await waitForOutput(host3, 'node cli.js get city', /^Brest/);
   });
 });

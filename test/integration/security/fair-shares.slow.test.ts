@@ -9,7 +9,9 @@ import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/net/raw-http.js';
 
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 const createToken = async (peer: Peer, name: string): Promise<string> =>
@@ -19,13 +21,17 @@ const connectWith = (peer: Peer, token: string): Promise<Socket> =>
   connect(peer.url, { auth: { token }, transports: ['websocket'] });
 
 /** Returns `ok` or the error code. */
-const attempt = async (...args: Parameters<typeof call>): Promise<string> =>
-  (await call(...args)).error?.code ?? 'ok';
+const attempt = async (...args: Parameters<typeof call>): Promise<string> => {
+  const ack = await call(...args);
+  return ack.error?.code ?? 'ok';
+};
 
 async function readTableSize(peer: Peer, name: string): Promise<number> {
   const headers = { authorization: `Bearer ${peers.read(peer, 'adminToken')}` };
-  const metrics = await (await fetch(`${peer.url}/metrics`, { headers })).text();
-  return Number(new RegExp(`^rumeur_table_size\\{table="${name}"\\} (\\d+)$`, 'm').exec(metrics)?.[1]);
+  const response = await fetch(`${peer.url}/metrics`, { headers });
+  const metrics = await response.text();
+  const sampleLine = new RegExp(`^rumeur_table_size\\{table="${name}"\\} (\\d+)$`, 'm');
+  return Number(sampleLine.exec(metrics)?.[1]);
 }
 
 test("pending requests still count against their token's limit after the client has disconnected", async () => {
@@ -37,8 +43,10 @@ test("pending requests still count against their token's limit after the client 
   for (let i = 0; i < 3; i++) first.emit('set', 'k', i, { acks: 2, timeoutMs: 60_000 }, () => undefined);
   await eventually('the writes wait', async () => (await readTableSize(peer, 'quorum_waits')) === 3);
   first.disconnect();
-  expect(await attempt(await connectWith(peer, greedy), 'set', 'k', 1)).toBe('RATE_LIMITED');
-  expect(await attempt(await connectWith(peer, other), 'set', 'k', 1)).toBe('ok');
+  const reconnected = await connectWith(peer, greedy);
+  expect(await attempt(reconnected, 'set', 'k', 1)).toBe('RATE_LIMITED');
+  const bystander = await connectWith(peer, other);
+  expect(await attempt(bystander, 'set', 'k', 1)).toBe('ok');
 });
 
 longTest(
@@ -54,13 +62,14 @@ longTest(
       attempt(socket, 'lock', name, { ttlMs: 600_000 });
     await eventually('the peer is the leader', async () => (await lock(greedy, 'first')) === 'ok');
     for (let round = 0; round < 5; round++) {
-      await Promise.all(
-        Array.from({ length: round === 0 ? 999 : 1000 }, (_, i) => lock(greedy, `${round}:${i}`)),
-      );
+      // The lock 'first' counts towards the first thousand.
+      const count = round === 0 ? 999 : 1000;
+      await Promise.all(Array.from({ length: count }, (_, i) => lock(greedy, `${round}:${i}`)));
     }
     expect(await readTableSize(peer, 'locks')).toBe(5000);
     expect(await lock(greedy, 'more')).toBe('OVERLOADED');
-    expect(await lock(await connectWith(peer, await createToken(peer, 'other')), 'more')).toBe('ok');
+    const bystander = await connectWith(peer, await createToken(peer, 'other'));
+    expect(await lock(bystander, 'more')).toBe('ok');
   },
   60_000,
 );
@@ -72,7 +81,10 @@ test('slow uploads with one token do not use up the request body memory of other
   const head = `PUT /key/k HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer ${greedy}\r\ncontent-length: ${2 ** 22}`;
   const sockets = await Promise.all(Array.from({ length: 32 }, () => open(peer.port)));
   const rejected = new Set<unknown>();
-  for (const socket of sockets) socket.on('data', () => rejected.add(socket)).write(`${head}\r\n\r\n`);
+  for (const socket of sockets) {
+    socket.on('data', () => rejected.add(socket));
+    socket.write(`${head}\r\n\r\n`);
+  }
   await eventually('half of the uploads are rejected', () => rejected.size === 16);
   const init = { method: 'PUT', headers: { authorization: `Bearer ${other}` }, body: 'x'.repeat(500_000) };
   expect((await fetch(`${peer.url}/key/k`, init)).status).toBe(200);

@@ -16,24 +16,32 @@ const REDIAL_MS = 100;
 
 function overHttp() {
   const headers = token ? { authorization: `Bearer ${token}` } : {};
-  get(`${url}/status`, { agent, headers }, (response) => response.resume().on('end', overHttp)).on(
-    'error',
-    () => setTimeout(overHttp, REDIAL_MS),
+  const request = get(`${url}/status`, { agent, headers }, (response) =>
+    response.resume().on('end', overHttp),
   );
+  request.on('error', () => setTimeout(overHttp, REDIAL_MS));
 }
 
 function overEvents() {
   const socket = new WebSocket(`${url}/socket.io/?EIO=4&transport=websocket`, { localAddress });
-  socket.on('error', () => socket.terminate()).on('close', () => setTimeout(overEvents, REDIAL_MS));
+  socket.on('error', () => socket.terminate());
+  socket.on('close', () => setTimeout(overEvents, REDIAL_MS));
   socket.on('message', (data) => {
     const text = String(data);
-    if (text.startsWith('0')) {
+    const isOpenPacket = text.startsWith('0');
+    if (isOpenPacket) {
       socket.send(`40${JSON.stringify({ token })}`);
     } else {
-      for (let i = text.startsWith('40') ? 1000 : 1; i > 0; i--) socket.send('421["status"]');
+      // Send a burst once connected, then one request for each reply.
+      const isConnectPacket = text.startsWith('40');
+      const count = isConnectPacket ? 1000 : 1;
+      for (let i = 0; i < count; i++) socket.send('421["status"]');
     }
   });
 }
 
-for (let i = 0; i < (transport === 'http' ? 64 : 8); i++) (transport === 'http' ? overHttp : overEvents)();
-process.on('disconnect', () => process.exit()).send('begun');
+const connections = transport === 'http' ? 64 : 8;
+const flood = transport === 'http' ? overHttp : overEvents;
+for (let i = 0; i < connections; i++) flood();
+process.on('disconnect', () => process.exit());
+process.send('begun');

@@ -24,8 +24,12 @@ const peer = { port: Number(process.argv[3]) };
 const key = createUnknownIdentity();
 const path = Array<number>(125_000).fill(1);
 
-const sendGarbage = (socket: Socket): Promise<unknown> =>
-  once(socket.end(randomBytes(randomInt(1, 2000))).resume(), 'close');
+const sendGarbage = (socket: Socket): Promise<unknown> => {
+  const length = randomInt(1, 2000);
+  socket.end(randomBytes(length));
+  socket.resume();
+  return once(socket, 'close');
+};
 
 const FLOODS = {
   connections: (intruder) => sendGarbage(intruder.connect(peer)),
@@ -41,7 +45,9 @@ export type Flood = keyof typeof FLOODS;
 
 async function flood(intruder: Intruder): Promise<never> {
   for (;;) {
-    await Promise.allSettled([Promise.race([FLOODS[process.argv[2] as Flood](intruder), pause(3000)])]);
+    const attempt = FLOODS[process.argv[2] as Flood];
+    const endedOrTimedOut = Promise.race([attempt(intruder), pause(3000)]);
+    await Promise.allSettled([endedOrTimedOut]);
     intruder.close();
     process.send?.('tried');
     await pause(PAUSE_MS);

@@ -7,15 +7,15 @@ import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 
-const on = (accesses: string, keys: string): string[] =>
+const inEachBucket = (accesses: string, keys: string): string[] =>
   ['carts', 'hits', 'sets', 'locks'].map((bucket) => `${accesses} ${bucket}:${keys}`);
 
 /** The grants of each test token. `MATRIX` refers to a token by its letter. */
 const CALLERS = {
-  r: on('read', 'me/*'),
-  w: on('write', 'me/*'),
-  b: on('read,write', 'me/*'),
-  k: on('read,write', 'me/1'),
+  r: inEachBucket('read', 'me/*'),
+  w: inEachBucket('write', 'me/*'),
+  b: inEachBucket('read,write', 'me/*'),
+  k: inEachBucket('read,write', 'me/1'),
   t: ['read,write @topics:me/*'],
   c: ['read @cluster:*'],
   l: ['admin locks:*'],
@@ -23,7 +23,7 @@ const CALLERS = {
   W: ['write *:*'],
   A: ['admin *:*'],
   // Each grant of token `n` is a near miss: it almost permits one of the requests in `MATRIX`.
-  n: [...on('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'admin default:*'],
+  n: [...inEachBucket('read,write', 'me/1x*'), 'read,write cart:*', 'read,write *:me', 'admin default:*'],
 };
 
 const carts = { bucket: 'carts' };
@@ -197,16 +197,23 @@ async function sendHttp(
 }
 
 test('the matrix covers every event and every route in the OpenAPI document', () => {
-  expect(new Set(MATRIX.flatMap(([, event]) => event?.[0] ?? []))).toEqual(
-    new Set(OPERATIONS.map(({ name }) => name)),
+  const events = MATRIX.map(([, event]) => event).filter((event) => event !== null);
+  const eventNames = new Set(events.map(([name]) => name));
+  expect(eventNames).toEqual(new Set(OPERATIONS.map(({ name }) => name)));
+
+  const requests = MATRIX.map(([, , request = '']) => request);
+  const covered = [...requests, ...OPEN.map((path) => `GET ${path}`)];
+  /** Matches the requests of a route, with any value for its `{parameter}` and with any query. */
+  const toPattern = (method: string, path: string): RegExp => {
+    const pathPattern = path.replace(/\{\w+\}/, '.+');
+    return new RegExp(`^${method} ${pathPattern}(\\?|$)`, 'i');
+  };
+  const { paths } = buildOpenApi(peer.url, String);
+  const described = Object.entries(paths).flatMap(([path, methods]) =>
+    Object.keys(methods).map((method) => toPattern(method, path)),
   );
-  const covered = [...MATRIX.map((row) => row[2] ?? ''), ...OPEN.map((path) => `GET ${path}`)];
-  const described = Object.entries(buildOpenApi(peer.url, String).paths).flatMap(([path, methods]) =>
-    Object.keys(methods).map(
-      (method) => new RegExp(`^${method} ${path.replace(/\{\w+\}/, '.+')}(\\?|$)`, 'i'),
-    ),
-  );
-  expect(described.filter((route) => !covered.some((request) => route.test(request)))).toEqual([]);
+  const uncovered = described.filter((route) => !covered.some((request) => route.test(request)));
+  expect(uncovered).toEqual([]);
 });
 
 describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
@@ -221,29 +228,38 @@ describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
     socket.onAny((...args: unknown[]) => received.push(args));
     for (const [allowedTokens, event, request, body] of MATRIX) {
       const isAllowed = `A${allowedTokens}`.includes(letter);
-      const ack = event && (await call(socket, ...event));
-      received.push(ack);
-      if (ack && (ack.error?.code === 'FORBIDDEN') === isAllowed) violations.push([event, ack]);
+      if (event) {
+        const ack = await call(socket, ...event);
+        received.push(ack);
+        const wasAllowed = ack.error?.code !== 'FORBIDDEN';
+        if (wasAllowed !== isAllowed) violations.push([event, ack]);
+      }
       if (request === undefined) continue;
-      for (const accept of /^GET .(keys|entries)/.test(request) ? ['*/*', 'application/x-ndjson'] : ['*/*']) {
+      const isScan = /^GET .(keys|entries)/.test(request);
+      const mediaTypes = isScan ? ['*/*', 'application/x-ndjson'] : ['*/*'];
+      for (const accept of mediaTypes) {
         const [status, text] = await sendHttp(token, request, body, { accept });
         received.push(text);
-        if ((status === 403) === isAllowed) violations.push([request, status, text]);
+        const wasAllowed = status !== 403;
+        if (wasAllowed !== isAllowed) violations.push([request, status, text]);
       }
     }
     socket.close();
     expect(violations).toEqual([]);
     const all = JSON.stringify(received);
     expect(all).not.toMatch(/INTERNAL|UNAUTHENTICATED|RATE_LIMITED/);
-    expect(all.includes('canary')).toBe('RA'.includes(letter));
-    expect(all.includes('hidden')).toBe('cRWAn'.includes(letter));
+    const mayReadAllKeys = 'RA'.includes(letter);
+    expect(all.includes('canary')).toBe(mayReadAllKeys);
+    const maySeeAllBuckets = 'cRWAn'.includes(letter);
+    expect(all.includes('hidden')).toBe(maySeeAllBuckets);
     for (const key of CANARIES) expect(await peer.get(key, carts)).toBe('canary');
   });
 });
 
 test('a permitted key in the query does not give access to the key in the path', async () => {
   const { token } = await peer.createToken('two-keys', { grants: CALLERS.r });
-  expect((await sendHttp(token, 'GET /key/you/canary?bucket=carts&key=me/1'))[0]).toBe(400);
+  const [status] = await sendHttp(token, 'GET /key/you/canary?bucket=carts&key=me/1');
+  expect(status).toBe(400);
 });
 
 test('without a token, only the public pages are available, and they reveal no data', async () => {
@@ -271,9 +287,11 @@ test('a 403 response names the required grant without revealing whether the key 
     const responses = await Promise.all(
       paths.map((path) => sendHttp(token, `${method} /key/${path}`, undefined, { 'if-match': '"x"' })),
     );
-    expect([...new Set(responses.map(String))]).toEqual([expect.stringMatching(/^403.*read,write carts:me/)]);
+    const distinctResponses = [...new Set(responses.map(String))];
+    expect(distinctResponses).toEqual([expect.stringMatching(/^403.*read,write carts:me/)]);
   }
-  expect(JSON.parse((await sendHttp(token, 'GET /buckets'))[1])).toHaveProperty('carts', { policy: 'lww' });
+  const [, buckets] = await sendHttp(token, 'GET /buckets');
+  expect(JSON.parse(buckets)).toHaveProperty('carts', { policy: 'lww' });
 });
 
 test('idempotency keys are scoped to a token', async () => {
@@ -281,11 +299,9 @@ test('idempotency keys are scoped to a token', async () => {
   for (const name of ['one', 'other']) {
     const { token } = await peer.createToken(name, { grants: CALLERS.b });
     for (let i = 0; i < 2; i++) {
-      sums.push(
-        JSON.parse(
-          (await sendHttp(token, 'POST /key/me/once/incr?bucket=hits', 1, { 'idempotency-key': 'x' }))[1],
-        ),
-      );
+      const headers = { 'idempotency-key': 'x' };
+      const [, text] = await sendHttp(token, 'POST /key/me/once/incr?bucket=hits', 1, headers);
+      sums.push(JSON.parse(text));
     }
   }
   expect(sums).toMatchObject([1, 1, 2, 2].map((value) => ({ value })));

@@ -74,12 +74,8 @@ afterAll(() => cluster.stop());
 describe.each(ENDPOINTS)('%s', (_what, method, path, upgrade, okStatus) => {
   const probe = (headers: OutgoingHttpHeaders): Promise<HttpResult> => {
     const body = method === 'POST' ? '40' : undefined;
-    return sendRequest(
-      `http://127.0.0.1:${port}${path}`,
-      method,
-      { ...(upgrade ? UPGRADE : {}), ...headers },
-      body,
-    );
+    const upgradeHeaders = upgrade ? UPGRADE : {};
+    return sendRequest(`http://127.0.0.1:${port}${path}`, method, { ...upgradeHeaders, ...headers }, body);
   };
   const expectForbidden = async (headers: OutgoingHttpHeaders): Promise<void> => {
     const { status, body } = await probe(headers);

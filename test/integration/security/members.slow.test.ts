@@ -10,7 +10,9 @@ import { formatStatus } from '../../../cli/commands/status.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 const getFingerprint = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
@@ -22,37 +24,43 @@ test('a peer invited by one member links to all members, with only a host in its
   await a.set('city', 'Lyon');
   const b = await peers.openInvited('b', a, config);
   const c = await peers.open('c', config);
-  expect(await c.join((await a.invite()).invitation)).toMatchObject({
+  const { invitation } = await a.invite();
+  expect(await c.join(invitation)).toMatchObject({
     cluster: TEST_CLUSTER,
     members: ['a', 'b'],
   });
   await waitUntilLinked(a, b, c);
   expect(await c.get('city')).toBe('Lyon');
-  expect((await c.getPeers()).map(({ fingerprint }) => fingerprint).sort()).toEqual(
-    (await Promise.all([a, b].map(getFingerprint))).sort(),
-  );
+  const neighbours = await c.getPeers();
+  const expectedFingerprints = await Promise.all([a, b].map(getFingerprint));
+  expect(neighbours.map(({ fingerprint }) => fingerprint).sort()).toEqual(expectedFingerprints.sort());
   expect(Object.keys((await c.status()).buckets)).toEqual(['default']);
   await expect(c.get('k', { bucket: 'rumeur-trust' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
   const keys = join(peers.folder, 'c', 'keys');
-  expect(readdirSync(keys).map((file) => statSync(join(keys, file)).mode & 0o77)).toEqual([0, 0, 0, 0]);
+  const groupAndOtherPermissions = readdirSync(keys).map((file) => statSync(join(keys, file)).mode & 0o77);
+  expect(groupAndOtherPermissions).toEqual([0, 0, 0, 0]);
 });
 
 test('an invitation works only once, only at its issuer and only until it expires; failed attempts do not consume it', async () => {
-  let lead = 0;
-  const a = await peers.open('a', {}, { clock: () => Date.now() + lead });
+  let aheadMs = 0;
+  const a = await peers.open('a', {}, { clock: () => Date.now() + aheadMs });
   const [b, c] = await Promise.all([peers.open('b'), peers.open('c')]);
   const { invitation } = await a.invite();
   await expect(b.join(invitation.slice(0, -9))).rejects.toThrow('is truncated: it has 59 of the 68');
-  await expect(b.join(invitation.replace(`:${a.port}`, `:${c.port}`))).rejects.toMatchObject(
-    refused('impostor'),
-  );
-  lead = 120_000;
+  const redirected = invitation.replace(`:${a.port}`, `:${c.port}`);
+  await expect(b.join(redirected)).rejects.toMatchObject(refused('impostor'));
+  aheadMs = 120_000;
   await expect(b.join(invitation)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
-  lead = 0;
-  const both = await Promise.allSettled([b, c].map((peer) => peer.join(invitation.replace('#', '#\n'))));
+  aheadMs = 0;
+  const both = await Promise.allSettled(
+    [b, c].map((peer) => {
+      const lineWrapped = invitation.replace('#', '#\n');
+      return peer.join(lineWrapped);
+    }),
+  );
   expect(both.filter(({ status }) => status === 'rejected')).toMatchObject([{ reason: refused('used') }]);
   const brief = await a.invite({ ttlMs: 20_000 });
-  lead = 21_000;
+  aheadMs = 21_000;
   await expect(c.join(brief.invitation)).rejects.toMatchObject(refused('expired'));
 });
 
@@ -67,7 +75,8 @@ test.each(['a', 'b'])('a join keeps failing until %s has stored the admission', 
   await expect(b.join(invitation)).rejects.toThrow('cannot join');
   rmSync(file, { recursive: true });
   await b.join(invitation);
-  expect(peers.read({ name }, 'trustStore')).toContain(await getFingerprint(name === 'a' ? b : a));
+  const admitted = name === 'a' ? b : a;
+  expect(peers.read({ name }, 'trustStore')).toContain(await getFingerprint(admitted));
 });
 
 test('an evicted key loses all links and cannot return, but the peers that it invited stay', async () => {
@@ -82,20 +91,25 @@ test('an evicted key loses all links and cannot return, but the peers that it in
   await waitUntilLinked(a, c);
   await eventually(
     'b reports the reason',
-    async () =>
-      formatStatus(await b.status(), Date.now(), await b.getPeers()).includes(
-        'the key was permanently evicted',
-      ),
+    async () => {
+      const report = formatStatus(await b.status(), Date.now(), await b.getPeers());
+      return report.includes('the key was permanently evicted');
+    },
     { withinMs: 5000 },
   );
-  await expect(b.join((await c.invite()).invitation)).rejects.toMatchObject(refused('evicted'));
+  const { invitation } = await c.invite();
+  await expect(b.join(invitation)).rejects.toMatchObject(refused('evicted'));
   expect((await c.getPeers()).map(({ name }) => name)).toEqual(['a']);
 });
 
 test('a member that was offline for three years rejoins through peers that it has never seen', async () => {
-  const then = { clock: () => Date.now() - 3 * 365 * 86_400_000 };
-  const [first, sleeper] = await Promise.all([peers.open('a', {}, then), peers.open('old', {}, then)]);
-  await sleeper.join((await first.invite()).invitation);
+  const threeYearsAgo = { clock: () => Date.now() - 3 * 365 * 86_400_000 };
+  const [first, sleeper] = await Promise.all([
+    peers.open('a', {}, threeYearsAgo),
+    peers.open('old', {}, threeYearsAgo),
+  ]);
+  const { invitation } = await first.invite();
+  await sleeper.join(invitation);
   await waitUntilLinked(first, sleeper);
   await Promise.all([first.close(), sleeper.close()]);
   const a = await peers.open('a');
@@ -112,7 +126,8 @@ test('a member that was offline for three years rejoins through peers that it ha
 test('a member that lost its store rejoins with its keys', async () => {
   const a = await peers.open('a');
   await a.set('city', 'Lyon');
-  await (await peers.openInvited('b', a)).close();
+  const original = await peers.openInvited('b', a);
+  await original.close();
   const home = join(peers.folder, 'b');
   for (const file of readdirSync(home)) {
     if (file !== 'keys') rmSync(join(home, file), { recursive: true });
@@ -126,10 +141,11 @@ test('peers whose fingerprints are in the config are trusted, even at an https a
   const trust = await Promise.all(made.map(getFingerprint));
   await Promise.all(made.map((peer) => peer.close()));
   const a = await peers.open('a', { security: { trustedPeers: trust } });
-  await waitUntilLinked(
-    a,
-    await peers.open('b', { security: { trustedPeers: trust }, peers: [a.url.replace('http', 'https')] }),
-  );
+  const b = await peers.open('b', {
+    security: { trustedPeers: trust },
+    peers: [a.url.replace('http', 'https')],
+  });
+  await waitUntilLinked(a, b);
 });
 
 test("a peer on an application's plain HTTP server can invite other peers", async () => {
@@ -143,9 +159,8 @@ test("a peer on an application's plain HTTP server can invite other peers", asyn
     log: { level: 'silent' },
   });
   try {
-    expect(await (await peers.openInvited('b', a)).getPeers()).toMatchObject([
-      { fingerprint: await getFingerprint(a) },
-    ]);
+    const b = await peers.openInvited('b', a);
+    expect(await b.getPeers()).toMatchObject([{ fingerprint: await getFingerprint(a) }]);
   } finally {
     await a.close();
     server.close();

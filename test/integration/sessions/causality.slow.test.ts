@@ -16,7 +16,8 @@ const buckets = {
   tags: { policy: 'set' },
 } as const;
 let peers: Peer[];
-let [a, b] = [] as unknown as [Peer, Peer];
+let a: Peer;
+let b: Peer;
 let proxy: Proxy;
 
 // The third peer has a link to `b` that delivers nothing, so `b` never knows that every peer has a write.
@@ -27,11 +28,12 @@ beforeAll(async () => {
   proxy = await Proxy.to(port);
   b = await Peer.open({ ...config, port });
   a = await Peer.open({ ...config, port: 0, peers: [port] });
-  peers = [a, b, await Peer.open({ ...config, port: 0, peers: [proxy.port] })];
-  await eventually(
-    'b has two links',
-    async () => (await b.getPeers()).filter((one) => one.state === 'connected').length === 2,
-  );
+  const cutOff = await Peer.open({ ...config, port: 0, peers: [proxy.port] });
+  peers = [a, b, cutOff];
+  await eventually('b has two links', async () => {
+    const neighbours = await b.getPeers();
+    return neighbours.filter(({ state }) => state === 'connected').length === 2;
+  });
   proxy.hold('both');
 }, 60_000);
 afterAll(async () => {
@@ -53,7 +55,8 @@ const get: Action = (db, key) => db.get(key);
 async function writeAtBoth(bucket: string, key: string, second: Action): Promise<string | undefined> {
   const session = a.session();
   const db = session.bucket(bucket);
-  const { version } = await (bucket === 'visits' ? db.incr(`${key}-cause`) : db.set(`${key}-cause`, 1));
+  const firstWrite = bucket === 'visits' ? db.incr(`${key}-cause`) : db.set(`${key}-cause`, 1);
+  const { version } = await firstWrite;
   await retryWhileBehind(() => second(b.session(session.sessionToken()), key));
   return version;
 }
@@ -62,7 +65,15 @@ describe('a session that reads a write of another session', () => {
   test.each<[string, string, Action]>([
     ['a value', 'default', set],
     ['a delete', 'default', async (db, key) => b.set(key, 0).then(() => db.delete(key))],
-    ['a batch', 'default', (db, key) => db.setMany([key, `${key}-2`].map((one) => [one, 1]))],
+    [
+      'a batch',
+      'default',
+      (db, key) =>
+        db.setMany([
+          [key, 1],
+          [`${key}-2`, 1],
+        ]),
+    ],
     ['an idempotent write', 'default', (db, key) => db.set(key, 1, { idempotencyKey: key })],
     ['a renewed value', 'default', (db, key) => set(db, key).then(() => b.touch(key, { ttlMs: 600_000 }))],
     ['a first write', 'first', (db, key) => db.bucket('first').set(key, 1)],
@@ -74,13 +85,15 @@ describe('a session that reads a write of another session', () => {
     ],
   ])('depends on the causes of %s', async (key, bucket, second) => {
     const cause = await writeAtBoth(bucket, key, second);
-    expect(dependsOn(await record(b, (db) => db.bucket(bucket).get(key)), bucket, cause)).toBe(true);
+    const token = await record(b, (db) => db.bucket(bucket).get(key));
+    expect(dependsOn(token, bucket, cause)).toBe(true);
   });
 
   test('does not depend on the causes of an earlier, unrelated write', async () => {
     const cause = await writeAtBoth('default', 'related', set);
     await b.set('unrelated', 1);
-    expect(dependsOn(await record(b, (db) => get(db, 'unrelated')), 'default', cause)).toBe(false);
+    const token = await record(b, (db) => get(db, 'unrelated'));
+    expect(dependsOn(token, 'default', cause)).toBe(false);
   });
 });
 

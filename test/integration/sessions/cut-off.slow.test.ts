@@ -1,6 +1,6 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
-import type { Peer } from '../../../src/index.js';
+import type { Database, Peer } from '../../../src/index.js';
 import { isPruned, listWitnesses, parseSession } from '../../../src/model/base/session-token.js';
 import { TestCluster } from '../placement/router/cluster.js';
 import { cli } from '../../tools/peer-process.js';
@@ -83,7 +83,8 @@ test('concurrent reads do not depend on a lost writer whose writes every member 
   await using client = await connect(member.url);
   let token = '';
   await eventually('the token names no writer', async () => {
-    token = await record(client, (db) => Promise.all(names.map((bucket) => db.get('k', { bucket }))));
+    const readAll = (db: Database) => Promise.all(names.map((bucket) => db.get('k', { bucket })));
+    token = await record(client, readAll);
     return !hasCoarseWriters(token);
   });
   await expectServed(member, token, names);

@@ -27,8 +27,10 @@ describe('a standalone peer that receives a forged context, ETag, TTL, cursor or
     ['a page cursor', 'GET', '/keys?after=%F4%8F%BF%BF', {}, 200],
     ['a version to trace', 'GET', `/trace/${STRANGER}.999999999999999`, {}, 200],
   ])('leaves its clock and version vectors unchanged: %s', async (_, method, path, headers, status) => {
-    const vectors = async (): Promise<unknown> =>
-      Object.values((await peer.status()).buckets).map(({ vector }) => vector);
+    const vectors = async (): Promise<unknown> => {
+      const peerStatus = await peer.status();
+      return Object.values(peerStatus.buckets).map(({ vector }) => vector);
+    };
     const before = await vectors();
     const body = method === 'PUT' ? '1' : null;
     const response = await fetch(peer.url + path, {
@@ -40,6 +42,7 @@ describe('a standalone peer that receives a forged context, ETag, TTL, cursor or
     expect(response.status).toBe(status);
     expect(await vectors()).toEqual(before);
     const { timestamp } = await peer.set('other', 1);
-    expect(stampMillis(stampFromText(timestamp) as Stamp)).toBeLessThanOrEqual(Date.now());
+    const stamp = stampFromText(timestamp) as Stamp;
+    expect(stampMillis(stamp)).toBeLessThanOrEqual(Date.now());
   });
 });

@@ -35,31 +35,36 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
   let b: Database;
 
   beforeAll(async () => {
-    [a, b] = kind === 'embedded' ? [pair.a, pair.b] : [await dial(pair.a.port), await dial(pair.b.port)];
+    a = kind === 'embedded' ? pair.a : await dial(pair.a.port);
+    b = kind === 'embedded' ? pair.b : await dial(pair.b.port);
   });
-  afterAll(() => (kind === 'remote' ? Promise.all([a.close(), b.close()]) : undefined));
+  afterAll(async () => {
+    if (kind === 'remote') await Promise.all([a.close(), b.close()]);
+  });
 
   test('sees what it wrote or read, in every policy, or fails by name', async () => {
     await a.setMany([`${kind}-old`, `${kind}/old`].map((key) => [key, 0]));
     await pair.sync();
     pair.network.partition();
-    const checks: (readonly [read: () => Promise<unknown>, result: unknown])[] = [];
+    const checks: { read: () => Promise<unknown>; result: unknown }[] = [];
     for (const [write, read, result] of listCases(kind)) {
-      for (const token of [await record(a, write), await record(a, read)]) {
-        checks.push([() => read(b.session(token)), result]);
+      const tokens = [await record(a, write), await record(a, read)];
+      for (const token of tokens) {
+        checks.push({ read: () => read(b.session(token)), result });
       }
     }
-    const codes = await Promise.all(checks.map(([read]) => getOutcomeCode(read())));
+    const codes = await Promise.all(checks.map(({ read }) => getOutcomeCode(read())));
     expect(codes).toEqual(checks.map(() => 'SESSION_BEHIND'));
     pair.network.heal();
-    const results = await Promise.all(checks.map(([read]) => retryWhileBehind(read)));
-    expect(results).toEqual(checks.map(([, result]) => result));
+    const results = await Promise.all(checks.map(({ read }) => retryWhileBehind(read)));
+    expect(results).toEqual(checks.map(({ result }) => result));
   }, 60_000);
 
   test('executes nothing while the peer is behind, and offers two ways out', async () => {
     const key = `${kind}-lost`;
     pair.network.partition();
-    const moved = b.session(await record(a, (db) => db.set(key, 1)));
+    const token = await record(a, (db) => db.set(key, 1));
+    const moved = b.session(token);
     const calls = [moved.set(key, 2), moved.watch().next(), moved.changes({ since: 'start' }).next()];
     expect(await Promise.all(calls.map(getOutcomeCode))).toEqual(calls.map(() => 'SESSION_BEHIND'));
     expect(await moved.get(key, { consistency: 'stale' })).toBeUndefined();
@@ -73,25 +78,28 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
     await pair.sync();
     pair.network.partition();
     await a.set(`${kind}-unrelated`, 1);
-    expect(await b.session(await record(a, (db) => db.get(`${kind}-of-b`))).get(`${kind}-of-b`)).toBe(1);
+    const token = await record(a, (db) => db.get(`${kind}-of-b`));
+    expect(await b.session(token).get(`${kind}-of-b`)).toBe(1);
   }, 60_000);
 
   test('keeps the order of its waiting calls, and its last write wins on a slower clock', async () => {
     const key = `${kind}-order`;
     const seen = await eventually('the calls run within their wait', async () => {
       pair.network.partition();
-      const moved = b.session(await record(a, (db) => db.set(key, 'first')));
+      const token = await record(a, (db) => db.set(key, 'first'));
+      const moved = b.session(token);
       const watch = moved.watch({ prefix: key });
       const calls = [moved.get(key), moved.set(key, 'second'), moved.set(key, 'third'), moved.get(key)];
       pair.network.heal();
       try {
         const [before, , , after] = await Promise.all(calls);
-        return [before, after, ((await watch.next()).value as { value: unknown }).value];
+        const change = (await watch.next()).value as { value: unknown };
+        return { before, after, firstChange: change.value };
       } finally {
         await Promise.allSettled([...calls, watch.return()]);
       }
     });
-    expect(seen).toEqual(['first', 'third', 'second']);
+    expect(seen).toEqual({ before: 'first', after: 'third', firstChange: 'second' });
     await pair.sync();
     expect(await a.get(key)).toBe('third');
   }, 60_000);
@@ -146,9 +154,11 @@ test('a cluster client keeps its session across peers, even for calls that it do
     const db = client.session();
     const key = `hop-${attempt++}`;
     const [, , read] = await Promise.all([db.set(key, 1), db.set(key, 2), db.get(key)]);
-    return [read, (await Promise.all([pair.a.get(key), pair.b.get(key)])).sort()];
+    const copies = await Promise.all([pair.a.get(key), pair.b.get(key)]);
+    return { read, copies };
   });
-  expect(seen).toEqual([2, [2, undefined]]);
+  expect(seen.read).toBe(2);
+  expect(seen.copies.sort()).toEqual([2, undefined]);
 }, 60_000);
 
 test.each(['a session', 'the peer'])(
@@ -164,7 +174,8 @@ test.each(['a session', 'the peer'])(
       return 'shared';
     });
     expect(await joined).toBe('shared');
-    expect(await getOutcomeCode(pair.b.session(joiner.sessionToken()).get(key))).toBe('SESSION_BEHIND');
+    const moved = pair.b.session(joiner.sessionToken());
+    expect(await getOutcomeCode(moved.get(key))).toBe('SESSION_BEHIND');
   },
   60_000,
 );

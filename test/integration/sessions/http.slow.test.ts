@@ -38,9 +38,11 @@ describe('the header Rumeur-Session', () => {
     const written = getToken(await send(a, '/key/city', undefined, { method: 'PUT', body: 'Lyon' }));
     const read = getToken(await send(a, '/key/city', 'new'));
     const requests = [send(b, '/key/city', written), send(b, '/keys', read), send(b, '/changes', written)];
-    const codes = await Promise.all((await Promise.all(requests)).map(getCode));
+    const responses = await Promise.all(requests);
+    const codes = await Promise.all(responses.map(getCode));
     expect(codes).toEqual(requests.map(() => [503, 'SESSION_BEHIND']));
-    expect(await getCode(await send(b, '/key/city?consistency=stale', written))).toEqual([404, 'NOT_FOUND']);
+    const staleRead = await send(b, '/key/city?consistency=stale', written);
+    expect(await getCode(staleRead)).toEqual([404, 'NOT_FOUND']);
     await pair.sync();
     const response = await send(b, '/key/city?raw', written);
     expect(await response.text()).toBe('Lyon');
@@ -68,11 +70,11 @@ describe('the header Rumeur-Session', () => {
     await using renamed = await Peer.open({ ...config, name: 'x', cluster: { name: 'other' } });
     await using namesake = await Peer.open({ ...config, name: 'y' });
     const write = (db: Database): Promise<unknown> => db.set('k', 1);
-    const tokens = [
-      (await record(pair.a, write)).slice(0, -1),
-      await record(renamed, write),
-      await record(namesake, write),
-    ];
+    const valid = await record(pair.a, write);
+    const truncated = valid.slice(0, -1);
+    const ofOtherCluster = await record(renamed, write);
+    const ofNamesake = await record(namesake, write);
+    const tokens = [truncated, ofOtherCluster, ofNamesake];
     const put = (token: string): Promise<unknown> =>
       send(pair.a, '/key/foreign', token, { method: 'PUT', body: '1' }).then(getCode);
     expect(await Promise.all(tokens.map(put))).toEqual([
@@ -80,7 +82,7 @@ describe('the header Rumeur-Session', () => {
       [400, 'SESSION_INVALID'],
       [503, 'SESSION_BEHIND'],
     ]);
-    expect(await getOutcomeCode(pair.a.session(tokens[1]).get('k'))).toBe('SESSION_INVALID');
+    expect(await getOutcomeCode(pair.a.session(ofOtherCluster).get('k'))).toBe('SESSION_INVALID');
     expect(await pair.a.has('foreign')).toBe(false);
   }, 60_000);
 });
@@ -120,11 +122,13 @@ test.each(Object.entries(APPLICATIONS))(
     const first = await listen(createApplication(pair.a, key));
     const second = await listen(createApplication(pair.b, key));
     pair.network.partition();
-    const cookies = (await fetch(first, { method: 'POST' })).headers.getSetCookie();
+    const posted = await fetch(first, { method: 'POST' });
+    const cookies = posted.headers.getSetCookie();
     expect(cookies.map((text) => text.split('=')[0])).toEqual(['theme', 'rumeur-session']);
     const cookie = cookies.map((text) => text.split(';')[0]).join('; ');
     const read = async (): Promise<string> => (await fetch(second, { headers: { cookie } })).text();
-    expect(await (await fetch(second)).text()).toBe('');
+    const withoutCookie = await fetch(second);
+    expect(await withoutCookie.text()).toBe('');
     expect(await read()).toBe('SESSION_BEHIND');
     pair.network.heal();
     await eventually('the second server has the write', async () => (await read()) === 'Ada');

@@ -50,9 +50,13 @@ export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promis
     network.heal();
     await eventually('the peers have the same writes', async () => {
       await b.bucket('seats').get('any', { consistency: 'linearizable' });
-      const hashes = async (peer: Peer): Promise<string> =>
-        JSON.stringify(Object.values((await peer.status()).buckets).map(({ hash }) => hash));
-      return (await b.status()).inSync && (await hashes(a)) === (await hashes(b));
+      const hashes = async (peer: Peer): Promise<string> => {
+        const { buckets } = await peer.status();
+        return JSON.stringify(Object.values(buckets).map(({ hash }) => hash));
+      };
+      const { inSync } = await b.status();
+      if (!inSync) return false;
+      return (await hashes(a)) === (await hashes(b));
     });
   };
   await sync();

@@ -13,7 +13,9 @@ import { retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(90_000);
 let cluster: TestCluster;
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(async () => {
   jest.restoreAllMocks();
   await cluster.close();
@@ -65,7 +67,8 @@ test('a client stays with one endpoint', async () => {
   await eventually('one endpoint gets all calls', async () => {
     const before = await countRequests(db);
     await Promise.all(KEYS.map((key) => db.get(key)));
-    return (await countRequests(db)).some((count, i) => count === before[i]);
+    const after = await countRequests(db);
+    return after.some((count, i) => count === before[i]);
   });
 });
 
@@ -91,7 +94,8 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
 
     await session.bucket('wide').keys().toArray();
     const [explicit = ''] = await captureEvents(() => session.bucket('wide').get('key-0'));
-    expect(/"session":"([^"]+)/.exec(explicit)?.[1]?.length).toBeLessThanOrEqual(2000);
+    const sentToken = /"session":"([^"]+)/.exec(explicit)?.[1];
+    expect(sentToken?.length).toBeLessThanOrEqual(2000);
 
     proxy.partition();
     await getOutcomeCode(db.status());

@@ -28,14 +28,13 @@ test('a token stays short after many restarts, and a new peer serves it after it
     return !scanned.includes('default') && scanned;
   });
   await using joined = await open();
-  expect(
-    await retryWhileBehind(() =>
-      joined
-        .session(token as string)
-        .keys()
-        .toArray(),
-    ),
-  ).toHaveLength(34);
+  const keys = await retryWhileBehind(() =>
+    joined
+      .session(token as string)
+      .keys()
+      .toArray(),
+  );
+  expect(keys).toHaveLength(34);
 
   // This peer has the hub's announcement and its writes, so it no longer needs the hub.
   await hub.close();
@@ -47,7 +46,8 @@ test('a token stays short after many restarts, and a new peer serves it after it
 
 test('a peer does not prune the rows of buckets that the caller may not use', async () => {
   const names = Array.from({ length: 40 }, (_, i) => `secret-${i}`);
-  const peer = await peers.open('secure', { gossip, buckets: Object.fromEntries(names.map((n) => [n, {}])) });
+  const buckets = Object.fromEntries(names.map((n) => [n, {}]));
+  const peer = await peers.open('secure', { gossip, buckets });
   const { token } = await peer.createToken('narrow', { grants: ['read,write default:*'] });
   await using narrow = await connect(`localhost:${peer.port}`, { token });
   const long = await record(peer, (db) => Promise.all(names.map((name) => db.bucket(name).set('k', 1))));
@@ -55,8 +55,12 @@ test('a peer does not prune the rows of buckets that the caller may not use', as
     await session.set('k', 1);
     return session.sessionToken();
   };
-  await eventually('the rows are stable', async () => !(await extend(peer.session(long))).includes('secret'));
-  expect((await extend(narrow.session(long))).match(/secret/g)).toHaveLength(names.length);
+  await eventually('the rows are stable', async () => {
+    const extended = await extend(peer.session(long));
+    return !extended.includes('secret');
+  });
+  const extendedByNarrow = await extend(narrow.session(long));
+  expect(extendedByNarrow.match(/secret/g)).toHaveLength(names.length);
   expect(await record(narrow, (db) => db.keys().toArray())).not.toContain('secret');
   expect(await getOutcomeCode(narrow.session(long).bucket('secret-0').get('k'))).toBe('FORBIDDEN');
 }, 60_000);

@@ -7,6 +7,7 @@ import type { ChangeList } from '../../../src/replica/core/inputs-and-effects.js
 import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
 import { ReadCauses } from '../../../src/services/sessions/read-causes.js';
 
+/** For each writer id, the first and the last sequence number of each of its ranges. */
 type Rows = Record<string, number[]>;
 const toVector = (rows: Rows): VersionVector =>
   new VersionVector(Object.entries(rows) as [WriterId, number[]][]);
@@ -22,7 +23,8 @@ const ENTRY = { ...WRITE, meta: { after: AFTER } };
 function open(local: Rows, members: Rows[], stored: object[] = []) {
   const bucket = { name: 'default', vector: toVector(local), gcWatermark: toVector({}) } as BucketState;
   const inspector = { listRemoteVectors: () => members.map(toVector), members: () => members };
-  const state = { view: { dots: (_bucket: string, writerId: string) => (writerId === 'b' ? stored : []) } };
+  const dots = (_bucket: string, writerId: string) => (writerId === 'b' ? stored : []);
+  const state = { view: { dots } };
   return {
     bucket,
     causes: new ReadCauses({ inspector, state, buckets: () => [bucket] } as unknown as Engine),

@@ -16,13 +16,13 @@ test('the second node:cluster worker on the same port gets IN_USE', async () => 
      const open = () => Peer.open({ port: ${port}, storage: 'memory', log: { level: 'silent' } });
      if (cluster.isPrimary) {
        const results = [];
-       const worker = () => cluster.fork().on('message', (what) => {
-         results.push(what);
-         if (results.length === 1) return worker();
+       const forkWorker = () => cluster.fork().on('message', (outcome) => {
+         results.push(outcome);
+         if (results.length === 1) return forkWorker();
          console.log(results.join());
          process.exit();
        });
-       worker();
+       forkWorker();
      } else open().then(() => process.send('open'), ({ code }) => process.send(code));`,
   );
   const { stdout } = await promisify(execFile)(process.execPath, [join(folder, 'main.mjs')]);

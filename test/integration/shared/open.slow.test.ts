@@ -75,16 +75,19 @@ describe('the config', () => {
     await expect(openShared(host.config)).rejects.toMatchObject(refusal);
     await expect(host.open()).rejects.toMatchObject(refusal);
     await db.close();
-    expect(await (await host.open()).get('kept')).toBe(1);
+    const reconfigured = await host.open();
+    expect(await reconfigured.get('kept')).toBe(1);
   });
 
   test('may differ in spelling', async () => {
     host.configure({ peers: [1, 2] });
-    await (await host.open()).set('a', 1);
+    const first = await host.open();
+    await first.set('a', 1);
     const alias = join(host.dataDir, 'alias');
     symlinkSync(host.dataDir, alias, 'junction');
     host.configure({ peers: [2, 1], dataDir: alias, durability: 'fsync' });
-    expect(await (await host.open()).get('a')).toBe(1);
+    const second = await host.open();
+    expect(await second.get('a')).toBe(1);
   });
 
   test.each([
@@ -115,7 +118,8 @@ describe('the config', () => {
       hint: expect.stringContaining('openShared'),
     });
     await peer.close();
-    await (await openShared(host.config)).close();
+    const db = await openShared(host.config);
+    await db.close();
   });
 });
 
@@ -129,7 +133,8 @@ describe('access', () => {
     await first.close();
     expect(await second.get('a')).toBe(1);
     await expect(connect(`127.0.0.1:${port}`)).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    expect(statSync(join(host.dataDir, 'shared/owner.json')).mode & 0o077).toBe(0);
+    const groupAndOtherPermissions = statSync(join(host.dataDir, 'shared/owner.json')).mode & 0o077;
+    expect(groupAndOtherPermissions).toBe(0);
     for (const transport of ['websocket', 'polling']) {
       const intruder = io(`http://127.0.0.1:${readOwner(host.dataDir).port}`, {
         transports: [transport],
@@ -140,7 +145,8 @@ describe('access', () => {
   });
 
   test('never leads to a program that has taken the port of a former owner', async () => {
-    await (await host.open()).close();
+    const formerOwner = await host.open();
+    await formerOwner.close();
     const impostor = createServer((_request, response) => response.flushHeaders()).listen(0, '127.0.0.1');
     await once(impostor, 'listening');
     const record = { ...readOwner(host.dataDir), port: (impostor.address() as AddressInfo).port };
@@ -149,7 +155,8 @@ describe('access', () => {
   });
 
   test('never leads from a copy of a data directory to the original', async () => {
-    await (await host.open()).close();
+    const original = await host.open();
+    await original.close();
     const copy = join(host.dataDir, 'copy');
     cpSync(join(host.dataDir, 'shared'), join(copy, 'shared'), { recursive: true });
     expect(await new SharedDirectory(copy).readOwner()).toBeUndefined();
@@ -220,7 +227,8 @@ describe('an owner', () => {
     });
     host.configure({ peers: [holder.url] });
     const owner = await host.startWorker();
-    const far = (await host.open()).bucket('far');
+    const db = await host.open();
+    const far = db.bucket('far');
     await eventually('the holder is reachable', () => far.incr('warm-up'));
     owner.kill('SIGSTOP');
     const written = far.incr('a', 1, { idempotencyKey: 'once' });

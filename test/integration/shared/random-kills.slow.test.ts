@@ -47,7 +47,8 @@ test('increments with idempotency keys count exactly once while workers end at r
   }
   await waitForIncrements(1);
   await Promise.all(listRunning().map((worker) => stopWorker(worker, 'SIGKILL')));
-  const hits = (await host.open()).bucket<number>('hits');
+  const db = await host.open();
+  const hits = db.bucket<number>('hits');
   for (const [{ pid }, acknowledged] of counts) {
     expect(await hits.get(String(pid))).toBeGreaterThanOrEqual(acknowledged);
   }

@@ -61,7 +61,8 @@ function incrementWithLostReply(db: Database, meanwhile?: () => Promise<unknown>
   const spy = jest.spyOn(ClusterEndpoint.prototype, 'send');
   spy.mockImplementation(async function (this: ClusterEndpoint, ...request) {
     const reply = await send.apply(this, request);
-    if (request[0] !== 'incr') return reply;
+    const [operation] = request;
+    if (operation !== 'incr') return reply;
     spy.mockRestore();
     await meanwhile?.();
     throw new RumeurError('PEER_UNREACHABLE', 'the reply was lost');

@@ -64,7 +64,7 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     }
     await db.publish('news', 'back');
     expect((await message).value).toMatchObject({ message: 'back' });
-    await eventually('the ephemeral key is restored', () => other.has('online'));
+    await eventually('the ephemeral key is recreated', () => other.has('online'));
     await db.close();
     await eventually('it disappears with its writer', async () => !(await other.has('online')));
   });
@@ -105,20 +105,20 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
 
   test('the stores keep their data', async () => {
     await start();
-    const sessions = new RumeurStore(db);
+    const webSessions = new RumeurStore(db);
     const limiter = new RateLimiter(db.bucket('hits'), { limit: 1, windowMs: 600_000 });
     const cache = new Keyv({ store: new RumeurKeyvStore(db) });
     const level = new RumeurLevel(db, 'level/');
     const storage = createStorage({ driver: rumeurDriver(db) });
-    const session = { cookie: { originalMaxAge: null } } as unknown as SessionData;
-    await sessions.set('id', session);
+    const webSession = { cookie: { originalMaxAge: null } } as unknown as SessionData;
+    await webSessions.set('id', webSession);
     await limiter.consume('ada');
     await cache.set('a', 'keyv');
     await level.put('a', 'level');
     await storage.setItem('b', 'unstorage');
     await endOwner(signal);
     expect(await limiter.consume('ada')).toMatchObject({ allowed: false, totalHits: 2 });
-    expect(await sessions.get('id')).toEqual(session);
+    expect(await webSessions.get('id')).toEqual(webSession);
     expect(await cache.get('a')).toBe('keyv');
     expect(await level.values().all()).toEqual(['level']);
     expect(await storage.getItem('b')).toBe('unstorage');

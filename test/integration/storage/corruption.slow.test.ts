@@ -21,7 +21,7 @@ afterEach(() => cluster.stop());
 const waitForSalvage = (peer: TestPeer): Promise<DiskStatus['salvaged']> =>
   eventually('the store is salvaged', async () => (await peer.status()).disk?.salvaged);
 
-const getWriterId = ({ version }: { version: string }): string => version.slice(0, 21);
+const getWriterId = ({ version }: { version: string }): string => version.slice(0, version.indexOf('.'));
 
 /**
  * Creates a stopped standalone peer with two log segments. The first segment contains the value "Lyon", and

@@ -104,7 +104,8 @@ describe('crashes and lost, restored and copied stores', () => {
     await cluster.converged();
     const names = ['since 1', 'since 2', 'alone 1', 'alone 2', 'alone 3'];
     for (const peer of [one, two]) {
-      expect(await Promise.all(names.map((name) => peer.get(name)))).toEqual([1, 2, 1, 2, 3]);
+      const values = await Promise.all(names.map((name) => peer.get(name)));
+      expect(values).toEqual([1, 2, 1, 2, 3]);
     }
     const { version: next } = await two.set('next', 1);
     expect(getWriterId(next)).not.toBe(getWriterId(lost));
@@ -167,13 +168,19 @@ describe('crashes and lost, restored and copied stores', () => {
     let round = 0;
     await eventually('the copy is detected, and both peers accept writes', async () => {
       const before = acknowledged.length;
-      await Promise.all([writeOn(one, ++round), writeOn(clone, round)]);
+      round++;
+      await Promise.all([writeOn(one, round), writeOn(clone, round)]);
       return isLogged() && acknowledged.length === before + 2;
     });
     await cluster.converged();
-    expect(new Set((await hub.getPeers()).map(({ id }) => id)).size).toBe(2);
+    const neighbours = await hub.getPeers();
+    const ids = new Set(neighbours.map(({ id }) => id));
+    expect(ids.size).toBe(2);
     for (const peer of [hub, one, clone]) {
-      for (const key of acknowledged) expect(await peer.get(key)).toBe(Number(key.split(' ')[1]));
+      for (const key of acknowledged) {
+        const writtenRound = Number(key.split(' ')[1]);
+        expect(await peer.get(key)).toBe(writtenRound);
+      }
     }
   });
 });
@@ -194,7 +201,7 @@ function rollBack(dataDir: string, snapshot: string): void {
   }
 }
 
-const getWriterId = (version: string): string => version.slice(0, 21);
+const getWriterId = (version: string): string => version.slice(0, version.indexOf('.'));
 
 const divergences = (cluster: Cluster): number =>
   cluster.peers.filter(({ log }) => log.includes('"event":"divergence"')).length;

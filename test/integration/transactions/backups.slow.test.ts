@@ -33,9 +33,11 @@ async function start(layout: 'plain' | 'placed'): Promise<Record<'office' | 'eu'
   const eu = await cluster.open('eu', { ...config, peers: [office.url], labels: { region: 'eu' } });
   const us = await cluster.open('us', { ...config, peers: [office.url, eu.url], labels: { region: 'us' } });
   await Promise.all([eu.whenSynced(), us.whenSynced()]);
-  for (const holder of layout === 'placed' ? [eu, us] : []) {
-    await holder.createBucket(holder.name, { policy: 'leader', voters: 1, on: [`region=${holder.name}`] });
-    for (const peer of [office, eu, us]) await waitForHolders(peer, holder.name, [holder.name]);
+  if (layout === 'placed') {
+    for (const holder of [eu, us]) {
+      await holder.createBucket(holder.name, { policy: 'leader', voters: 1, on: [`region=${holder.name}`] });
+      for (const peer of [office, eu, us]) await waitForHolders(peer, holder.name, [holder.name]);
+    }
   }
   for (const peer of [office, eu, us]) {
     await eventually('it commits', () => transfer(peer, `key:${peer.name}`));
@@ -45,7 +47,8 @@ async function start(layout: 'plain' | 'placed'): Promise<Record<'office' | 'eu'
 
 /** Adds up all balances in a new backup. Whole transfers add up to 0. */
 async function sumBackup(peer: Peer): Promise<number> {
-  const { chunks } = await readBackup(streamBytes(await takeBackup(peer)));
+  const bytes = await takeBackup(peer);
+  const { chunks } = await readBackup(streamBytes(bytes));
   let sum = 0;
   for await (const { cells } of chunks) {
     for (const { key, value } of cells.flat()) {
@@ -105,7 +108,7 @@ test(
     let hasPaused = false;
     let delayed: Promise<unknown> | undefined;
     interceptCommands((command) => {
-      hasPaused ||= command.do === 'pause';
+      if (command.do === 'pause') hasPaused = true;
       if (!hasPaused || command.do !== 'read') return undefined;
       delayed ??= transfer(office, 'key:late');
       return eventually('the prepare arrives', () => isPaused.mock.calls.length > 0);
@@ -156,7 +159,8 @@ test(
   async () => {
     const { eu } = await start('placed');
     await eventually('it is deleted', () => eu.deleteBucket('us').then(() => true));
-    expect(await readHeader(streamBytes(await takeBackup(eu)))).toMatchObject({ unconfirmed: [] });
+    const bytes = await takeBackup(eu);
+    expect(await readHeader(streamBytes(bytes))).toMatchObject({ unconfirmed: [] });
   },
   TIMEOUT_MS,
 );

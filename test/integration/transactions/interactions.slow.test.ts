@@ -40,10 +40,11 @@ test('a local read does not wait for a transaction that has not replied yet', as
   const order: string[] = [];
   let read: Promise<unknown> | undefined;
   jest.spyOn(prototype, 'propose').mockImplementation(function (this: LocalEngine, ...args) {
-    if (args[1].do !== 'finish') return propose.apply(this, args);
+    const [, command] = args;
+    if (command.do !== 'finish') return propose.apply(this, args);
     read = Promise.resolve().then(async () => {
       await peer.get('other', us);
-      return order.push('read');
+      order.push('read');
     });
     return propose.apply(this, args).finally(() => order.push('finish'));
   });

@@ -48,8 +48,12 @@ describe.each<[string, () => Promise<Database>]>([
   ['a cluster client', () => connect({ endpoints: [peer.url] })],
 ])('%s', (_, open) => {
   let db: Database;
-  beforeAll(async () => void (db = await open()));
-  afterAll(() => (db === peer ? undefined : db.close()));
+  beforeAll(async () => {
+    db = await open();
+  });
+  afterAll(async () => {
+    if (db !== peer) await db.close();
+  });
 
   test('commits checks and writes, and names every failed check', async () => {
     const { version } = await db.set('ada', 100, eu);
@@ -59,7 +63,8 @@ describe.each<[string, () => Promise<Database>]>([
       ok: true,
       results: [{ value: 95 }, { value: 105 }, { found: false }],
     });
-    expect([...((await db.get<Uint8Array>('done', us)) ?? [])]).toEqual([1]);
+    const done = (await db.get<Uint8Array>('done', us)) ?? [];
+    expect([...done]).toEqual([1]);
     expect(await build().commit()).toEqual({
       ok: false,
       failed: [
@@ -88,9 +93,12 @@ describe.each<[string, () => Promise<Database>]>([
     const seen = await db.transaction(async (tx) => {
       tx.set('ada', { amount: 1 }, eu);
       tx.delete('bob', us);
-      return [await tx.getMany(['ada', 'none'], eu), await tx.has('bob', us)];
+      const values = await tx.getMany(['ada', 'none'], eu);
+      const hasBob = await tx.has('bob', us);
+      return { values, hasBob };
     });
-    expect(seen).toEqual([[{ amount: 1 }, undefined], false]);
+    expect(seen.values).toEqual([{ amount: 1 }, undefined]);
+    expect(seen.hasBob).toBe(false);
     expect(await readAccounts()).toEqual([{ amount: 1 }, undefined]);
     const reads = await db.transaction(async (tx) => {
       const first = await tx.get('ada', eu);
@@ -105,7 +113,8 @@ describe.each<[string, () => Promise<Database>]>([
     const total = await db.transaction(async (tx) => {
       const ada = (await tx.get<number>('ada', eu)) ?? 0;
       if (totals.length === 0) await peer.transaction(transfer);
-      const sum = ada + ((await tx.get<number>('bob', us)) ?? 0);
+      const bob = (await tx.get<number>('bob', us)) ?? 0;
+      const sum = ada + bob;
       totals.push(sum);
       if (ending === 'throws' && sum !== 200) throw new Error('the total is wrong');
       return sum;
@@ -162,7 +171,7 @@ describe.each<[string, () => Promise<Database>]>([
       'ARGUMENT_INVALID',
       () =>
         names(999)
-          .reduce((all, key) => all.set(key, 1, eu), start())
+          .reduce((operation, key) => operation.set(key, 1, eu), start())
           .commit(),
     ],
     [
@@ -191,7 +200,7 @@ describe.each<[string, () => Promise<Database>]>([
     await operation.commit();
     expect(() => operation.delete('ada', eu)).toThrow(ended);
     expect(await getOutcomeCode(operation.commit())).toBe('INVALID_STATE');
-    const tx = await db.transaction((given) => given);
+    const tx = await db.transaction((transaction) => transaction);
     expect(() => tx.set('ada', 0, eu)).toThrow(ended);
     expect(await getOutcomeCode(tx.get('ada', eu))).toBe('INVALID_STATE');
     expect(await readAccounts()).toEqual([101, 100]);
@@ -204,11 +213,11 @@ test('status and the metrics show a transaction until it has finished', async ()
   const committed = peer.transaction(transfer, { timeoutMs: 50_000 });
   await reached;
   expect(await readPending()).toMatchObject({ pending: 1, lockedKeys: 1 });
-  const metrics = await (await fetch(`${peer.url}/metrics`)).text();
+  const response = await fetch(`${peer.url}/metrics`);
+  const metrics = await response.text();
   expect(metrics).toContain('rumeur_transactions_pending{bucket="us"} 1');
-  expect((await cli(['--url', peer.url, 'status'])).stdout).toContain(
-    'pending transactions: 1, locked keys: 1',
-  );
+  const status = await cli(['--url', peer.url, 'status']);
+  expect(status.stdout).toContain('pending transactions: 1, locked keys: 1');
   release();
   await committed;
   await eventually('no transaction is pending', async () => (await readPending()) === undefined);

@@ -9,13 +9,15 @@ import { connect } from '../../tools/socket-client.js';
 import { commit, interceptCommands, LINEARIZABLE } from './steps.js';
 
 const peers = new SecurePeers();
-let [hq, shop] = [] as unknown as [Peer, Peer];
+let hq: Peer;
+let shop: Peer;
 let token = '';
 
 beforeAll(async () => {
   hq = await peers.open('hq', { labels: { role: 'hq' } });
   shop = await peers.open('shop');
-  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
+  const { invitation } = await hq.invite({ role: 'member', labels: { shop: 'lyon' } });
+  await shop.join(invitation);
   ({ token } = await hq.createToken('till', { grants: ['read,write *:*'] }));
   await hq.createBucket('ledger', { policy: 'leader', voters: 1, on: ['role=hq'] });
   for (const name of ['stock', 'till']) {

@@ -13,8 +13,11 @@ import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.j
 const leader = { heartbeatMs: 20, electionTimeoutMs: 200 };
 const cluster = new BackupCluster();
 /** `eu` and `us` each hold the bucket with their name. `office` holds neither. */
-let [office, eu, us] = [] as unknown as [Peer, Peer, Peer];
-let [atOffice, atUs] = [] as unknown as [Socket, Socket];
+let office: Peer;
+let eu: Peer;
+let us: Peer;
+let atOffice: Socket;
+let atUs: Socket;
 
 async function createBucket(name: string, holder: Peer): Promise<void> {
   await holder.createBucket(name, { policy: 'leader', voters: 1, on: [`region=${holder.name}`] });
@@ -74,7 +77,8 @@ test('names all failed checks, and writes nothing', async () => {
     { key: 'checked', version },
     { bucket: 'us', key: 'checked', version },
   ];
-  expect((await commit(atOffice, [...transfer('b'), ...checks], { bucket: 'eu' })).value).toEqual({
+  const ack = await commit(atOffice, [...transfer('b'), ...checks], { bucket: 'eu' });
+  expect(ack.value).toEqual({
     ok: false,
     failed: ['eu', 'us'].map((bucket) => ({ bucket, key: 'checked' })),
   });
@@ -93,10 +97,15 @@ test('POST /txn keeps the precision of numbers, and returns a session for both b
   const item = (bucket: string): string => `{"bucket":"${bucket}","key":"big","value":12345678901234567890}`;
   const post = (): Promise<Response> =>
     fetch(`${office.url}/txn`, { method: 'POST', body: `[${item('eu')},${item('us')}]` });
-  const response = (await eventually('it commits', () => post().then((one) => one.ok && one))) as Response;
+  const response = (await eventually('it commits', () =>
+    post().then((reply) => (reply.ok ? reply : undefined)),
+  )) as Response;
   expect(await response.json()).toMatchObject({ ok: true, results: [{}, {}] });
-  expect(response.headers.get('rumeur-session')).toMatch(/^(?=.*!eu@)(?=.*!us@)/);
-  expect(await (await fetch(`${us.url}/key/big?bucket=us&raw`)).text()).toBe('12345678901234567890');
+  const sessionToken = response.headers.get('rumeur-session');
+  expect(sessionToken).toContain('!eu@');
+  expect(sessionToken).toContain('!us@');
+  const stored = await fetch(`${us.url}/key/big?bucket=us&raw`);
+  expect(await stored.text()).toBe('12345678901234567890');
 });
 
 test('prepared keys refuse writes and delay linearizable reads, but other keys do not', async () => {
@@ -128,7 +137,8 @@ test('the leaders abort a transaction whose coordinator has stopped before the d
 test('if the last step is lost, recovery applies the commit before a session gets its reply', async () => {
   let isLost = false;
   interceptCommands((command) => {
-    if (command.do !== 'finish' || !command.commit || isLost) return undefined;
+    if (command.do !== 'finish' || !command.commit) return undefined;
+    if (isLost) return undefined;
     isLost = true;
     return Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost'));
   });
@@ -150,11 +160,12 @@ test('deleting the decider unlocks the keys of the other buckets', async () => {
 test('the deletion of a decider waits until the other buckets have applied its commits', async () => {
   await createBucket('africa', eu);
   let losses = 2;
-  interceptCommands((command) =>
-    command.do === 'finish' && command.commit && losses-- > 0
-      ? Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost'))
-      : undefined,
-  );
+  interceptCommands((command) => {
+    if (command.do !== 'finish' || !command.commit) return undefined;
+    if (losses === 0) return undefined;
+    losses--;
+    return Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost'));
+  });
   expect((await commit(atOffice, transfer('kept', 'africa'))).value).toMatchObject({ ok: true });
   await eventually('the bucket is deleted', () => eu.deleteBucket('africa'));
   expect(await us.bucket('us').get('kept', LINEARIZABLE)).toBe(5);
@@ -186,7 +197,8 @@ test('a stream of transactions starves neither a scan nor a deletion, and none i
   const writers = keys.map(async (key) => {
     const items = [...transfer(key), { bucket: 'busy', key, incr: 1 }];
     for (;;) {
-      if ((await commit(atUs, items)).error?.code === 'BUCKET_UNKNOWN') return;
+      const ack = await commit(atUs, items);
+      if (ack.error?.code === 'BUCKET_UNKNOWN') return;
     }
   });
   await eventually('all writers commit', async () => {

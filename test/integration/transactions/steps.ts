@@ -13,7 +13,8 @@ export function interceptCommands(intercept: (command: LeaderCommand) => Promise
   const propose = Object.getOwnPropertyDescriptor(prototype, 'propose')?.value as ConsensusBucket['propose'];
   jest.spyOn(prototype, 'propose').mockImplementation(function (this: ConsensusBucket, command, timeoutMs) {
     const run = (): ReturnType<typeof propose> => propose.call(this, command, timeoutMs);
-    return intercept(command)?.then(run) ?? run();
+    const delay = intercept(command);
+    return delay ? delay.then(run) : run();
   });
 }
 

@@ -8,7 +8,9 @@ import { isLinked, SecurePeers, waitUntilLinked } from '../../../tools/secure-pe
 
 jest.setTimeout(120_000);
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
@@ -18,15 +20,15 @@ test('a member cannot change the cluster, and records cross a chain of members i
   const hq = await peers.open('hq', config);
   const region = await peers.open('region', config);
   const shop = await peers.open('shop', config);
-  await region.join((await hq.invite({ role: 'member' })).invitation);
-  const adminToken = readFileSync(getKeyFilePaths(`${peers.folder}/hq`).adminToken, 'utf8').trim();
-  const response = await fetch(
-    `${hq.url.replace('https', 'http')}/invitations?role=member&labels=shop=lyon`,
-    {
-      method: 'POST',
-      headers: { authorization: `Bearer ${adminToken}` },
-    },
-  );
+  const regionInvite = await hq.invite({ role: 'member' });
+  await region.join(regionInvite.invitation);
+  const keyFiles = getKeyFilePaths(`${peers.folder}/hq`);
+  const adminToken = readFileSync(keyFiles.adminToken, 'utf8').trim();
+  const httpUrl = hq.url.replace('https', 'http');
+  const response = await fetch(`${httpUrl}/invitations?role=member&labels=shop=lyon`, {
+    method: 'POST',
+    headers: { authorization: `Bearer ${adminToken}` },
+  });
   const { invitation } = (await response.json()) as { invitation: string };
   expect(await shop.join(invitation)).toMatchObject({ role: 'member', labels: { shop: 'lyon' } });
   const changes = [
@@ -47,28 +49,31 @@ test('a member cannot change the cluster, and records cross a chain of members i
 
 test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
   const ports = await findFreePorts(4);
-  const at = (i: number): { port: number } => ({ port: ports[i] as number });
-  let a = await peers.open('a', at(0));
-  let b = await peers.openInvited('b', a, at(1));
-  let off = await peers.openInvited('off', a, at(2));
-  let thief = await peers.openInvited('thief', a, at(3));
-  await waitUntilLinked(a, b, off, thief);
+  const withPort = (i: number): { port: number } => ({ port: ports[i] as number });
+  let a = await peers.open('a', withPort(0));
+  let b = await peers.openInvited('b', a, withPort(1));
+  let offline = await peers.openInvited('off', a, withPort(2));
+  let thief = await peers.openInvited('thief', a, withPort(3));
+  await waitUntilLinked(a, b, offline, thief);
   const keyA = await getKey(a);
   const keyB = await getKey(b);
   const keyOfThief = await getKey(thief);
-  await Promise.all([off.close(), thief.close()]);
+  await Promise.all([offline.close(), thief.close()]);
   await a.removePeer(keyOfThief, { evict: true });
   await eventually('b has the eviction', () => peers.read(b, 'trustStore').includes('evict'));
   await Promise.all([a.close(), b.close()]);
 
-  thief = await peers.open('thief', at(3));
+  thief = await peers.open('thief', withPort(3));
   for (const key of [keyA, keyB]) await thief.removePeer(key, { evict: true });
-  off = await peers.open('off', at(2));
-  await eventually('off has both evictions', () => peers.read(off, 'trustStore').split('evict').length === 3);
-  a = await peers.open('a', at(0));
-  b = await peers.open('b', at(1));
-  await waitUntilLinked(a, b, off);
-  await eventually('the thief has no link', async () => !(await isLinked(off, thief)));
+  offline = await peers.open('off', withPort(2));
+  await eventually('off has both evictions', () => {
+    const evictions = peers.read(offline, 'trustStore').split('evict').length - 1;
+    return evictions === 2;
+  });
+  a = await peers.open('a', withPort(0));
+  b = await peers.open('b', withPort(1));
+  await waitUntilLinked(a, b, offline);
+  await eventually('the thief has no link', async () => !(await isLinked(offline, thief)));
   await a.set('after', 1, { acks: 3, timeoutMs: 20_000 });
   expect(await thief.get('after')).toBeUndefined();
 });

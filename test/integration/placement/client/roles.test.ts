@@ -22,6 +22,7 @@ const TOKEN: TrustStatement = {
   createdAt: 0,
   expiresAt: null,
 };
+const FAR_FUTURE = 9e9;
 const SECRET = { macs: (text: string) => [computeDigest(text)] };
 const deletion = (name: string): TrustStatement => ({
   kind: 'catalog',
@@ -32,7 +33,7 @@ let clock: number;
 /** The admins, from the most senior, and a member. */
 let a: TrustStore;
 let b: TrustStore;
-let off: TrustStore;
+let offline: TrustStore;
 let thief: TrustStore;
 let shop: TrustStore;
 
@@ -43,8 +44,9 @@ const receive = (store: TrustStore, ...from: TrustStore[]): void =>
 const evict = (by: TrustStore, target: TrustStore): unknown =>
   by.declare(by.state.buildEviction(target.self));
 const listRoles = ({ state }: TrustStore): unknown[] =>
-  [a, b, off, thief, shop].map(({ self }) => state.getRole(self));
+  [a, b, offline, thief, shop].map(({ self }) => state.getRole(self));
 
+/** Runs a handshake. With `access`, the dialling peer redeems an invitation that grants this access. */
 function meet(
   from: TrustStore,
   to: TrustStore,
@@ -75,10 +77,10 @@ beforeEach(() => {
   clock = 0;
   a = createTrustStore('a');
   b = invite('b', a);
-  off = invite('off', a);
+  offline = invite('off', a);
   thief = invite('thief', a);
   shop = invite('shop', thief, LYON);
-  for (const store of [a, b, off, thief, shop]) receive(store, a, b, off, thief, shop);
+  for (const store of [a, b, offline, thief, shop]) receive(store, a, b, offline, thief, shop);
 });
 
 test('all peers agree on the roles and labels, and a new invitation changes them', () => {
@@ -91,13 +93,13 @@ test('all peers agree on the roles and labels, and a new invitation changes them
   meet(shop, b, {}, { role: 'admin', labels: {} });
   expect(shop.state.isRestricted).toBe(false);
   expect(b.state.getRole(shop.self)).toBe('admin');
-  expect(() => meet(off, a, {}, LYON)).toThrow('cannot make it a member');
+  expect(() => meet(offline, a, {}, LYON)).toThrow('cannot make it a member');
 });
 
 test('the statements of a member have no effect, even if they reach an admin', () => {
   const puppet = createTrustStore('puppet');
   for (const subject of [puppet.self, shop.self]) {
-    shop.declare({ kind: 'admit', subject, name: 'x', labels: { shop: 'nice' }, at: 9e9 });
+    shop.declare({ kind: 'admit', subject, name: 'x', labels: { shop: 'nice' }, at: FAR_FUTURE });
   }
   puppet.declare({ kind: 'admit', subject: shop.self, name: 'x' });
   a.declare(TOKEN);
@@ -138,12 +140,10 @@ test('a member admits no peer by the secret, and a cluster fingerprint does not 
       binding: 'x',
       verifier: a.signer,
     });
-  expect([verify(shop, a), verify(shop, shop), verify(a, shop), verify(b, a)].map(Boolean)).toEqual([
-    false,
-    true,
-    true,
-    true,
-  ]);
+  expect(verify(shop, a)).toBeFalsy();
+  expect(verify(shop, shop)).toBeTruthy();
+  expect(verify(a, shop)).toBeTruthy();
+  expect(verify(b, a)).toBeTruthy();
 });
 
 test('an evicted admin keeps its known records, and can neither evict nor promote nor delete', () => {
@@ -153,13 +153,13 @@ test('an evicted admin keeps its known records, and can neither evict nor promot
   const puppet = createTrustStore('puppet');
   thief.declare({ kind: 'admit', subject: puppet.self, name: 'x', at: 0, root: { key: puppet.self, at: 0 } });
   puppet.declare({ kind: 'admit', subject: thief.self, name: 'x', root: { key: puppet.self, at: 0 } });
-  thief.declare({ kind: 'admit', subject: shop.self, name: 'x', labels: {}, at: 9e9 });
+  thief.declare({ kind: 'admit', subject: shop.self, name: 'x', labels: {}, at: FAR_FUTURE });
   thief.declare(deletion('orders'));
   for (const by of [thief, puppet]) {
     for (const { self } of [a, b]) by.declare({ kind: 'evict', subject: self, kept: [] });
   }
   thief.declare({ kind: 'evict', subject: thief.self, kept: [] });
-  for (const store of [a, b, off, shop]) {
+  for (const store of [a, b, offline, shop]) {
     receive(store, puppet, thief, b);
     expect(listRoles(store)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
     expect(store.state.catalog.map(({ name }) => name)).toEqual(['known']);
@@ -171,18 +171,18 @@ test('a peer that heard the invalid evictions first accepts the valid one from a
   evict(a, thief);
   receive(b, a);
   for (const target of [a, b]) evict(thief, target);
-  receive(off, thief);
-  expect(() => meet(a, off)).toThrow('evicted');
-  meet(b, off);
-  expect(listRoles(off)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
+  receive(offline, thief);
+  expect(() => meet(a, offline)).toThrow('evicted');
+  meet(b, offline);
+  expect(listRoles(offline)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
 });
 
 test('a junior admin can evict the root, which cannot undo that by dialling', () => {
   evict(thief, a);
-  receive(off, thief);
+  receive(offline, thief);
   evict(a, thief);
-  expect(() => meet(a, off)).toThrow('evicted');
-  expect(listRoles(off)).toEqual([undefined, 'admin', 'admin', 'admin', 'member']);
+  expect(() => meet(a, offline)).toThrow('evicted');
+  expect(listRoles(offline)).toEqual([undefined, 'admin', 'admin', 'admin', 'member']);
 });
 
 test('peers with a secret agree on a root while the cluster forms, and keep it afterwards', () => {
@@ -190,15 +190,12 @@ test('peers with a secret agree on a root while the cluster forms, and keep it a
   const q = createTrustStore('q');
   const r = createTrustStore('r');
   const s = createTrustStore('s');
-  for (const [from, to] of [
-    [p, q],
-    [r, s],
-    [q, r],
-    [s, p],
-  ] as const) {
-    meet(from, to, SECRET);
-  }
-  expect(new Set([p, q, r, s].map(({ state }) => state.root?.key)).size).toBe(1);
+  meet(p, q, SECRET);
+  meet(r, s, SECRET);
+  meet(q, r, SECRET);
+  meet(s, p, SECRET);
+  const rootKeys = [p, q, r, s].map(({ state }) => state.root?.key);
+  expect(new Set(rootKeys).size).toBe(1);
   const { root } = p.state;
   meet(a, p, { ...SECRET, clock: 1e7 });
   expect(p.state.root).toEqual(root);

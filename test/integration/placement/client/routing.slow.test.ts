@@ -11,7 +11,9 @@ import { TestCluster, waitForHolders } from '../router/cluster.js';
 jest.setTimeout(90_000);
 let cluster: TestCluster;
 let db: ClusterDatabase | undefined;
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(async () => {
   await db?.close();
   await cluster.close();
@@ -20,8 +22,11 @@ afterEach(async () => {
 const open = async (
   peers: readonly Peer[],
   options: Partial<EndpointOptions> = {},
-): Promise<ClusterDatabase> =>
-  (db = await connect({ endpoints: peers.map(({ url }) => url), balance: 'round-robin', ...options }));
+): Promise<ClusterDatabase> => {
+  const endpoints = peers.map(({ url }) => url);
+  db = await connect({ endpoints, balance: 'round-robin', ...options });
+  return db;
+};
 
 /** Waits until a round of calls goes to exactly the endpoints with these indexes. */
 const waitForTargets = (
@@ -32,7 +37,9 @@ const waitForTargets = (
   eventually(`the calls go to the endpoints ${expected.join()}`, async () => {
     const before = await countRequests(client);
     for (let i = 0; i < 12; i++) await call();
-    const used = (await countRequests(client)).flatMap((count, i) => (count > (before[i] ?? 0) ? i : []));
+    const after = await countRequests(client);
+    const increases = after.map((count, i) => count - (before[i] ?? 0));
+    const used = increases.flatMap((increase, i) => (increase > 0 ? [i] : []));
     expect(used).toEqual(expected);
     return true;
   });
@@ -87,7 +94,9 @@ test('the calls of a key go to the holders of its shard', async () => {
   const client = await open(peers);
   const events = client.bucket('events');
   for (const tag of ['ada', 'bob', 'cy', 'di']) {
-    const holder = peers.findIndex(({ id }) => id === placement[findShard(tag, 6)]?.holders[0]?.id);
+    const shard = placement[findShard(tag, 6)];
+    const holderId = shard?.holders[0]?.id;
+    const holder = peers.findIndex(({ id }) => id === holderId);
     await waitForTargets(client, () => events.batch([{ key: `{${tag}}/1`, value: 1 }]), [holder]);
     await waitForTargets(client, () => events.get(tag), [holder]);
   }

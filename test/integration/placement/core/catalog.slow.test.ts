@@ -15,10 +15,8 @@ test('a new copy serves only after it has the data, and is readable at once afte
   cluster.world.run(10_000, () => second.replica.core.placement.getCopyState(stored) === 'serving');
   expect(second.getBucket(stored).keys).toBe(50);
   cluster.run(1_000);
-  expect(first.replica.core.placement.listCopies(stored).map(({ state }) => state)).toEqual([
-    'serving',
-    'serving',
-  ]);
+  const copies = first.replica.core.placement.listCopies(stored);
+  expect(copies.map(({ state }) => state)).toEqual(['serving', 'serving']);
 
   first.crash();
   second.crash();
@@ -84,7 +82,9 @@ test('a bucket whose only complete copy is lost serves again only after an evict
   const stored = toStoredName({ name, id });
   const serve = first.take.bind(first);
   // The initial holder still sends, but answers nothing.
-  first.take = (input) => (input.kind === 'received' ? undefined : serve(input));
+  first.take = (input) => {
+    if (input.kind !== 'received') serve(input);
+  };
   cluster.run(2_000);
   first.crash();
   cluster.run(30_000);

@@ -12,7 +12,9 @@ const WRONG_POLICY = {
 };
 let cluster: TestCluster;
 
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(() => cluster.close());
 
 /** Opens a peer whose config also declares a valid bucket, and waits until `seed` has that definition. */

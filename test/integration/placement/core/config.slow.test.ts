@@ -5,7 +5,9 @@ import { TestCluster, waitForHolders } from '../router/cluster.js';
 
 let cluster: TestCluster;
 
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(() => cluster.close());
 
 const buckets = { orders: { on: ['shop=lyon'] } };

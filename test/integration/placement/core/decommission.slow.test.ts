@@ -6,7 +6,9 @@ import { TestCluster, waitForHolders } from '../router/cluster.js';
 const bucket = 'events';
 let cluster: TestCluster;
 
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(() => cluster.close());
 
 test('a decommission moves shards that have one replica, and refuses to remove the last candidate', async () => {
@@ -20,15 +22,19 @@ test('a decommission moves shards that have one replica, and refuses to remove t
   for (const key of keys) await one.set(key, key, { bucket });
   await eventually('both peers hold shards', async () => {
     const { placement } = await one.showBucket(bucket);
-    const holders = placement.map((shard) => shard.holders.map(({ name }) => name).join()).sort();
-    return holders.join() === 'one,one,one,one,two,two,two,two';
+    const holders = placement.map((shard) => {
+      const holderNames = shard.holders.map(({ name }) => name);
+      return holderNames.join();
+    });
+    return holders.sort().join() === 'one,one,one,one,two,two,two,two';
   });
 
   const moved = await cli(['--url', one.url, 'decommission']);
   expect(moved).toMatchObject({ code: 0, stderr: expect.stringContaining('move its shards') });
   await one.close();
   await waitForHolders(two, bucket, ['two']);
-  expect(await Promise.all(keys.map((key) => two.get(key, { bucket })))).toEqual(keys);
+  const values = await Promise.all(keys.map((key) => two.get(key, { bucket })));
+  expect(values).toEqual(keys);
 
   const refused = await cli(['--url', two.url, 'decommission']);
   expect(refused.stderr).toContain("last copy of bucket 'events'");

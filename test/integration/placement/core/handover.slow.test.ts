@@ -101,7 +101,9 @@ test('the only copy serves again after its store was corrupt', () => {
     peer.write(stored, { key, value: JSON.stringify('x'.repeat(200)) });
     cluster.run(100);
   }
-  expect(peer.corrupt(0.7, 4)).toBe(true);
+  const relativePosition = 0.7;
+  const corruptBytes = 4;
+  expect(peer.corrupt(relativePosition, corruptBytes)).toBe(true);
   const states = new Set<string | undefined>();
   cluster.world.observer.started = () => void states.add(cluster.listStates(stored)[0]);
   peer.checkDisk();

@@ -16,8 +16,10 @@ test('a member that keeps starting and ending its decommission causes few signed
   catalog.add(definition as unknown as BucketDefinition);
   const listAssigned = (): PeerId[] => catalog.getLayout(definition)?.peers ?? [];
   // The member vacates whenever the layout lists it.
-  const listShardCandidates = (): object[] =>
-    (listAssigned().includes(member) ? [admin] : [admin, member]).map((peer) => ({ peer }));
+  const listShardCandidates = (): object[] => {
+    const peers = listAssigned().includes(member) ? [admin] : [admin, member];
+    return peers.map((peer) => ({ peer }));
+  };
   let candidates = listShardCandidates();
   const state = {
     catalog,

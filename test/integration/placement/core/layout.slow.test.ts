@@ -3,6 +3,7 @@ import type { PeerId } from '../../../../src/model/base/ids.js';
 import { Random } from '../../../../src/model/base/random.js';
 import { computeLayout, type ShardCandidate } from '../../../../src/model/placement/layout.js';
 import { listStoredNames } from '../../../../src/model/placement/stored-names.js';
+import type { SimPeer } from '../../../../simulator/sim-peer.js';
 import { CatalogCluster, read } from './cluster.js';
 
 type Table = readonly (readonly PeerId[])[];
@@ -13,8 +14,10 @@ const listPeers = (count: number, zones = 0): ShardCandidate[] =>
     zone: zones > 0 ? `z${i % zones}` : undefined,
   }));
 const createEmpty = (shards: number): Table => Array.from({ length: shards }, () => []);
-const countMoves = (before: Table, after: Table): number =>
-  after.flatMap((peers, shard) => peers.filter((peer) => !before[shard]?.includes(peer))).length;
+const countMoves = (before: Table, after: Table): number => {
+  const newHolders = after.flatMap((peers, shard) => peers.filter((peer) => !before[shard]?.includes(peer)));
+  return newHolders.length;
+};
 const countShards = (table: Table, peer: PeerId): number =>
   table.filter((peers) => peers.includes(peer)).length;
 
@@ -24,14 +27,22 @@ test('a layout is complete, spans the zones, and is stable, whatever the previou
     let previous = createEmpty(random.integer(1, 40));
     for (let change = 0; change < 4; change++) {
       const zones = random.integer(0, 4);
+      // Choose a random subset. One peer is always included, so that the subset is never empty.
       const candidates = listPeers(12, zones).filter((_, i) => i === change || random.float() < 0.6);
       const request = { candidates, replicas: random.integer(1, 5), seed };
       previous = computeLayout({ ...request, previous });
       const size = Math.min(request.replicas, candidates.length);
-      const countZones = (peers: readonly PeerId[]): number =>
-        new Set(candidates.flatMap(({ peer, zone }) => (peers.includes(peer) ? (zone ?? peer) : []))).size;
-      const wanted = [size, Math.min(size, countZones(candidates.map(({ peer }) => peer)))];
-      expect(previous.map((peers) => [peers.length, countZones(peers)])).toEqual(previous.map(() => wanted));
+      const countZones = (peers: readonly PeerId[]): number => {
+        const chosen = candidates.filter(({ peer }) => peers.includes(peer));
+        // A peer without a zone counts as a zone of its own.
+        const chosenZones = chosen.map(({ peer, zone }) => zone ?? peer);
+        return new Set(chosenZones).size;
+      };
+      const availableZones = countZones(candidates.map(({ peer }) => peer));
+      for (const holders of previous) {
+        expect(holders).toHaveLength(size);
+        expect(countZones(holders)).toBe(Math.min(size, availableZones));
+      }
       expect(computeLayout({ ...request, previous })).toEqual(previous);
       const loads = candidates.map(({ peer }) => countShards(previous, peer));
       if (zones === 0) expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
@@ -40,14 +51,15 @@ test('a layout is complete, spans the zones, and is stable, whatever the previou
 });
 
 test.each([
-  [16, 2, 0],
-  [16, 2, 3],
-  [256, 3, 0],
+  { shards: 16, replicas: 2, zones: 0 },
+  { shards: 16, replicas: 2, zones: 3 },
+  { shards: 256, replicas: 3, zones: 0 },
 ])(
-  'with %i shards, %i replicas and %i zones, a seventh peer moves only its share',
-  (shards, replicas, zones) => {
+  'with $shards shards, $replicas replicas and $zones zones, a seventh peer moves only its share',
+  ({ shards, replicas, zones }) => {
     const six = listPeers(6, zones);
     const seven = listPeers(7, zones);
+    // Allow half as much again as the fair share of one peer.
     const limit = (1.5 * shards * replicas) / 7;
     for (let seed = 0; seed < 20; seed++) {
       const before = computeLayout({ previous: createEmpty(shards), candidates: six, replicas, seed });
@@ -74,18 +86,18 @@ test('shards follow joins and decommissions, at most four at a time, but not cra
   });
   const shards = listStoredNames(definition);
   for (const stored of shards) first.write(stored, { key: 'key', value: '1' });
-  const countCopies = (): number[] =>
-    cluster.world.running.map((peer) => shards.filter((stored) => read(peer, stored, 'key') === '1').length);
+  const countCopiesAt = (peer: SimPeer): number =>
+    shards.filter((stored) => read(peer, stored, 'key') === '1').length;
+  const countCopies = (): number[] => cluster.world.running.map(countCopiesAt);
   cluster.run(30_000);
   expect(countCopies()).toEqual([16, 16, 16]);
 
-  const { buckets } = cluster.add().replica.core;
+  const fourth = cluster.add();
+  const { buckets } = fourth.replica.core;
   let mostJoining = 0;
   cluster.world.run(cluster.world.now + 30_000, () => {
-    mostJoining = Math.max(
-      mostJoining,
-      [...buckets.values()].filter(({ copy }) => copy === 'joining').length,
-    );
+    const joining = [...buckets.values()].filter(({ copy }) => copy === 'joining');
+    mostJoining = Math.max(mostJoining, joining.length);
     return false;
   });
   expect(countCopies()).toEqual([12, 12, 12, 12]);

@@ -12,21 +12,23 @@ const gossip = {
 const bucket = 'orders';
 let peers: SecurePeers;
 
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 async function openShop(shop: string, hq: Peer, config: Partial<ConfigInput> = {}): Promise<Peer> {
   const peer = await peers.open(shop, { gossip, ...config });
-  await peer.join((await hq.invite({ role: 'member', labels: { shop } })).invitation);
+  const { invitation } = await hq.invite({ role: 'member', labels: { shop } });
+  await peer.join(invitation);
   return peer;
 }
 
 const waitForWarning = (peer: Peer, wanted: string, name: string): Promise<unknown> =>
-  eventually(`${peer.name} warns about ${name}`, async () =>
-    (await peer.showBucket(bucket)).warnings.some(
-      ({ code, message }) => code === wanted && message.includes(name),
-    ),
-  );
+  eventually(`${peer.name} warns about ${name}`, async () => {
+    const details = await peer.showBucket(bucket);
+    return details.warnings.some(({ code, message }) => code === wanted && message.includes(name));
+  });
 
 test('the copy of a relabelled member is reported, and the remedy hands it over', async () => {
   const hq = await peers.open('hq', { gossip, labels: { role: 'hq' } });
@@ -34,7 +36,8 @@ test('the copy of a relabelled member is reported, and the remedy hands it over'
   await hq.createBucket(bucket, { on: ['shop=lyon'] });
   await waitForHolders(hq, bucket, ['lyon']);
   await lyon.set('a', 1, { bucket });
-  await lyon.join((await hq.invite({ role: 'member', labels: { shop: 'nice' } })).invitation);
+  const relabelling = await hq.invite({ role: 'member', labels: { shop: 'nice' } });
+  await lyon.join(relabelling.invitation);
   for (const peer of [hq, lyon]) await waitForWarning(peer, 'stranded-copy', 'lyon');
   expect(JSON.stringify(await hq.status())).toContain('--on shop=lyon --on shop=nice');
 
@@ -69,11 +72,12 @@ test('a former holder hands over the writes that it made before it learned of th
 }, 60_000);
 
 test('a bucket from before security was turned on reaches a member', async () => {
-  const open = await peers.open('hq', { gossip, security: { mode: 'off' } });
-  await open.createBucket(bucket);
-  await open.set('a', 1, { bucket });
-  await open.close();
-  const lyon = await openShop('lyon', await peers.open('hq', { gossip }));
+  const insecure = await peers.open('hq', { gossip, security: { mode: 'off' } });
+  await insecure.createBucket(bucket);
+  await insecure.set('a', 1, { bucket });
+  await insecure.close();
+  const hq = await peers.open('hq', { gossip });
+  const lyon = await openShop('lyon', hq);
   await waitForHolders(lyon, bucket, ['hq', 'lyon']);
   expect(await lyon.get('a', { bucket })).toBe(1);
 }, 60_000);

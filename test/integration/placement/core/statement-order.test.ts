@@ -6,13 +6,19 @@ import type { BucketDefinition, CatalogStatement } from '../../../../src/model/p
 
 const ref = { name: 'orders', id: 'abc000' };
 const first: BucketDefinition = {
-  ...{ kind: 'define', ...ref, revision: 1, createdAt: 0, policy: 'lww', on: ['shop=lyon'] },
-  ...{ initialHolder: 'peer-one-peer-one-001' as PeerId, epoch: 1 },
+  kind: 'define',
+  ...ref,
+  revision: 1,
+  createdAt: 0,
+  policy: 'lww',
+  on: ['shop=lyon'],
+  initialHolder: 'peer-one-peer-one-001' as PeerId,
+  epoch: 1,
 };
 const moved = { ...first, revision: 2, on: ['shop=paris'] };
 const second = { ...moved, formerOn: first.on };
 
-test.each<[string, CatalogStatement[], BucketDefinition[]]>([
+test.each<[title: string, statements: CatalogStatement[], expected: BucketDefinition[]]>([
   ['a settle ends `formerOn`', [first, second, { kind: 'settle', ...ref, revision: 2 }], [moved]],
   ['an earlier settle does not', [first, second, { kind: 'settle', ...ref, revision: 1 }], [second]],
   ['a delete wins', [first, second, { kind: 'delete', ...ref }], []],

@@ -57,7 +57,8 @@ test('the vector of a joining copy does not count as the vector of the complete 
   expect(b.link.shared.get(ORDERS)).toBe('joining');
   expect(b.link.completeVectors.has(ORDERS)).toBe(true);
   a.inTurn((turn) => setCopyState(turn, a.orders as BucketState, 'serving'));
-  b.receiveFrom(a, listTypes(a).indexOf('bucketHeld') + 1);
+  const messagesThroughAnnouncement = listTypes(a).indexOf('bucketHeld') + 1;
+  b.receiveFrom(a, messagesThroughAnnouncement);
   expect(b.link.shared.get(ORDERS)).toBe('serving');
   expect(b.link.completeVectors.has(ORDERS)).toBe(false);
   b.receiveFrom(a);
@@ -90,7 +91,8 @@ test('a copy that is wiped during a flush is neither acknowledged nor announced'
   b.close();
   b.flush();
   expect(listTypes(b)).not.toContain('ackResponse');
-  expect(new Map(b.replica.members.own?.vectors).has(ORDERS)).toBe(false);
+  const announcedVectors = new Map(b.replica.members.own?.vectors);
+  expect(announcedVectors.has(ORDERS)).toBe(false);
 });
 
 test('a leaving copy acknowledges nothing', () => {
@@ -103,7 +105,7 @@ test('a leaving copy acknowledges nothing', () => {
   b.receiveFrom(a);
   b.flush();
   expect(b.orders?.keys).toBe(1);
-  expect(listTypes(b).includes('ackResponse')).toBe(false);
+  expect(listTypes(b)).not.toContain('ackResponse');
 });
 
 test('a neighbour that announces too many buckets is disconnected', () => {
@@ -118,7 +120,10 @@ test('a neighbour that announces too many buckets is disconnected', () => {
 
 /** Enough superseded writes to make a vector large, so that links send it as a patch. */
 const PAST = new VersionVector(
-  Array.from({ length: 300 }, (_, i) => [String(i).padStart(21, 'p') as WriterId, [1, 1]]),
+  Array.from({ length: 300 }, (_, i) => {
+    const writerId = String(i).padStart(21, 'p') as WriterId;
+    return [writerId, [1, 1]];
+  }),
 );
 
 test('messages that cross a close and a reopening cause no violation, and corrupt no vector', () => {
@@ -134,9 +139,10 @@ test('messages that cross a close and a reopening cause no violation, and corrup
       const [end, other] = random.float() < 0.5 ? [a, b] : [b, a];
       const dice = random.float();
       if (dice < 0.35) {
-        end.receiveFrom(other, 1 + Math.floor(4 * random.float()));
+        const messageCount = 1 + Math.floor(4 * random.float());
+        end.receiveFrom(other, messageCount);
       } else if (dice < 0.65) {
-        for (const one of [a, b]) one.advance(40);
+        for (const peer of [a, b]) peer.advance(40);
       } else if (dice < 0.7) {
         end.flush();
       } else if (!end.orders) {

@@ -30,7 +30,9 @@ function addPeers(
 /** Writes a key, and returns the outcome of waiting for its acks. */
 function confirm(cluster: CatalogCluster, peer: SimPeer, bucket: BucketName, wanted: Quorum): unknown {
   let outcome: ReplicaReply['outcome'] | undefined;
-  cluster.world.observer.handled = (_peer, _input, { replies }) => void (outcome ??= replies[0]?.outcome);
+  cluster.world.observer.handled = (_peer, _input, { replies }) => {
+    outcome ??= replies[0]?.outcome;
+  };
   peer.write(bucket, { key: 'k', value: '1' });
   cluster.run(100);
   const dots = peer.getBucket(bucket).vector.clone();
@@ -41,11 +43,20 @@ function confirm(cluster: CatalogCluster, peer: SimPeer, bucket: BucketName, wan
 
 test('ring neighbours choose each other, and connect all holders, also those that cannot be dialled', () => {
   for (const size of [1, 2, 3, 5, 9, 70]) {
-    const holders = Array.from({ length: size }, (_, i) => ({
-      peer: String(i).padStart(3, '0') as PeerId,
-      url: i % 5 > 1 && size > 5 ? null : 'url',
-    }));
-    const graph = new Map(holders.map((one) => [one, new Set(selectRingNeighbours(holders, one.peer))]));
+    const holders = Array.from({ length: size }, (_, i) => {
+      // In the larger rings, three holders in five cannot be dialled.
+      const lacksUrl = i % 5 > 1 && size > 5;
+      return {
+        peer: String(i).padStart(3, '0') as PeerId,
+        url: lacksUrl ? null : 'url',
+      };
+    });
+    const graph = new Map(
+      holders.map((one) => {
+        const neighbours = new Set(selectRingNeighbours(holders, one.peer));
+        return [one, neighbours];
+      }),
+    );
     const reached = new Set(holders.slice(0, 1));
     for (const one of reached) {
       for (const other of graph.get(one) ?? []) {
@@ -56,25 +67,30 @@ test('ring neighbours choose each other, and connect all holders, also those tha
     }
     expect(reached.size).toBe(size);
     if (size <= 5) {
-      expect([...graph.values()].map((others) => others.size)).toEqual(holders.map(() => size - 1));
+      for (const neighbours of graph.values()) expect(neighbours.size).toBe(size - 1);
     }
   }
 });
 
 test('the holders of a bucket link to each other in a partial view, and stay linked', () => {
   const cluster = new CatalogCluster();
+  const holderIndexes = [3, 11, 19];
   const view = { fullMeshMaxPeers: 8, activeViewSize: 4 };
   const peers = Array.from({ length: 24 }, (_, i) => {
     const seeds = cluster.world.peers.slice(-1).map(({ url }) => url);
-    const peer = cluster.add({ peers: seeds, settings: { ...view, ...(i % 8 === 3 && LYON) } });
+    const settings = holderIndexes.includes(i) ? { ...view, ...LYON } : view;
+    const peer = cluster.add({ peers: seeds, settings });
     cluster.run(200);
     return peer;
   });
   cluster.run(30_000);
-  const holders = peers.filter((_, i) => i % 8 === 3);
+  const holders = peers.filter((_, i) => holderIndexes.includes(i));
   const orders = createOrders(cluster, holders[0] as SimPeer);
-  const listLinks = (): unknown[] =>
-    holders.flatMap((a) => holders.flatMap((b) => findLink(a.replica.core, b.replica.peerId)?.id ?? []));
+  const findLinkId = (from: SimPeer, to: SimPeer) => findLink(from.replica.core, to.replica.peerId)?.id;
+  const listLinks = (): unknown[] => {
+    const ids = holders.flatMap((from) => holders.map((to) => findLinkId(from, to)));
+    return ids.filter((id) => id !== undefined);
+  };
   const links = listLinks();
   expect(links.length).toBe(6);
   expect(holders.every(({ replica }) => replica.isPartialView)).toBe(true);
@@ -113,9 +129,11 @@ test('pruning the tree of one bucket does not stop the pushes of a placed bucket
 test('lazy push and anti-entropy reach the one other holder among many neighbours', () => {
   const cluster = new CatalogCluster();
   const view = { activeViewSize: 2 };
-  const peers = Array.from({ length: 14 }, (_, i) =>
-    cluster.add({ settings: { ...view, ...(i % 7 === 0 && LYON) } }),
-  );
+  const peers = Array.from({ length: 14 }, (_, i) => {
+    const isHolder = i === 0 || i === 7;
+    const settings = isHolder ? { ...view, ...LYON } : view;
+    return cluster.add({ settings });
+  });
   cluster.run(10_000);
   const a = peers[0] as SimPeer;
   const b = peers[7] as SimPeer;
@@ -123,11 +141,15 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
   const link = findLink(a.replica.core, b.replica.peerId);
   const { counters } = a.replica.core;
   // A full send window skips the push.
+  const fullWindowBytes = 2 ** 30;
   const writeWithoutPush = (key: string, forMs: number): void => {
-    if (link) link.flow.sent += 2 ** 30;
+    if (link) link.flow.sent += fullWindowBytes;
     a.write(orders, { key, value: '1' });
     cluster.run(forMs);
-    if (link) Object.assign(link.flow, { sent: link.flow.sent - 2 ** 30, lagging: false });
+    if (link) {
+      link.flow.sent -= fullWindowBytes;
+      link.flow.lagging = false;
+    }
   };
   writeWithoutPush('announced', 20);
   cluster.run(1_000);

@@ -73,9 +73,9 @@ class HeadOffice {
     const change = { do: 'create', name: shop, policy: 'lww', on: ['role=hq', `shop=${shop}`] } as const;
     this.subject.handle({ kind: 'changeBucket', request: 1, change: { ...change, on: [...change.on] } });
     this.subject.advance(10);
-    return this.subject.replica.core.placement
-      .findBuckets(shop)
-      .map((ref) => toStoredName(ref))[0] as BucketName;
+    const definitions = this.subject.replica.core.placement.findBuckets(shop);
+    const [stored] = definitions.map((ref) => toStoredName(ref));
+    return stored as BucketName;
   }
 
   /** Connects a neighbour that claims to hold every bucket. */
@@ -93,7 +93,8 @@ class HeadOffice {
   }
 
   listShared(link: LinkId): BucketName[] {
-    return [...(this.subject.replica.core.links.get(link)?.shared.keys() ?? [])];
+    const shared = this.subject.replica.core.links.get(link)?.shared;
+    return shared ? [...shared.keys()] : [];
   }
 
   write(bucket: BucketName): void {
@@ -116,6 +117,7 @@ test('a member can neither read nor write a bucket that is not placed on it', ()
     const state = subject.replica.core.buckets.get(bucket);
     if (bucket === paris || bucket === BUCKET) office.write(bucket);
     const known = state?.vector.clone() ?? vector('');
+    const forged = sealEntry(op('l', 1, 1, 'forged'));
     subject.receive(
       link,
       { type: 'bucketHeld', bucket, policy: state?.policy.name ?? '', copy: 'joining' },
@@ -124,7 +126,7 @@ test('a member can neither read nor write a bucket that is not placed on it', ()
       { type: 'compare', request: 1, n: 0, bucket, blocks: [] },
       { type: 'listing', request: 1, n: 0, bucket, items: [] },
       { type: 'copyQuery', bucket, round: 1 },
-      { type: 'push', hops: 1, frame: Frame.of(bucket, [sealEntry(op('l', 1, 1, 'forged'))]) },
+      { type: 'push', hops: 1, frame: Frame.of(bucket, [forged]) },
     );
     subject.advance(200);
     expect(subject.storage.get(bucket, 'forged')).toEqual([]);
@@ -180,7 +182,8 @@ test('a member can evict only itself, and cannot invent a member or announce for
 test('the signed eviction of a key evicts its peer without a ban', () => {
   const office = new HeadOffice();
   office.subject.receive(office.connect('L'), { type: 'members', records: [buildRecord('P')] });
-  office.trust.declare(office.trust.state.buildEviction(office.keys.get('P')?.self ?? ''));
+  const key = office.keys.get('P')?.self ?? '';
+  office.trust.declare(office.trust.state.buildEviction(key));
   office.subject.handle({ kind: 'wake' });
   expect(office.subject.replica.members.listActive().map(({ name }) => name)).toEqual(['subject']);
 });
@@ -193,7 +196,8 @@ test('a member cannot forge the acks of another bucket, or block its tombstone c
   const vectors = [[paris, vector('')]] as const;
   subject.receive(hostile, { type: 'members', records: [buildRecord('L', { vectors })] });
   subject.receive(holder, { type: 'members', records: [buildRecord('P', { vectors })] });
-  const waitedFor = [...subject.replica.members.listAnnouncedVectors(paris)].map(([{ name }]) => name);
+  const announcements = [...subject.replica.members.listAnnouncedVectors(paris)];
+  const waitedFor = announcements.map(([{ name }]) => name);
   expect(waitedFor.filter((name) => name !== 'subject')).toEqual(['P']);
   office.write(paris);
   const dots = vector('m:1-1');
@@ -213,7 +217,8 @@ test('an ack avoids a member that may not hold its bucket', () => {
   const header = { peer: peerId('P'), sender: id('p') as PeerSessionId, n: 1, hops: 2 };
   const writes = [{ bucket: paris, writerId: op('p', 1, 1, 'k').writerId, from: 1 }];
   subject.receive(other, { type: 'ackRequest', ...header, writes, timeoutMs: 1000 });
-  expect([other, writer].map((link) => subject.sent('ackResponse', link).length)).toEqual([0, 1]);
+  expect(subject.sent('ackResponse', other)).toHaveLength(0);
+  expect(subject.sent('ackResponse', writer)).toHaveLength(1);
 });
 
 test('a status request that has passed through a member asks for responses without keys', () => {
@@ -227,7 +232,7 @@ test('a status request that has passed through a member asks for responses witho
   expect(office.subject.receive(admin, { ...query, round: 2 }).deliveries).toEqual([{ ...query, round: 2 }]);
 });
 
-test.each([
+test.each<[when: string, delayMs: number, isReissued: boolean]>([
   ['soon after the start', 0, true],
   ['later', 601_000, false],
 ])(

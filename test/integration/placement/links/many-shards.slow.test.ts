@@ -34,24 +34,26 @@ test('a rebalance under load adds no writer id, and needs few announcements', ()
   const a = cluster.add();
   const b = cluster.add();
   cluster.run(10_000);
-  const shards = listStoredNames(
-    cluster.change(a, { do: 'create', name: 'e', policy: 'lww', shards: 64, replicas: 1 }),
-  );
+  const definition = cluster.change(a, { do: 'create', name: 'e', policy: 'lww', shards: 64, replicas: 1 });
+  const shards = listStoredNames(definition);
   cluster.run(10_000);
   const { writerId } = a.replica.core;
-  const numbers = new Set<unknown>();
+  const announcementNumbers = new Set<unknown>();
   const c = cluster.add();
-  for (let ms = 0; ms < 4_000; ms += 5) {
-    const shard = shards[(ms / 5) % shards.length] as BucketName;
+  for (let step = 0; step < 800; step++) {
+    const shard = shards[step % shards.length] as BucketName;
     if (a.replica.core.placement.getCopyState(shard) === 'serving') a.write(shard, { key: 'k', value: '1' });
     cluster.run(5);
-    numbers.add(c.replica.members.own?.number);
+    announcementNumbers.add(c.replica.members.own?.number);
   }
   cluster.run(15_000);
-  const counts = [a, b, c].map(({ replica }) => shards.filter((one) => replica.core.buckets.has(one)).length);
+  const counts = [a, b, c].map(({ replica }) => {
+    const held = shards.filter((shard) => replica.core.buckets.has(shard));
+    return held.length;
+  });
   expect(counts.sort()).toEqual([21, 21, 22]);
   expect(a.replica.core.writerId).toEqual(writerId);
-  expect(numbers.size).toBeLessThan(15);
+  expect(announcementNumbers.size).toBeLessThan(15);
 }, 60_000);
 
 test('a peer that has restarted takes a new writer id before it holds a dropped bucket again', () => {
@@ -83,21 +85,23 @@ test('verify compares the holders of every shard, and reports the shards that it
   await a.createBucket('events', { shards: 6, replicas: 2 });
   await eventually('the shards are balanced', async () => {
     const { placement } = await a.showBucket('events');
-    return [a, b, c].every(
-      ({ name }) => placement.filter(({ holders }) => holders.some((one) => one.name === name)).length === 4,
-    );
+    const copies = placement.flatMap(({ holders }) => holders);
+    const countCopies = (name: string): number => copies.filter((copy) => copy.name === name).length;
+    return [a, b, c].every(({ name }) => countCopies(name) === 4);
   });
   await waitForHolders(a, 'events', 2);
   const comparisons = await a.verify({ bucket: 'events' });
   expect(comparisons).toMatchObject(Array(6).fill({ bucket: 'events', shards: 6, result: 'equal' }));
   expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(6);
   expect(comparisons.filter(({ comparedAt }) => comparedAt !== undefined)).toHaveLength(2);
-  expect((await a.verify()).filter(({ bucket }) => bucket === 'events')).toHaveLength(6);
+  const ofAllBuckets = await a.verify();
+  expect(ofAllBuckets.filter(({ bucket }) => bucket === 'events')).toHaveLength(6);
 
   await Promise.all([b.close(), c.close()]);
   const partial = await a.verify({ bucket: 'events' });
   expect(partial.filter(({ reason }) => reason?.includes('reaches no complete copy'))).toHaveLength(2);
+  const partialOfAllBuckets = await a.verify();
   expect(
-    (await a.verify()).filter(({ reason }) => reason?.includes('reaches no complete copy')),
+    partialOfAllBuckets.filter(({ reason }) => reason?.includes('reaches no complete copy')),
   ).toHaveLength(2);
 }, 60_000);

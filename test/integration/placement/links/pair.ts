@@ -57,7 +57,10 @@ export class PairedPeer {
 
   connect(direction: 'in' | 'out'): void {
     this.handle({ kind: 'linkOpened', link: LINK, direction, remote: 'remote' });
-    this.link.violationBudget.spend = () => this.problems.push('violation') > 0;
+    this.link.violationBudget.spend = () => {
+      this.problems.push('violation');
+      return true;
+    };
   }
 
   /** Runs `act` in a turn, as the placement component does. */
@@ -114,14 +117,13 @@ export function createPair(seed = 1, prepare?: (end: PairedPeer) => void): [Pair
 }
 
 export function settle(a: PairedPeer, b: PairedPeer, rounds = 20, stepMs = 10): void {
+  const step = (sender: PairedPeer, receiver: PairedPeer): void => {
+    sender.advance(stepMs);
+    sender.flush();
+    receiver.receiveFrom(sender);
+  };
   for (let i = 0; i < rounds; i++) {
-    for (const [end, other] of [
-      [a, b],
-      [b, a],
-    ] as const) {
-      end.advance(stepMs);
-      end.flush();
-      other.receiveFrom(end);
-    }
+    step(a, b);
+    step(b, a);
   }
 }

@@ -5,6 +5,7 @@ import { decodeMessage } from '../../../../src/protocol/codec.js';
 import { CatalogCluster, read } from '../core/cluster.js';
 import { buildDigest, chunk, op, TestReplica, vector } from '../../../unit/replica/builders.js';
 
+const FOR_EVER_MS = 1e7;
 const ZONES = ['eu', 'us', 'ap'];
 const getZone = ({ index }: SimPeer): number => index % ZONES.length;
 
@@ -12,9 +13,10 @@ const getZone = ({ index }: SimPeer): number => index % ZONES.length;
 class ZonedCluster extends CatalogCluster {
   /** The receiver of each write that has crossed between zones, in a push or in a delta. */
   readonly crossings: SimPeer[] = [];
-  readonly peers = Array.from({ length: 12 }, (_, i) =>
-    this.add({ settings: { labels: { zone: ZONES[i % ZONES.length] as string } } }),
-  );
+  readonly peers = Array.from({ length: 12 }, (_, i) => {
+    const zone = ZONES[i % ZONES.length] as string;
+    return this.add({ settings: { labels: { zone } } });
+  });
   #lastKey = 0;
 
   constructor() {
@@ -22,12 +24,13 @@ class ZonedCluster extends CatalogCluster {
     this.run(10_000);
     for (const a of this.peers) {
       for (const b of this.peers) {
-        if (getZone(a) < getZone(b)) this.world.network.lagBetween(a, b, 40, 1e7);
+        if (getZone(a) < getZone(b)) this.world.network.lagBetween(a, b, 40, FOR_EVER_MS);
       }
     }
     this.run(40_000);
     this.world.observer.delivered = (from, to, kind, bytes) => {
-      if (getZone(from) === getZone(to) || (kind !== 'push' && kind !== 'chunk')) return;
+      if (getZone(from) === getZone(to)) return;
+      if (kind !== 'push' && kind !== 'chunk') return;
       const message = decodeMessage(bytes);
       const pulled = message.type === 'chunk' ? message.frames : [];
       const frames = message.type === 'push' ? [message.frame] : pulled;
@@ -48,6 +51,7 @@ test('a write crosses into each other zone once, also if its value is large', ()
   const cluster = new ZonedCluster();
   for (const writer of [...cluster.peers, ...cluster.peers]) expect(cluster.spreads(writer, 250)).toBe(true);
   expect(cluster.spreads(cluster.peers[0] as SimPeer, 2_000, 'x'.repeat(100_000))).toBe(true);
+  // Each of the 25 writes enters two other zones.
   expect(cluster.crossings).toHaveLength(2 * 25);
 }, 60_000);
 
@@ -59,7 +63,7 @@ test.each(['slow', 'dead'])(
     cluster.spreads(writer, 250);
     const gateway = cluster.crossings[0] as SimPeer;
     if (fault === 'dead') gateway.crash({ silent: true });
-    else cluster.world.network.lagBetween(writer, gateway, 900, 1e7);
+    else cluster.world.network.lagBetween(writer, gateway, 900, FOR_EVER_MS);
     for (let i = 0; i < 2; i++) expect(cluster.spreads(writer, 1_000)).toBe(true);
     for (let i = 0; i < 5; i++) expect(cluster.spreads(writer, 250)).toBe(true);
   },
@@ -75,7 +79,8 @@ test('a delta comes from the own zone, and replaces a running delta from another
     return link;
   };
   const far = connect('A', 'us', 'a:1-1000');
-  const [{ request } = { request: 0 }] = subject.sent('deltaRequest', far);
+  const [running] = subject.sent('deltaRequest', far);
+  const request = running?.request ?? 0;
   const near = connect('B', 'eu', 'a:1-500');
   subject.receive(far, chunk({ request, entries: [op('a', 1000, 1, 'k')] }));
   subject.advance(5_000);

@@ -4,7 +4,9 @@ import { eventually } from '../../../tools/eventually.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 let cluster: TestCluster;
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(() => cluster.close());
 
 test('a created bucket is usable at once through the library, a snapshot, a client and HTTP', async () => {
@@ -20,9 +22,12 @@ test('a created bucket is usable at once through the library, a snapshot, a clie
   expect(await client.get('k', { bucket: `orders@${created.id}` })).toBe(2);
   expect(await client.buckets()).toMatchObject({ default: { keys: 0 }, orders: { keys: 1 } });
   await client.trace(version, { bucket: 'orders' });
-  expect(await (await fetch(`${a.url}/key/k?bucket=orders`)).json()).toMatchObject({ value: 2 });
-  expect(await (await fetch(`${a.url}/buckets/orders`)).json()).toMatchObject({ id: created.id });
-  for await (const chunk of (await fetch(`${a.url}/changes?bucket=orders&since=start`)).body ?? []) {
+  const keyResponse = await fetch(`${a.url}/key/k?bucket=orders`);
+  expect(await keyResponse.json()).toMatchObject({ value: 2 });
+  const bucketResponse = await fetch(`${a.url}/buckets/orders`);
+  expect(await bucketResponse.json()).toMatchObject({ id: created.id });
+  const feed = await fetch(`${a.url}/changes?bucket=orders&since=start`);
+  for await (const chunk of feed.body ?? []) {
     expect(Buffer.from(chunk as Uint8Array).toString()).toContain('"key":"k"');
     break;
   }

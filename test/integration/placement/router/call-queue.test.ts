@@ -24,8 +24,15 @@ test('refused calls run at the next target in their order, before a later call',
   const add = (order: number): Promise<unknown> => {
     const call: RoutedCall = {
       isWrite: true,
-      runLocal: () => ({ value: applied.push(order) }),
-      runRemote: () => new Promise((_, reject) => refusals.push(() => reject(unavailable))),
+      runLocal: () => {
+        applied.push(order);
+        return { value: applied.length };
+      },
+      runRemote: () =>
+        new Promise((_, reject) => {
+          const refuse = () => reject(unavailable);
+          refusals.push(refuse);
+        }),
     };
     return queue.add(call, order);
   };
@@ -44,7 +51,8 @@ test.each([
   ['has too many elements', [`{"type":"close","channel":1,"more":[${'[],'.repeat(400_000)}0]}\n`]],
 ])('a stream rejects a packet that %s', (_, payloads) => {
   const stream = new RelayStream({} as Engine, 1 as LinkId);
-  expect(() => payloads.flatMap((text) => [...stream.receive(Buffer.from(text))])).toThrow();
+  const receiveAll = () => payloads.flatMap((text) => [...stream.receive(Buffer.from(text))]);
+  expect(receiveAll).toThrow();
 });
 
 test('a neighbour that may not hold a bucket gets no call, although it claims to serve it', () => {
@@ -55,7 +63,9 @@ test('a neighbour that may not hold a bucket gets no call, although it claims to
   );
   const placement = { mayHold: ({ key }: { key: string }) => key === 'hq' };
   const replica = { core: { links, placement }, liveness: { isSuspect: () => false } } as unknown as Replica;
-  expect([0, 1].map((id) => new RelayLinks(replica).isServing(id as LinkId, stored))).toEqual([true, false]);
+  const relayLinks = new RelayLinks(replica);
+  expect(relayLinks.isServing(0 as LinkId, stored)).toBe(true);
+  expect(relayLinks.isServing(1 as LinkId, stored)).toBe(false);
 });
 
 test('calls avoid a new link while a second link to the same peer is opening', () => {

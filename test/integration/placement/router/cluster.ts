@@ -32,21 +32,18 @@ export class TestCluster {
   }
 }
 
-/** Waits until `peer` sees exactly these peers serve each shard of a bucket, or `names` of them. */
+/** Waits until `peer` sees exactly the expected holders, by name or by count, serve each shard. */
 export const waitForHolders = (
   peer: Peer,
   bucket: string,
-  names: readonly string[] | number,
+  expected: readonly string[] | number,
 ): Promise<unknown> =>
   eventually(`${peer.name} knows the holders of ${bucket}`, async () => {
     const details = await peer.showBucket(bucket).catch(() => undefined);
-    return (
-      details?.placement.every(
-        ({ holders }) =>
-          holders.every(({ state }) => state === 'serving') &&
-          (typeof names === 'number'
-            ? holders.length === names
-            : holders.map(({ name }) => name).join() === names.join()),
-      ) === true
-    );
+    if (!details) return false;
+    return details.placement.every(({ holders }) => {
+      if (holders.some(({ state }) => state !== 'serving')) return false;
+      if (typeof expected === 'number') return holders.length === expected;
+      return holders.map(({ name }) => name).join() === expected.join();
+    });
   });

@@ -7,7 +7,9 @@ import { Proxy } from '../../../tools/proxy.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 let cluster: TestCluster;
-beforeEach(() => void (cluster = new TestCluster()));
+beforeEach(() => {
+  cluster = new TestCluster();
+});
 afterEach(() => cluster.close());
 
 const ON_A = { on: ['site=a'] };
@@ -44,7 +46,8 @@ test('a peer without a copy forwards reads and writes for the library, a client 
   const url = `${b.url}/key/n?bucket=orders`;
   const precise = '12345678901234567890';
   await fetch(url, { method: 'PUT', headers: { 'content-type': 'application/json' }, body: precise });
-  expect(await (await fetch(url)).text()).toContain(`"value":${precise}`);
+  const response = await fetch(url);
+  expect(await response.text()).toContain(`"value":${precise}`);
   const rows = await fetch(`${b.url}/entries?bucket=orders`, { headers: { accept: 'application/x-ndjson' } });
   expect(await rows.text()).toContain(`"value":${precise}`);
   expect(await a.bucket('orders').has('n')).toBe(true);
@@ -70,11 +73,16 @@ test('no call fails or is applied twice while the bucket moves back and forth', 
   await waitForHolders(b, 'hits', ['a']);
   const load = { isRunning: true, count: 0 };
   const workers = [a, b, a, b].map(async (peer) => {
-    for (; load.isRunning; load.count++) await peer.bucket('hits').incr('n');
+    while (load.isRunning) {
+      await peer.bucket('hits').incr('n');
+      load.count++;
+    }
   });
   for (const name of ['b', 'a']) {
     await a.updateBucket('hits', { on: [`site=${name}`] });
-    await Promise.race([Promise.all([a, b].map((peer) => waitForHolders(peer, 'hits', [name]))), ...workers]);
+    const moved = Promise.all([a, b].map((peer) => waitForHolders(peer, 'hits', [name])));
+    // A worker that fails ends the wait.
+    await Promise.race([moved, ...workers]);
   }
   load.isRunning = false;
   await Promise.all(workers);
@@ -116,12 +124,14 @@ test('a peer switches to another holder when its holder stops', async () => {
   await b.createBucket('orders', ON_A);
   await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'orders', ['a', 'c'])));
   await b.bucket('orders').set('k', 1, { acks: 'all' });
-  const { entries } = (await (await fetch(`${b.url}/entries?bucket=orders`)).json()) as {
+  const response = await fetch(`${b.url}/entries?bucket=orders`);
+  const { entries } = (await response.json()) as {
     entries: { by: string }[];
   };
   const by = entries[0]?.by;
   expect(['a', 'c']).toContain(by);
-  await (by === 'a' ? a : c).close();
+  const usedHolder = by === 'a' ? a : c;
+  await usedHolder.close();
   expect(await b.bucket('orders').get('k')).toBe(1);
 });
 
@@ -131,12 +141,16 @@ test('in a partial view, a peer dials a holder to which it has no link', async (
   await a.createBucket('orders', ON_A);
   await a.bucket('orders').set('k', 1);
   const others: Peer[] = [];
-  for (let i = 0; i < 7; i++) others.push(await cluster.open(`p${i}`, [others.at(-1) ?? a], { gossip }));
+  for (let i = 0; i < 7; i++) {
+    const seed = others.at(-1) ?? a;
+    others.push(await cluster.open(`p${i}`, [seed], { gossip }));
+  }
   for (const peer of others) await waitForHolders(peer, 'orders', ['a']);
   const unlinked: Peer[] = [];
   await eventually('some peer has no link to a', async () => {
     for (const peer of others) {
-      if ((await peer.getPeers()).some(({ id, state }) => id === a.id && state === 'alive')) {
+      const neighbours = await peer.getPeers();
+      if (neighbours.some(({ id, state }) => id === a.id && state === 'alive')) {
         unlinked.push(peer);
       }
     }

@@ -16,7 +16,8 @@ test('the forwarded calls of one HTTP request share one channel to their holder'
     });
     expect(await response.text()).toContain('"a"');
     expect(call.mock.calls.length).toBeGreaterThanOrEqual(4);
-    expect(new Set(call.mock.contexts.map((channel) => (channel as OriginChannel).id)).size).toBe(1);
+    const channelIds = call.mock.contexts.map((channel) => (channel as OriginChannel).id);
+    expect(new Set(channelIds).size).toBe(1);
   } finally {
     call.mockRestore();
     await cluster.close();

@@ -9,15 +9,19 @@ import { SecurePeers } from '../../../tools/secure-peers.js';
 import { waitForHolders } from './cluster.js';
 
 const peers = new SecurePeers();
-let [hq, office, shop] = [] as unknown as [Peer, Peer, Peer];
+let hq: Peer;
+let office: Peer;
+let shop: Peer;
 let secret = '';
 
 beforeAll(async () => {
   hq = await peers.open('hq', { labels: { role: 'hq' } });
   office = await peers.openInvited('office', hq);
   shop = await peers.open('shop');
-  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
-  secret = `secret@${(await hq.createBucket('secret', { on: ['role=hq'] })).id}`;
+  const { invitation } = await hq.invite({ role: 'member', labels: { shop: 'lyon' } });
+  await shop.join(invitation);
+  const created = await hq.createBucket('secret', { on: ['role=hq'] });
+  secret = `secret@${created.id}`;
   await hq.bucket('secret').set('k', 'canary');
   await Promise.all([office, shop].map((peer) => waitForHolders(peer, 'secret', ['hq'])));
 });
@@ -57,10 +61,8 @@ test.each<[string, unknown[], () => object]>([
   });
   const send = Object.getOwnPropertyDescriptor(RelayStream.prototype, 'send')?.value as RelayStream['send'];
   jest.spyOn(RelayStream.prototype, 'send').mockImplementation(function (this: RelayStream, packet) {
-    send.call(
-      this,
-      packet.type === 'call' ? { ...packet, name, args, options: { ...getOptions() } } : packet,
-    );
+    const forged = packet.type === 'call' ? { ...packet, name, args, options: { ...getOptions() } } : packet;
+    send.call(this, forged);
   });
   const received = jest.spyOn(OriginChannel.prototype, 'receive');
   await expect(shop.bucket('secret').get('k')).rejects.toMatchObject({ code: 'FORBIDDEN' });

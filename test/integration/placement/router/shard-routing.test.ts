@@ -7,16 +7,17 @@ import { findShard } from '../../../../src/model/base/find-shard.js';
 import { gather, mergePages } from '../../../../src/services/placement/route-call.js';
 
 test('the shard of a key never changes, because stored data depends on it', () => {
-  expect(['a', 'order:1', 'é😀', '{user7}/cart', 'x{}{a}'].map((key) => findShard(key, 256))).toEqual([
-    179, 175, 240, 147, 40,
-  ]);
+  const shards = { a: 179, 'order:1': 175, 'é😀': 240, '{user7}/cart': 147, 'x{}{a}': 40 };
+  for (const [key, shard] of Object.entries(shards)) expect(findShard(key, 256)).toBe(shard);
 });
 
 test('keys with one hash tag share a shard, and other keys spread evenly', () => {
-  expect(new Set(['user7', '{user7}/cart', 'a{user7}{b}'].map((key) => findShard(key, 256))).size).toBe(1);
+  const taggedShards = ['user7', '{user7}/cart', 'a{user7}{b}'].map((key) => findShard(key, 256));
+  expect(new Set(taggedShards).size).toBe(1);
   const counts = Array<number>(16).fill(0);
   for (let i = 0; i < 16_000; i++) {
-    counts[findShard(`key:${i}`, 16)] = (counts[findShard(`key:${i}`, 16)] ?? 0) + 1;
+    const shard = findShard(`key:${i}`, 16);
+    counts[shard] = (counts[shard] ?? 0) + 1;
   }
   expect(counts.filter((count) => Math.abs(count - 1000) > 120)).toEqual([]);
 });
@@ -27,7 +28,8 @@ test('merged pages return every key once and in order, whatever the size of each
   const property = fc.property(keyLists, size, size, fc.boolean(), (keys, limit, shardLimit, reverse) => {
     const sorted = reverse ? keys.sort().reverse() : keys.sort();
     const readShard = (shard: number, after: string | undefined): Reply<string[]> => {
-      const rest = sorted.slice(after === undefined ? 0 : sorted.indexOf(after) + 1);
+      const start = after === undefined ? 0 : sorted.indexOf(after) + 1;
+      const rest = sorted.slice(start);
       const own = rest.filter((key) => findShard(key, 3) === shard);
       const value = own.slice(0, shardLimit);
       return own.length > shardLimit ? { value, after: value.at(-1) ?? '' } : { value };
@@ -35,15 +37,11 @@ test('merged pages return every key once and in order, whatever the size of each
     const found: unknown[] = [];
     let after: string | undefined;
     do {
-      const page = mergePages(
-        [0, 1, 2].map((shard) => readShard(shard, after)),
-        limit,
-        Infinity,
-        reverse,
-      );
+      const shardPages = [0, 1, 2].map((shard) => readShard(shard, after));
+      const page = mergePages(shardPages, limit, Infinity, reverse);
       expect((page.value as unknown[]).length).toBeLessThanOrEqual(limit);
       found.push(...(page.value as unknown[]));
-      ({ after } = page);
+      after = page.after;
     } while (after !== undefined);
     expect(found).toEqual(sorted);
   });
@@ -51,15 +49,16 @@ test('merged pages return every key once and in order, whatever the size of each
 });
 
 test('a read that finds the link of its shard congested is repeated, but a write is not', async () => {
-  const run = (isRead: boolean): Promise<unknown> => {
+  const run = ({ isRead }: { isRead: boolean }): Promise<unknown> => {
     const errors = [new RumeurError('OVERLOADED', 'congested')];
     const congested = (): Reply => {
-      for (const error of errors.splice(0)) throw error;
+      const error = errors.shift();
+      if (error) throw error;
       return { value: 1 };
     };
     const caller = { services: { sessions: { merge: () => ({}) } } } as unknown as Caller<'sessions'>;
     return gather(caller, {}, isRead, [congested, () => ({ value: 2 })]);
   };
-  expect(await run(true)).toEqual([[{ value: 1 }, { value: 2 }], {}]);
-  await expect(run(false)).rejects.toMatchObject({ code: 'OVERLOADED' });
+  expect(await run({ isRead: true })).toEqual([[{ value: 1 }, { value: 2 }], {}]);
+  await expect(run({ isRead: false })).rejects.toMatchObject({ code: 'OVERLOADED' });
 });

@@ -10,7 +10,9 @@ import { TestCluster, waitForHolders } from './cluster.js';
 const cluster = new TestCluster();
 const SHARDS = 8;
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}`);
-let [a, b, c] = [] as unknown as [Peer, Peer, Peer];
+let a: Peer;
+let b: Peer;
+let c: Peer;
 
 async function createSharded(
   name: string,
@@ -74,7 +76,8 @@ test('a batch stays within one shard, and bulk deletes reach all shards', async 
 });
 
 test('counters, sets and siblings work in every shard', async () => {
-  await Promise.all((['counter', 'set', 'siblings'] as const).map((policy) => createSharded(policy, policy)));
+  const policies = ['counter', 'set', 'siblings'] as const;
+  await Promise.all(policies.map((policy) => createSharded(policy, policy)));
   const keys = KEYS.slice(0, 20);
   for (const key of keys) {
     for (const peer of [a, b]) {
@@ -103,7 +106,7 @@ test('a scan of many shards leaves a session token that fits in a cookie', async
 
 test('a scan that cannot reach a shard fails by name, and the other shards still work', async () => {
   const { placement } = await a.showBucket('events');
-  const lost = placement.flatMap(({ shard, holders }) => (holders[0]?.name === 'c' ? [shard] : []));
+  const lost = placement.filter(({ holders }) => holders[0]?.name === 'c').map(({ shard }) => shard);
   using snapshot = await a.snapshot();
   await expect(snapshot.keys({ bucket: 'events' }).toArray()).rejects.toMatchObject({
     code: 'BUCKET_UNAVAILABLE',

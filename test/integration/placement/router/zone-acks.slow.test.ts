@@ -3,7 +3,9 @@ import type { Peer } from '../../../../src/index.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 const cluster = new TestCluster();
-let [eu1, us, plain] = [] as unknown as [Peer, Peer, Peer];
+let eu1: Peer;
+let us: Peer;
+let plain: Peer;
 
 beforeAll(async () => {
   eu1 = await cluster.open('eu1', [], { labels: { zone: 'eu', tier: 'a' } });

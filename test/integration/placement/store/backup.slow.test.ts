@@ -9,7 +9,9 @@ import { waitForHolders } from '../router/cluster.js';
 import { BackupCluster } from './cluster.js';
 
 let cluster: BackupCluster;
-beforeEach(() => void (cluster = new BackupCluster()));
+beforeEach(() => {
+  cluster = new BackupCluster();
+});
 afterEach(() => cluster.close());
 
 const bucket = 'orders';
@@ -38,8 +40,10 @@ test('keeps conflicting definitions apart, and restores the deleted one on reque
   const a = await openWithOrder('a');
   const b = await openWithOrder('b');
   await b.set('second', 'b', { bucket });
-  const ofA = `orders@${(await a.showBucket(bucket)).id}`;
-  const ofB = `orders@${(await b.showBucket(bucket)).id}`;
+  const detailsA = await a.showBucket(bucket);
+  const ofA = `orders@${detailsA.id}`;
+  const detailsB = await b.showBucket(bucket);
+  const ofB = `orders@${detailsB.id}`;
   await a.addPeer(b.url);
   await waitForHolders(a, ofB, 2);
   const file = await cluster.backUp(a);
@@ -76,13 +80,15 @@ test('a lone peer salvages a bucket and its definition from a corrupt store', as
   await peer.set('last', 1, { bucket });
   await cluster.stopAll();
   const directory = join(cluster.folder, 'a');
-  for (const name of readdirSync(directory).filter((one) => one.endsWith('.log'))) {
+  const logFiles = readdirSync(directory).filter((file) => file.endsWith('.log'));
+  for (const name of logFiles) {
     const text = readFileSync(join(directory, name), 'latin1');
     writeFileSync(join(directory, name), text.replace('overwrite me', 'overwritten!'), 'latin1');
   }
   const reopened = await cluster.open('a');
   await eventually('the readable keys are back', async () => {
-    return (await reopened.keys({ bucket }).toArray()).join() === 'first,last';
+    const keys = await reopened.keys({ bucket }).toArray();
+    return keys.join() === 'first,last';
   });
 }, 60_000);
 

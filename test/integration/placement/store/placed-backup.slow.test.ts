@@ -12,7 +12,9 @@ import { waitForHolders } from '../router/cluster.js';
 import { BackupCluster } from './cluster.js';
 
 let cluster: BackupCluster;
-beforeEach(() => void (cluster = new BackupCluster()));
+beforeEach(() => {
+  cluster = new BackupCluster();
+});
 afterEach(() => cluster.close());
 
 /** The number of backups that a peer serves at once. */
@@ -26,7 +28,12 @@ async function openShops(): Promise<[office: Peer, lyon: Peer, nice: Peer]> {
     const peer = await cluster.open(shop, { peers: [office.url], labels: { shop } });
     await peer.whenSynced();
     await peer.createBucket(shop, { on: [`shop=${shop}`] });
-    await peer.bucket(shop).setMany(KEYS.map((key) => [key, `${shop} ${crypto.randomUUID().repeat(20)}`]));
+    await peer.bucket(shop).setMany(
+      KEYS.map((key) => {
+        const value = `${shop} ${crypto.randomUUID().repeat(20)}`;
+        return [key, value];
+      }),
+    );
     await waitForHolders(office, shop, [shop]);
     return peer;
   };
@@ -61,16 +68,17 @@ test('a rebuilt peer hands over the buckets that are not placed on it', async ()
   const office = await cluster.open('new-office', {}, file);
   const lyon = await cluster.open('new-lyon', { peers: [office.url], labels: { shop: 'lyon' } });
   await waitForHolders(office, 'lyon', ['new-lyon']);
-  await eventually(
-    'the shop has its keys',
-    async () => (await lyon.bucket('lyon').keys().toArray()).length === KEYS.length,
-  );
+  await eventually('the shop has its keys', async () => {
+    const keys = await lyon.bucket('lyon').keys().toArray();
+    return keys.length === KEYS.length;
+  });
   await cluster.stopAll();
   const { buckets } = await verifyStore(join(cluster.folder, 'new-office'), () => undefined);
   const copies = Object.entries(buckets).filter(([name]) => name.includes('@'));
-  expect(copies.sort().map(([, { keys, copy }]) => [keys, copy])).toEqual([
-    [0, 'dropped'],
-    [KEYS.length, 'complete'],
+  const reports = copies.sort().map(([, report]) => report);
+  expect(reports).toMatchObject([
+    { keys: 0, copy: 'dropped' },
+    { keys: KEYS.length, copy: 'complete' },
   ]);
 }, 60_000);
 
@@ -84,7 +92,8 @@ test('a backup falls back to another holder if the first one refuses', async () 
     for (let i = 0; i < MAX_DOWNLOADS; i++) {
       await eventually('a download starts', () => callForValue(client, 'startBackup'));
     }
-    const { buckets } = await verifyBackup(createReadStream(await cluster.backUp(office)));
+    const file = await cluster.backUp(office);
+    const { buckets } = await verifyBackup(createReadStream(file));
     client.close();
     expect(buckets['lyon']?.keys).toBe(KEYS.length);
   }

@@ -10,12 +10,15 @@ import { SecurePeers } from '../../../tools/secure-peers.js';
 import { waitForHolders } from '../router/cluster.js';
 
 let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+beforeEach(() => {
+  peers = new SecurePeers();
+});
 afterEach(() => peers.close());
 
 async function inviteShop(office: Peer, name: string, shop: string): Promise<Peer> {
   const peer = await peers.open(name);
-  await peer.join((await office.invite({ role: 'member', labels: { shop } })).invitation);
+  const { invitation } = await office.invite({ role: 'member', labels: { shop } });
+  await peer.join(invitation);
   return peer;
 }
 
@@ -23,10 +26,7 @@ async function inviteShop(office: Peer, name: string, shop: string): Promise<Pee
 async function openChain(): Promise<[office: Peer, lyon: Peer]> {
   const office = await peers.open('office', { labels: { shop: 'nice' } });
   const lyon = await inviteShop(office, 'lyon', 'lyon');
-  for (const [shop, holder] of [
-    ['nice', office],
-    ['lyon', lyon],
-  ] as const) {
+  for (const [shop, holder] of Object.entries({ nice: office, lyon })) {
     await office.createBucket(shop, { on: [`shop=${shop}`] });
     for (const peer of [office, lyon]) await waitForHolders(peer, shop, [holder.name]);
     await holder.bucket(shop).set('order', shop);
@@ -37,10 +37,12 @@ async function openChain(): Promise<[office: Peer, lyon: Peer]> {
 
 test('an admin backs up every bucket, and a member only its own', async () => {
   const [office, lyon] = await openChain();
-  const full = await verifyBackup(streamBytes(await takeBackup(office)));
+  const officeBackup = await takeBackup(office);
+  const full = await verifyBackup(streamBytes(officeBackup));
   expect(full.buckets).toMatchObject({ default: { keys: 1 }, lyon: { keys: 1 }, nice: { keys: 1 } });
   expect(full.header).toMatchObject({ unreachable: [], unconfirmed: [] });
-  const own = await verifyBackup(streamBytes(await takeBackup(lyon)));
+  const shopBackup = await takeBackup(lyon);
+  const own = await verifyBackup(streamBytes(shopBackup));
   expect(Object.keys(own.buckets).sort()).toEqual(['lyon']);
   expect(own.header.unconfirmed).toEqual(['nice']);
   await expect(takeBackup(lyon, { withKeys: true })).rejects.toMatchObject({ code: 'FORBIDDEN' });
@@ -56,7 +58,8 @@ test.each([false, true])(
     await Promise.all([old.close(), oldShop.close()]);
     const directory = join(peers.folder, 'lyon');
     for (const name of readdirSync(directory)) {
-      if (/^\d/.test(name)) rmSync(join(directory, name));
+      const isLogFile = /^\d/.test(name);
+      if (isLogFile) rmSync(join(directory, name));
     }
     await expect(peers.open('lyon', {}, { restoreFrom: file })).rejects.toMatchObject({ code: 'FORBIDDEN' });
 

@@ -9,7 +9,9 @@ import { cli } from '../../../tools/peer-process.js';
 import { BackupCluster } from './cluster.js';
 
 let cluster: BackupCluster;
-beforeEach(() => void (cluster = new BackupCluster()));
+beforeEach(() => {
+  cluster = new BackupCluster();
+});
 afterEach(() => cluster.close());
 
 const KEYS = createKeys('k', 60).sort();
@@ -23,7 +25,9 @@ const waitUntilSpread = (peers: readonly Peer[], bucket: string): Promise<unknow
       for (const peer of peers) {
         const shards = (await peer.showBucket(bucket)).placement.map(({ holders }) => holders);
         const isSettled = shards.every((holders) => holders.length === 1 && holders[0]?.state === 'serving');
-        if (!isSettled || new Set(shards.flat().map(({ name }) => name)).size < peers.length) return false;
+        if (!isSettled) return false;
+        const holderNames = new Set(shards.flat().map(({ name }) => name));
+        if (holderNames.size < peers.length) return false;
       }
       return true;
     },
@@ -55,6 +59,7 @@ test('restores all shards, also into a bucket with another number of shards', as
   await a.createBucket('groups', { policy: 'set', shards: 3, replicas: 1 });
   await waitUntilSpread([a, b], 'groups');
   const summary = await restore(a, file, '--mode', 'replace');
+  // The restore creates the deleted key, and two elements in each of eight sets.
   expect(summary).toMatchObject({ created: 1 + 16, deleted: 10, unchanged: KEYS.length - 1 });
   expect(await b.bucket('events').keys().toArray()).toEqual(KEYS);
   for (const key of KEYS.slice(0, 8)) {
@@ -78,13 +83,15 @@ test('exports and imports across shards, and no command ignores a lost shard', a
     run('export', exported, '--bucket', 'events'),
   ]);
   expect(failed.stderr).toContain('BUCKET_UNAVAILABLE');
-  await waitUntilSpread([a, await cluster.open('b', { peers: [a.url] })], 'events');
+  const restarted = await cluster.open('b', { peers: [a.url] });
+  await waitUntilSpread([a, restarted], 'events');
   const refused = await runRestore(a, partial, '--bucket', 'events', '--mode', 'replace');
   expect(refused.stderr).toContain("the backup lacks shards of the bucket 'events'");
 }, 180_000);
 
 test('a rebuilt peer spreads the shards over the new cluster', async () => {
-  const file = await cluster.backUp((await openPair())[0]);
+  const [old] = await openPair();
+  const file = await cluster.backUp(old);
   await cluster.stopAll();
   const c = await cluster.open('c', {}, file);
   const d = await cluster.open('d', { peers: [c.url] });

@@ -31,10 +31,10 @@ function fill(bucket: BucketName, value: string, count: number): void {
   store.commit(new StoreModel().batch(ops));
 }
 
-const isOnDisk = (text: string): boolean =>
-  readdirSync(directory).some(
-    (name) => name.endsWith('.log') && readFileSync(join(directory, name)).includes(text),
-  );
+const isOnDisk = (text: string): boolean => {
+  const logFiles = readdirSync(directory).filter((name) => name.endsWith('.log'));
+  return logFiles.some((name) => readFileSync(join(directory, name)).includes(text));
+};
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'rumeur-wipe-'));
@@ -80,14 +80,16 @@ test('a bucket that is held again has only its new writes after a restart', asyn
   await reopen();
   expect(isOnDisk('secret')).toBe(true);
   expect(store.initial.buckets.get(GONE)).toMatchObject({ keys: 3, copy: { state: 'joining' } });
-  expect([...store.view.cells(GONE, {})].map(([entry]) => entry?.value)).toEqual(Array(3).fill('"again"'));
+  const values = [...store.view.cells(GONE, {})].map(([entry]) => entry?.value);
+  expect(values).toEqual(Array(3).fill('"again"'));
 });
 
 test('an open snapshot still reads a wiped bucket', async () => {
   const snapshot = store.view.openSnapshot?.();
   store.commit({ ...EMPTY_BATCH, copies: [DROPPED] });
   await store.compact();
-  const values = [...(snapshot?.read(GONE) ?? [])].flat(2).map(({ value }) => value);
+  const chunks = snapshot?.read(GONE) ?? [];
+  const values = [...chunks].flat(2).map(({ value }) => value);
   snapshot?.close();
   expect(values).toEqual(Array(500).fill('"secret"'));
 });

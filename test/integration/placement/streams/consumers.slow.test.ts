@@ -15,15 +15,18 @@ async function start(fixture: PlacementFixture, aheadMs = 0): Promise<Peer> {
     buckets: { other: {} },
     gossip,
   });
-  return fixture.track(await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + aheadMs }));
+  const peer = await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + aheadMs });
+  return fixture.track(peer);
 }
 
 /** Reads a feed until it is up to date, or to the first cursor. A deleted key has a leading `-`. */
-async function read(db: Database, options: FeedOptions, isOnePage = false) {
+async function read(db: Database, options: FeedOptions, { isOnePage = false } = {}) {
   const keys: string[] = [];
   for await (const { key, deleted, upToDate, cursor } of db.changes(options)) {
     if (key !== undefined) keys.push(deleted ? `-${key}` : key);
-    if (cursor !== undefined && (upToDate ?? isOnePage)) return { keys: keys.sort(), cursor, upToDate };
+    if (cursor === undefined) continue;
+    const isDone = upToDate ?? isOnePage;
+    if (isDone) return { keys: keys.sort(), cursor, upToDate };
   }
   throw new Error('the feed has ended');
 }
@@ -97,7 +100,7 @@ describe('a durable consumer', () => {
       const peer = await start(fixture, 10 * MINUTE_MS);
       const received: string[] = [];
       for (let pages = 0; pages < 3; pages++) {
-        const page = await read(peer, { since }, true);
+        const page = await read(peer, { since }, { isOnePage: true });
         received.push(...page.keys);
         since = page.cursor;
       }
@@ -136,7 +139,8 @@ describe('a durable consumer', () => {
       await peer.retainChanges('c', { bucket, since });
       for (const key of keys) await holder.set(key, 1, { bucket, ttlMs: 1 });
       await eventually('the values expire', async () => !(await holder.has('e', { bucket })));
-      const deletes = new Set((await read(peer, { bucket, since })).keys);
+      const resumed = await read(peer, { bucket, since });
+      const deletes = new Set(resumed.keys);
       expect([...deletes]).toEqual(keys.map((key) => `-${key}`));
       const late = await peer.retainChanges('c', { bucket, since, ttlMs: 0 });
       expect(late.expiresAt).toBeLessThanOrEqual(Date.now() + MINUTE_MS);

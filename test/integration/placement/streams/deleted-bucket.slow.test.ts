@@ -14,9 +14,9 @@ describe('a bucket that is created and deleted at run time', () => {
       await one.createBucket('orders');
       await waitForBucket(two, 'orders');
       const { db } = await fixture.connect(two);
-      const streams = [one, db].flatMap((at) => [
-        new Recorder(at.bucket('orders').watch()),
-        new Recorder(at.bucket('orders').changes({ since: 'start' })),
+      const streams = [one, db].flatMap((reader) => [
+        new Recorder(reader.bucket('orders').watch()),
+        new Recorder(reader.bucket('orders').changes({ since: 'start' })),
       ]);
       await eventually('both watches and both feeds have started', async () => {
         await one.bucket('orders').set('a', 1);
@@ -24,14 +24,17 @@ describe('a bucket that is created and deleted at run time', () => {
       });
       for (const { items } of streams) expect(items.find(({ key }) => key)?.bucket).toBe('orders');
 
-      expect(encodeURIComponent(streams[1]?.cursor ?? '@')).toBe(streams[1]?.cursor);
+      const [, feed] = streams as [Recorder, Recorder];
+      expect(encodeURIComponent(feed.cursor)).toBe(feed.cursor);
 
       await one.deleteBucket('orders');
       for (const stream of streams) expect(await stream.waitForError()).toMatchObject(UNKNOWN);
 
       await one.createBucket('orders');
-      const resumed = async (): Promise<unknown> =>
-        new Recorder(one.bucket('orders').changes({ since: streams[1]?.cursor ?? '' })).waitForError();
+      const resumed = async (): Promise<unknown> => {
+        const changes = one.bucket('orders').changes({ since: feed.cursor });
+        return new Recorder(changes).waitForError();
+      };
       expect(await resumed().catch((error: unknown) => error)).toMatchObject({ code: 'CURSOR_EXPIRED' });
     }),
   );
@@ -46,10 +49,18 @@ describe('a bucket that is created and deleted at run time', () => {
       for (const value of [1, 2]) await cache.set('page', value, { tags: ['kept'], ttlMs: 3_600_000 });
       await cache.set('presence', 1, EPHEMERAL);
       await cache.invalidate({ tag: 'other' });
-      const tables = ['watches', 'ephemeral_keys', 'tag_index_bytes', 'invalidation_rules_bytes'];
-      tables.push('history_keys', 'history_arrivals');
-      const readSizes = (): Promise<number[]> => Promise.all(tables.map((one) => readTableSize(peer, one)));
-      expect(Math.min(...(await readSizes()))).toBeGreaterThan(0);
+      const tables = [
+        'watches',
+        'ephemeral_keys',
+        'tag_index_bytes',
+        'invalidation_rules_bytes',
+        'history_keys',
+        'history_arrivals',
+      ];
+      const readSizes = (): Promise<number[]> =>
+        Promise.all(tables.map((table) => readTableSize(peer, table)));
+      const sizes = await readSizes();
+      expect(Math.min(...sizes)).toBeGreaterThan(0);
 
       await peer.deleteBucket('cache');
       await watch.waitForError();

@@ -14,7 +14,8 @@ export class PlacementFixture extends Fixture {
   }
 
   start(name: string, seed?: Peer, config?: Partial<ConfigInput>): Promise<Peer> {
-    return this.open(this.configure(name, { peers: seed ? [seed.url] : [], ...config }));
+    const peers = seed ? [seed.url] : [];
+    return this.open(this.configure(name, { peers, ...config }));
   }
 }
 
@@ -72,6 +73,8 @@ export class Recorder {
 export const waitForHolders = (db: Database, bucket: string, names: readonly string[]): Promise<boolean> =>
   eventually(`the holders are ${names.join()}`, async () => {
     const { placement } = await db.showBucket(bucket);
-    const found = placement.flatMap(({ holders }) => holders.map(({ name, state }) => `${name} ${state}`));
-    return found.sort().join() === names.map((name) => `${name} serving`).join();
+    const copies = placement.flatMap(({ holders }) => holders);
+    const found = copies.map(({ name, state }) => `${name} ${state}`);
+    const expected = names.map((name) => `${name} serving`);
+    return found.sort().join() === expected.join();
   });

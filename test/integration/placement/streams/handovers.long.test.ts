@@ -64,8 +64,10 @@ test(
     const peers: Peer[] = [];
     for (const name of NAMES) peers.push(await fixture.start(name, peers[0], { labels: { name } }));
     const [admin] = peers as [Peer];
-    const settle = (holders: string[]): Promise<unknown> =>
-      Promise.all(peers.flatMap((peer) => BUCKETS.map((bucket) => waitForHolders(peer, bucket, holders))));
+    const settle = (holders: string[]): Promise<unknown> => {
+      const waits = peers.flatMap((peer) => BUCKETS.map((bucket) => waitForHolders(peer, bucket, holders)));
+      return Promise.all(waits);
+    };
     for (const name of BUCKETS) {
       await admin.createBucket(name, { policy: POLICIES[name], on: toSelectors(['a']) });
     }
@@ -98,17 +100,18 @@ test(
         async () => (await admin.bucket(bucket).get('n')) === total,
       );
     }
-    const countMembers = async (): Promise<number> =>
+    const countSetMembers = async (): Promise<number> =>
       (await admin.bucket('sets').smembers('all').toArray()).length;
-    await eventually('the set has every member', async () => (await countMembers()) === total);
+    await eventually('the set has every member', async () => (await countSetMembers()) === total);
     const kept = [...workload.rounds].flatMap(([name, last]) => [`${name}/${last}`, `${name}/${last - 1}`]);
     const listOwned = (owner: string): string[] => peers.map((_, i) => `${owner}/${i}`);
     for (const stream of streams) {
       await stream.waitForKeys(...kept, ...listOwned('peer'), ...listOwned('client'));
     }
     for (const db of clients) await db.close();
-    for (const [i, stream] of streams.entries()) {
-      if (i < peers.length) await stream.waitForKeys(...kept, ...listOwned('peer'));
+    const feedsOfPeers = streams.slice(0, peers.length);
+    for (const stream of feedsOfPeers) {
+      await stream.waitForKeys(...kept, ...listOwned('peer'));
     }
   }),
   180_000,

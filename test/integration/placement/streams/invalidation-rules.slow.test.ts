@@ -34,32 +34,31 @@ test(
 test(
   'a rule moves with its bucket',
   withFixture(async (fixture) => {
-    const at = (site: string) => ({ dataDir: join(fixture.folder, site), labels: { site } });
-    const next = await fixture.open(at('next'));
-    const { peer: former } = await fixture.openBehindProxy(next, at('former'));
-    const writer = await fixture.open({ ...at('writer'), peers: [next.url, former.url] });
+    const configFor = (site: string) => ({ dataDir: join(fixture.folder, site), labels: { site } });
+    const next = await fixture.open(configFor('next'));
+    const { peer: former } = await fixture.openBehindProxy(next, configFor('former'));
+    const writer = await fixture.open({ ...configFor('writer'), peers: [next.url, former.url] });
     const options = { bucket: 'cache' };
     await former.createBucket('cache', { on: ['site=former', 'site=writer'] });
     const waitForHolder = ({ id }: { id: string }) =>
       eventually('the copy serves', async () => {
         const { placement } = await former.showBucket('cache');
-        return (
-          placement[0]?.holders.some((holder) => holder.id === id && holder.state === 'serving') === true
-        );
+        const holders = placement[0]?.holders ?? [];
+        return holders.some((holder) => holder.id === id && holder.state === 'serving');
       });
     await waitForHolder(writer);
     await writer.close();
     await former.close();
     await next.close();
 
-    const alone = await fixture.open(at('writer'));
+    const alone = await fixture.open(configFor('writer'));
     await writeStaleValue(alone, 'cache');
     await alone.close();
 
-    const giver = await fixture.open(at('former'));
+    const giver = await fixture.open(configFor('former'));
     await giver.invalidate({ ...options, tag: 't' });
     await giver.set('fresh', 1, { ...options, tags: ['t'] });
-    const taker = await fixture.open({ ...at('next'), peers: [giver.url] });
+    const taker = await fixture.open({ ...configFor('next'), peers: [giver.url] });
     await giver.updateBucket('cache', { on: ['site=next', 'site=writer'] });
     await eventually(
       'the rule arrives',
@@ -67,11 +66,11 @@ test(
     );
     await giver.close();
 
-    const returned = await fixture.open({ ...at('writer'), peers: [taker.url] });
-    await eventually(
-      'only the later write remains',
-      async () => (await returned.keys(options).toArray()).join() === 'fresh',
-    );
+    const returned = await fixture.open({ ...configFor('writer'), peers: [taker.url] });
+    await eventually('only the later write remains', async () => {
+      const keys = await returned.keys(options).toArray();
+      return keys.join() === 'fresh';
+    });
   }),
 );
 

@@ -15,6 +15,7 @@ const waitForVoters = (peer: Peer, count: number): Promise<boolean> =>
 /** Resolves once the lock `job` is held. It is held until it is lost. */
 const holdLock = ({ locks }: Database, options: { bucket?: string }): Promise<void> =>
   new Promise((resolve, reject) => {
+    // The callback reports the grant. Its own promise never settles, so it never releases the lock.
     const hold = (): Promise<never> => new Promise(() => resolve());
     locks.request('job', { ...options, ttlMs: 600_000 }, hold).catch(reject);
   });

@@ -30,8 +30,10 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       // Two peers that dial each other at once close one link, which can lose the reply to a forwarded write.
       await eventually('both holders have a key', () => orders.set('old', 0, { acks: 2, timeoutMs: 20_000 }));
       const { db } = await fixture.connect(other);
-      const feeds = [other, db].map((at) => new Recorder(at.bucket('orders').changes({ since: 'start' })));
-      const watches = [other, db].map((at) => new Recorder(at.bucket('orders').watch()));
+      const feeds = [other, db].map(
+        (reader) => new Recorder(reader.bucket('orders').changes({ since: 'start' })),
+      );
+      const watches = [other, db].map((reader) => new Recorder(reader.bucket('orders').watch()));
       await eventually('the watches have started', async () => {
         await orders.set('new', 1);
         return watches.every(({ values }) => values.has('new'));
@@ -39,7 +41,8 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       for (const feed of feeds) await feed.waitForKeys('new', 'old');
       const http = await fetch(`${other.url}/changes?bucket=orders&since=start`);
       const body = http.body?.getReader();
-      expect(Buffer.from((await body?.read())?.value as Uint8Array).toString()).toContain('"key":"old"');
+      const firstChunk = await body?.read();
+      expect(Buffer.from(firstChunk?.value as Uint8Array).toString()).toContain('"key":"old"');
       await body?.cancel();
 
       const counts = await Promise.all([a, b].map((peer) => readTableSize(peer, 'watches')));
@@ -64,7 +67,7 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       const [a, b] = (await startCluster(fixture, ['a', 'b'], ['a'])) as [Peer, Peer];
       const { db } = await fixture.connect(a);
       const streams = [a.bucket('orders').watch(), a.bucket('orders').changes()].map(
-        (one) => new Recorder(one),
+        (stream) => new Recorder(stream),
       );
       await db.bucket('orders').set('presence', 1, EPHEMERAL);
       // This key keeps the host live, so that only a release can remove the other one.

@@ -15,7 +15,8 @@ async function start(fixture: PlacementFixture, name: string, time = { aheadMs: 
     buckets: { counts: { policy: 'counter' } },
     gossip: { durableWatermarkIntervalMs: 100 },
   });
-  return fixture.track(await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + time.aheadMs }));
+  const peer = await Peer.open({ port: 0, ...config }, { clock: () => Date.now() + time.aheadMs });
+  return fixture.track(peer);
 }
 
 /** Reads a feed until it is up to date. A deleted key has a leading `-`. */
@@ -154,7 +155,8 @@ describe('a connected reader', () => {
       await peer.set('quiet/a', 1);
       await feed.waitForKeys('quiet/a');
       for (let round = 0; round < 11; round++) {
-        await peer.batch(buildEntries(`absent/${round}/`).map(([key]) => ({ key, deleted: true })));
+        const deletes = buildEntries(`absent/${round}/`).map(([key]) => ({ key, deleted: true as const }));
+        await peer.batch(deletes);
       }
       await waitForCollection(peer);
       await peer.set('quiet/b', 1);

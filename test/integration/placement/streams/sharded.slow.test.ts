@@ -15,11 +15,12 @@ const waitForLayout = (peers: readonly Peer[]): Promise<boolean> =>
     'the shards have moved',
     async () => {
       const views = await Promise.all(peers.map((peer) => peer.showBucket('events')));
-      return views.every(
-        ({ placement }) =>
-          placement.every(({ holders }) => holders.map(({ state }) => state).join() === 'serving') &&
-          new Set(placement.map(({ holders }) => holders[0]?.name)).size === peers.length,
-      );
+      return views.every(({ placement }) => {
+        const shardStates = placement.map(({ holders }) => holders.map(({ state }) => state).join());
+        if (shardStates.some((states) => states !== 'serving')) return false;
+        const holderNames = new Set(placement.map(({ holders }) => holders[0]?.name));
+        return holderNames.size === peers.length;
+      });
     },
     { withinMs: 60_000, everyMs: 100 },
   );
@@ -61,15 +62,17 @@ describe('a sharded bucket', () => {
       await waitForLayout([a, b, c]);
       await setAll(c, later);
       const resumed = new Recorder(c.bucket('events').changes({ since: first.cursor }));
-      for (const one of [watch, resumed]) await one.waitForKeys(...added, ...later, 'presence');
+      for (const reader of [watch, resumed]) await reader.waitForKeys(...added, ...later, 'presence');
 
       await db.close();
       await c.bucket('events').set('later0', 2, { ttlMs: 50 });
-      for (const one of [watch, resumed]) await one.waitForKeys(...added, ...later.slice(1));
-      const http = await fetch(`${b.url}/changes?bucket=events&since=${first.cursor.slice(0, -4)}`);
+      for (const reader of [watch, resumed]) await reader.waitForKeys(...added, ...later.slice(1));
+      const truncatedCursor = first.cursor.slice(0, -4);
+      const http = await fetch(`${b.url}/changes?bucket=events&since=${truncatedCursor}`);
       expect(await http.json()).toMatchObject({ code: 'ARGUMENT_INVALID' });
 
       await eventually('the feed of one shard has started', () => tagged.cursor);
+      // The cursor starts with the bucket's name, its id and the number of the shard.
       expect(tagged.cursor).toMatch(/^events![a-z0-9]+\.\d~/);
 
       const wait = jest.replaceProperty(HOLDER_WAIT, 'maxMs', 1000);

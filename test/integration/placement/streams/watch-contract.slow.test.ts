@@ -9,7 +9,8 @@ const VALUES = Array.from({ length: 200 }, (_, i) => i);
 /** Writes `VALUES` to one key in groups of ten, and returns the values that the watch has reported. */
 async function writeAndCollect(db: Database, bucket: string, watch: Recorder): Promise<unknown[]> {
   for (let i = 0; i < VALUES.length; i += 10) {
-    await Promise.all(VALUES.slice(i, i + 10).map((value) => db.set('k', value, { bucket })));
+    const group = VALUES.slice(i, i + 10);
+    await Promise.all(group.map((value) => db.set('k', value, { bucket })));
   }
   await eventually('the last value arrives', () => watch.values.get('k') === VALUES.at(-1));
   return watch.items.filter(({ key }) => key === 'k').map(({ value }) => value);

@@ -7,7 +7,9 @@ import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
 import { run } from './run-cli.js';
 
 let cluster: Cluster;
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(() => cluster.stop());
 
 /** Creates the bucket `orders` with one key, and returns its qualified name. */
@@ -34,7 +36,8 @@ test('a conflict is reported everywhere, and its remedy keeps the data of both s
   expect(await run(one, 'status', '--cluster')).toContain("Bucket 'orders' has 2 definitions");
   expect(await run(one, 'bucket', 'show', kept)).toContain(`conflicts with ${other}`);
   expect((await runDoctor([one.config])).codes).toContain('BUCKET_CONFLICT');
-  const metrics = await (await fetch(`${one.url}/metrics`)).text();
+  const response = await fetch(`${one.url}/metrics`);
+  const metrics = await response.text();
   expect(metrics).toContain('rumeur_bucket_warnings{code="conflict"} 2');
   expect(metrics).toContain(`rumeur_writable{bucket="${kept}"} 0`);
   const file = join(cluster.folder, 'other.ndjson');

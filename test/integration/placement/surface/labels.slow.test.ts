@@ -51,7 +51,8 @@ test('peers that hold different buckets are in sync, and each reports all placed
 
   await Promise.all([hq.close(), lyon.close()]);
   await waitForWarnings(nice, 'orders-lyon unavailable');
-  expect(await (await fetch(`${nice.url}/metrics`)).text()).toContain('writable{bucket="orders-lyon"} 0');
+  const metrics = await fetch(`${nice.url}/metrics`);
+  expect(await metrics.text()).toContain('writable{bucket="orders-lyon"} 0');
 }, 90_000);
 
 test('holders that only a non-holder connects are not in sync, and say why', async () => {

@@ -20,7 +20,8 @@ afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 async function openChain(): Promise<[hq: Peer, shop: Peer]> {
   const hq = await peers.open('hq');
   const shop = await peers.open('shop');
-  await shop.join((await hq.invite({ role: 'member', labels: { shop: 'lyon' } })).invitation);
+  const { invitation } = await hq.invite({ role: 'member', labels: { shop: 'lyon' } });
+  await shop.join(invitation);
   await hq.createBucket('catalogue');
   for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', ['hq', 'shop']);
   return [hq, shop];
@@ -53,15 +54,17 @@ test('evicting a last holder names its buckets and shards, and the remedy works'
   await eventually('hq knows the copies', async () => {
     const shown = await Promise.all([hq.showBucket('orders'), hq.showBucket('events')]);
     const shards = shown.flatMap(({ placement }) => placement);
-    return shards.every(
-      ({ holders }) => holders.length === 1 && holders[0]?.name === 'shop' && holders[0].state === 'serving',
-    );
+    return shards.every(({ holders }) => {
+      if (holders.length !== 1) return false;
+      return holders.every(({ name, state }) => name === 'shop' && state === 'serving');
+    });
   });
   const other = await peers.openInvited('other', hq);
   await waitForHolders(hq, 'catalogue', ['hq', 'other', 'shop']);
   expect(await hq.removePeer(other.id, { evict: true })).toBeNull();
 
-  const result = await hq.removePeer((await shop.status()).fingerprint ?? '', { evict: true });
+  const shopStatus = await shop.status();
+  const result = await hq.removePeer(shopStatus.fingerprint ?? '', { evict: true });
   expect(result?.buckets).toEqual(['events', 'orders']);
   expect(result?.warning).toMatch(/shop had .* 'events' \(2 of 2 shards\), 'orders'\..*--recover/);
   for (const name of ['events', 'orders']) {
@@ -76,7 +79,8 @@ async function startChain(): Promise<TestPeer> {
   const hq = cluster.configure('hq', { port: first, security: { mode: 'required' } });
   const shop = cluster.configure('shop', { port: second, security: { mode: 'required' } });
   await Promise.all([hq.start(), shop.start()]);
-  await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', 'shop=lyon')).trim());
+  const invitation = await run(hq, 'invite', '--role', 'member', '--label', 'shop=lyon');
+  await run(shop, 'join', invitation.trim());
   await waitFor('hq knows the shop', async () => expect(await run(hq, 'getPeers')).toContain('shop=lyon'));
   await run(hq, 'bucket', 'create', 'orders', '--on', 'shop=lyon');
   await waitFor('hq knows the copy', async () =>

@@ -11,6 +11,8 @@ import { run, waitFor } from './run-cli.js';
 const SHARDS = 16;
 const REPLICAS = 2;
 const WORKERS = 4;
+/** Scatters the reads over the older keys. */
+const STRIDE = 7;
 const TIMEOUT_MS = 120_000;
 const EVENTS = { bucket: 'events' };
 
@@ -34,21 +36,25 @@ class Load {
 
   async #runRound(db: ClusterDatabase, n: number): Promise<void> {
     const key = `event:${n}`;
+    const isDeleted = n % 5 === 0;
     let isWriting = true;
     try {
       await db.set(key, n, EVENTS);
-      if (n % 5 === 0) await db.delete(key, EVENTS);
-      this.expected.set(key, n % 5 === 0 ? undefined : n);
+      if (isDeleted) await db.delete(key, EVENTS);
+      this.expected.set(key, isDeleted ? undefined : n);
       isWriting = false;
       // Read the new key, and an older one, which may have moved since.
-      for (const read of [key, `event:${1 + ((n * 7) % Math.ceil(n / 2))}`]) {
+      const olderHalf = Math.ceil(n / 2);
+      const olderRound = 1 + ((n * STRIDE) % olderHalf);
+      for (const read of [key, `event:${olderRound}`]) {
         if (!this.expected.has(read)) continue;
         const value = await db.get(read, EVENTS);
         if (value !== this.expected.get(read)) this.failures.push(`${read} is ${JSON.stringify(value)}`);
       }
     } catch (thrown) {
       const { code, message } = toRumeurError(thrown);
-      if (!isWriting || code !== 'OUTCOME_UNKNOWN') this.failures.push(`${key}: ${code}: ${message}`);
+      const isUnknownWrite = isWriting && code === 'OUTCOME_UNKNOWN';
+      if (!isUnknownWrite) this.failures.push(`${key}: ${code}: ${message}`);
     }
   }
 
@@ -82,8 +88,9 @@ async function waitForLayout(holders: readonly TestPeer[]): Promise<string[]> {
   let copies: string[] = [];
   await waitFor(`the shards are on ${holders.length} peers`, async () => {
     const { placement } = (await getPeer(0).value('showBucket', 'events')) as BucketDetails;
-    const states = placement.map((shard) => shard.holders.map(({ state, assigned }) => assigned && state));
-    expect(states).toEqual(Array(SHARDS).fill(Array(REPLICAS).fill('serving')));
+    const settledCopies = Array<object>(REPLICAS).fill({ assigned: true, state: 'serving' });
+    expect(placement).toHaveLength(SHARDS);
+    for (const shard of placement) expect(shard.holders).toMatchObject(settledCopies);
     const names = new Set(placement.flatMap((shard) => shard.holders.map(({ name }) => name)));
     expect(names).toEqual(new Set(holders.map(({ name }) => name)));
     copies = placement.flatMap(({ shard, holders }) => holders.map(({ name }) => `${shard} ${name}`));
@@ -128,7 +135,8 @@ test(
     await getPeer(6).start();
     const moved = (await waitForLayout(peers)).filter((copy) => !before.includes(copy));
     expect(moved.filter((copy) => !copy.endsWith(' peer6'))).toEqual([]);
-    expect(moved.length).toBeLessThanOrEqual((1.5 * SHARDS * REPLICAS) / 7);
+    const fairShare = (SHARDS * REPLICAS) / 7;
+    expect(moved.length).toBeLessThanOrEqual(1.5 * fairShare);
     await load.continue();
   },
   TIMEOUT_MS,
@@ -172,8 +180,9 @@ test(
         .entries(EVENTS)
         .toArray()
         .finally(() => reader.close());
-      const known = rows.filter(({ key }) => load.expected.has(key));
-      expect(new Map(known.map(({ key, value }) => [key, value]))).toEqual(new Map(present));
+      const acknowledged = rows.filter(({ key }) => load.expected.has(key));
+      const values = new Map(acknowledged.map(({ key, value }) => [key, value]));
+      expect(values).toEqual(new Map(present));
       const statuses = await Promise.all(peers.map((peer) => peer.status()));
       expect(statuses.map(({ inSync }) => inSync)).not.toContain(false);
       const stored = statuses.reduce((sum, { buckets }) => sum + (buckets['events']?.keys ?? 0), 0);

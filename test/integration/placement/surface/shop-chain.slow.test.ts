@@ -36,7 +36,8 @@ function configure(name: string, config: Partial<ConfigInput> = {}): TestPeer {
 
 async function writeOrder(at: TestPeer, shop: TestPeer, key: string): Promise<void> {
   const value = `secret-${randomUUID()}`;
-  secrets.set(shop, [...(secrets.get(shop) ?? []), value]);
+  const earlier = secrets.get(shop) ?? [];
+  secrets.set(shop, [...earlier, value]);
   await waitFor(`${at.name} writes`, () => run(at, 'set', key, value, '--bucket', `orders-${shop.name}`));
 }
 
@@ -50,7 +51,8 @@ function readDataDir({ dataDir }: TestPeer): Buffer {
   const paths = readdirSync(dataDir, { recursive: true, encoding: 'utf8' }).map((path) =>
     join(dataDir, path),
   );
-  return Buffer.concat(paths.filter((path) => statSync(path).isFile()).map((path) => readFileSync(path)));
+  const files = paths.filter((path) => statSync(path).isFile());
+  return Buffer.concat(files.map((path) => readFileSync(path)));
 }
 
 beforeAll(async () => {
@@ -66,7 +68,8 @@ beforeAll(async () => {
     const label = `shop=${shop.name}`;
     await run(hq, 'bucket', 'create', `orders-${shop.name}`, '--on', label, '--on', 'role=hq');
     await writeOrder(hq, shop, 'before-join');
-    await run(shop, 'join', (await run(hq, 'invite', '--role', 'member', '--label', label)).trim());
+    const invitation = await run(hq, 'invite', '--role', 'member', '--label', label);
+    await run(shop, 'join', invitation.trim());
   }
 }, TIMEOUT_MS);
 
@@ -89,9 +92,8 @@ test(
     for (const peer of [hq, lyon]) {
       await waitFor(`${peer.name} is healthy`, async () => {
         expect((await readStatus(peer)).inSync).toBe(true);
-        expect((await runDoctor([peer.config])).codes.filter((code) => !code.startsWith('DISK_'))).toEqual(
-          [],
-        );
+        const diagnosis = await runDoctor([peer.config]);
+        expect(diagnosis.codes.filter((code) => !code.startsWith('DISK_'))).toEqual([]);
       });
     }
     expect(await readStatus(lyon)).toMatchObject({
@@ -124,7 +126,9 @@ test(
       'get at-shop --bucket orders-nice',
       'set forged 1 --bucket orders-nice',
     ]) {
-      const { stderr } = await lyon.cli(...command.split(' ').map((word) => word.replace('|', ' ')));
+      // A `|` stands for a space inside one argument.
+      const words = command.split(' ').map((word) => word.replace('|', ' '));
+      const { stderr } = await lyon.cli(...words);
       expect({ command, stderr }).toEqual({ command, stderr: expect.stringContaining('FORBIDDEN') });
     }
     // Whatever these commands return, they must not bring another shop's values to this shop.
