@@ -71,7 +71,7 @@ const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel =
 });
 
 /** Replaces the text between the markers `<!-- bench:name -->` and `<!-- /bench:name -->`. */
-export function replaceSection(page: string, name: string, text: string): string {
+function replaceSection(page: string, name: string, text: string): string {
   const begin = `<!-- bench:${name} -->`;
   const from = page.indexOf(begin);
   const to = page.indexOf(`<!-- /bench:${name} -->`);

@@ -1,7 +1,6 @@
 import { AtomicFile } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../src/model/base/ids.js';
-import type { PolicyName } from '../../src/model/policies/policy.js';
 import type { Connection } from '../../src/client/connection.js';
 import { isControlBucket } from '../../src/services/restore/control-state.js';
 import { CONSISTENCY, getArgument, getTextOption, type CommandModule } from '../command.js';
@@ -103,9 +102,7 @@ async function selectBuckets(
       },
     );
   }
-  const userBuckets = [...buckets].filter(
-    ([name, { policy }]) => !isControlBucket(name, policy as PolicyName),
-  );
+  const userBuckets = [...buckets].filter(([name, { policy }]) => !isControlBucket(name, policy));
   if (requestedBucket === undefined && format === 'ndjson') return new Map(userBuckets);
   const name = requestedBucket ?? DEFAULT_BUCKET;
   const bucket = requireBucket(buckets, name);

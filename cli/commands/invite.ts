@@ -58,7 +58,7 @@ function parseLabelOptions(texts: readonly string[] | undefined): Labels | undef
   if (!texts) return undefined;
   const labels = parseLabels(texts);
   // A repeated name yields fewer labels than texts.
-  if (labels && Object.keys(labels).length === texts.length) return labels;
+  if (Object.keys(labels).length === texts.length) return labels;
   throw usageError(
     'invite',
     'each --label must have the form name=value, such as shop=lyon, and a different name',

@@ -122,6 +122,6 @@ function formatUnresponsive(name: string, { unconfirmed = 0, asOf }: PeerSync): 
   return [`${name} ${silence}: ${formatUpperBound(unconfirmed)} may be missing there`];
 }
 
-export const formatWrites = (number: number): string => (number === 0 ? '-' : pluralize(number, 'write'));
+const formatWrites = (number: number): string => (number === 0 ? '-' : pluralize(number, 'write'));
 
 const formatUpperBound = (number: number): string => `up to ${formatWrites(number)}`;

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { fileError } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 
-export const FORMATS = ['ndjson', 'json'] as const;
+const FORMATS = ['ndjson', 'json'] as const;
 export type FileFormat = (typeof FORMATS)[number];
 
 /** The file name that means stdin or stdout. */

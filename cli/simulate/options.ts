@@ -19,7 +19,7 @@ const MAX_ARRIVALS = 10_000_000;
  * The largest cluster that forms a full mesh by default. This is one more than the default of
  * `gossip.fullMeshMaxPeers` (50), because that setting does not count the local peer.
  */
-export const MAX_MESH_PEERS = 51;
+const MAX_MESH_PEERS = 51;
 /** The average number of links per peer in a random graph. */
 const DEFAULT_DEGREE = 5;
 

@@ -17,7 +17,7 @@ export interface ChartFrame {
   readonly x: (index: number) => number;
 }
 
-export interface Series {
+interface Series {
   readonly label: string;
   readonly style: 'main' | 'thin' | 'other' | 'minimum';
   readonly getValue: (point: MetricsSample) => number | null | undefined;

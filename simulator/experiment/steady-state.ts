@@ -41,7 +41,7 @@ export interface SteadyOptions {
 }
 
 /** The result of the warm-up phase or of the steady phase. */
-export interface PhaseResult {
+interface PhaseResult {
   readonly window: MeasurementWindow;
   readonly traffic: Traffic;
   /** The fraction (0 to 1) of the expected deliveries that had happened when the phase ended. */

@@ -166,7 +166,7 @@ export function checkSetMember(member: unknown, limits?: KeyLimits): asserts mem
 }
 
 /** Parses one member, or a list of up to 1,000, into a list. @throws the errors of `checkSetMember` */
-export function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
+function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
   const list = typeof input === 'object' ? parseList(input, 'members') : [input];
   return list.map((member) => {
     checkSetMember(member, limits);
@@ -179,7 +179,7 @@ export function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
  * @param parseOp validates a key and its value
  * @throws `ARGUMENT_INVALID` unless `input` is a list of up to 1,000 pairs; the errors of `parseOp`
  */
-export const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
+const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
   parseItems(input, '[key, value] pairs', 'pair', (pair) => {
     if (Array.isArray(pair) && pair.length === 2) return () => parseOp(pair[0], pair[1]);
     const found = Array.isArray(pair) ? `an array of length ${pair.length}` : describeType(pair);
@@ -191,7 +191,7 @@ export const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unk
  * @param parseOp validates a key and its value. The value is `undefined` for a delete.
  * @throws the same errors as `parsePairs`
  */
-export const parseChangeList = <T extends object>(
+const parseChangeList = <T extends object>(
   input: unknown,
   parseOp: (key: unknown, value: unknown) => T,
 ): (T & Pick<OpOptions, 'ifVersion' | 'ttlMs' | 'expiresAt' | 'tags'>)[] =>

@@ -13,10 +13,7 @@ export class JsonText {
 }
 
 /** Converts a stored value for a response. @throws `INTERNAL` if it is not JSON */
-export function toWireValue(
-  text: string,
-  { raw }: { readonly raw?: boolean } = {},
-): JsonText | string | Uint8Array {
+function toWireValue(text: string, { raw }: { readonly raw?: boolean } = {}): JsonText | string | Uint8Array {
   if (isStoredBytes(text)) return bytesFromJson(text);
   return raw === true ? text : new JsonText(checkStoredText(text));
 }

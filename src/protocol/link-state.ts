@@ -94,7 +94,7 @@ export interface PendingPing {
 }
 
 /** Byte counts for flow control in both directions. See `ack` in docs/internals/protocol.md. */
-export interface FlowControl {
+interface FlowControl {
   sent: number;
   acknowledged: number;
   received: number;
@@ -114,7 +114,7 @@ export const isCrossZone = ({ zone, hello }: Link): boolean =>
   zone !== undefined && hello?.zone !== undefined && zone !== hello.zone;
 
 /** The number of writes sent and received on a link, counted separately for push messages and deltas. */
-export interface LinkTraffic {
+interface LinkTraffic {
   pushesSent: number;
   pushesReceived: number;
   deltasSent: number;

@@ -69,7 +69,7 @@ import type { VersionVector } from '../model/vector/version-vector.js';
  * A list of encoded frames. The frames of each writer id must be sorted by sequence number, which ensures
  * that no write occurs twice.
  */
-export const frames: Field<readonly Frame[]> = {
+const frames: Field<readonly Frame[]> = {
   write: (list, to) => to.push(list.map((frame) => frame.bytes)),
   read(from) {
     const latest = new Map<WriterId, number>();

@@ -120,7 +120,7 @@ const REJECTIONS = {
   cluster: ['CLUSTER_MISMATCH', DIAL_FAILURES.otherClusterName, 'set the same cluster name on both peers'],
 } as const satisfies Record<string, readonly [ErrorCode, message: string, hint: string]>;
 
-export type HandshakeRejection = keyof typeof REJECTIONS;
+type HandshakeRejection = keyof typeof REJECTIONS;
 const refusal = z.object({ refused: z.enum(Object.keys(REJECTIONS) as HandshakeRejection[]) });
 
 export type HandshakeRole = 'dialer' | 'listener';

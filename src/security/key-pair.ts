@@ -49,7 +49,7 @@ export class KeyPair implements Signer {
 }
 
 /** Encodes a public key in the form from which fingerprints are computed. */
-export const encodePublicKey = (key: KeyObject): string =>
+const encodePublicKey = (key: KeyObject): string =>
   key.export({ type: 'spki', format: 'der' }).toString('base64url');
 
 function decodePublicKey(text: string): KeyObject | undefined {

@@ -48,7 +48,7 @@ export async function compactStore(directory: string, newId: () => string): Prom
 }
 
 /** A corrupt position in a file. */
-export interface StoreProblem {
+interface StoreProblem {
   readonly file: string;
   /** The offset in bytes. */
   readonly at: number;
@@ -63,7 +63,7 @@ export interface StoreReport {
   readonly problems: readonly StoreProblem[];
 }
 
-export interface BucketReport {
+interface BucketReport {
   readonly keys: number;
   readonly entries: number;
   readonly tombstones: number;

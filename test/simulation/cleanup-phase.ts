@@ -98,7 +98,7 @@ function waitForDisks(world: World): void {
 }
 
 /** Counts the tombstones of all peers. */
-export const countTombstones = (world: World): number =>
+const countTombstones = (world: World): number =>
   world.peers.reduce(
     (sum, peer) => sum + world.buckets.reduce((n, name) => n + peer.getBucket(name).tombstones, 0),
     0,

@@ -232,7 +232,7 @@ const buildValueExpiry = (n: number): { expiresAt?: number } =>
 
 const buildValue = (n: number): string => JSON.stringify(`v${n}`);
 
-export function buildPeerOptions(planned: PlannedPeer, setup: Setup): Partial<SimPeerOptions> {
+function buildPeerOptions(planned: PlannedPeer, setup: Setup): Partial<SimPeerOptions> {
   const { durableWatermarkIntervalMs, evictAfterMs, deltaChunkBytes, idempotencyBytes = 2 ** 27 } = setup;
   const { discovery, durable, flushMs, busyMs, policies, seeds } = planned;
   return {

@@ -44,8 +44,7 @@ export const trySeed = (seed: number, reduceMs: number, options: RunOptions & Dr
   tryPlan(drawPlan(seed, options), reduceMs, options);
 
 /** Returns the command that replays a seed. */
-export const formatReplayCommand = (seed: number): string =>
-  `npm run simulate -- --from ${seed} --seeds 1 --again`;
+const formatReplayCommand = (seed: number): string => `npm run simulate -- --from ${seed} --seeds 1 --again`;
 
 /** Formats the violation, the replay command and the reduced plan. */
 export const formatFailure = ({ seed, kind, message, plan, tries }: SeedFailure): string =>

@@ -153,7 +153,7 @@ const getLiveBytes = (usages: readonly DiskUsage[]): number =>
   usages.reduce((total, { live }) => total + live, 0);
 
 /** The disk usage of a store, in bytes. */
-export interface DiskUsage {
+interface DiskUsage {
   /** The total size of the store's log segments. */
   readonly file: number;
   /** The approximate size of the live data. */
@@ -161,7 +161,7 @@ export interface DiskUsage {
 }
 
 /** Measures the store of a closed peer. */
-export async function measureDiskUsage(directory: string): Promise<DiskUsage> {
+async function measureDiskUsage(directory: string): Promise<DiskUsage> {
   const store = await openStore({ directory, newId });
   try {
     const { fileBytes = 0, liveBytes = 0 } = store.sizes() ?? {};

@@ -36,7 +36,7 @@ export type BenchMetrics = Readonly<Record<string, number>>;
  */
 export type BenchRound = Readonly<Partial<Record<Variant, BenchMetrics>>>;
 
-export interface BenchContext {
+interface BenchContext {
   readonly sizes: BenchSizes;
   readonly rounds: number;
   /** The variants to measure in this scenario. */

@@ -21,7 +21,7 @@ const CONNECT = '40';
 const EVENT = '42';
 const ACK = '43';
 
-export interface RumeurConnection extends LeaderConnection {
+interface RumeurConnection extends LeaderConnection {
   /** Sends an event. `args` is the JSON of its name and its arguments, separated by commas. */
   call(args: string): Promise<Buffer>;
 }

@@ -1,6 +1,6 @@
 import type { LockMode } from '../../contract/types/locks.js';
 
-export interface LockRequest {
+interface LockRequest {
   /** Identifies the holder. A request may be repeated under the same id. */
   readonly id: string;
   readonly mode: LockMode;

@@ -87,7 +87,7 @@ type CounterCall = Call<
   IncrementResult & SetResult
 >;
 
-export interface OperationMap<E extends Encoding = 'json'> {
+interface OperationMap<E extends Encoding = 'json'> {
   // Keys
   get: Lookup<NoOptions, EncodedValue<E>, EncodedValue<E>[]>;
   entry: Lookup<

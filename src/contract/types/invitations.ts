@@ -1,6 +1,5 @@
 import type { PeerRole } from '../../model/security/role.js';
 
-export type { PeerRole };
 export type { JoinResult } from '../../model/security/join-result.js';
 
 /** The options of `invite`. */

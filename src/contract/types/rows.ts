@@ -29,7 +29,7 @@ export interface Row {
 }
 
 /** One of the concurrent values of a key. */
-export type Sibling = Pick<Row, 'value' | 'version' | 'timestamp'>;
+type Sibling = Pick<Row, 'value' | 'version' | 'timestamp'>;
 
 /** All concurrent values of a key, oldest timestamp first, with their causal context. */
 export interface Siblings {

@@ -16,7 +16,7 @@ import { RangeHashTree } from '../state/range-hash-tree.js';
  * Writes that this peer has postponed because their timestamps are too far in the future (rule "deferred
  * writes" in docs/internals/replication.md).
  */
-export interface DeferredWrites {
+interface DeferredWrites {
   /** The versions of the postponed writes. The neighbour that offered these writes has all of them. */
   readonly dots: VersionVector;
   /**

@@ -12,7 +12,7 @@ import { getOrCreate } from '../../model/base/collections.js';
  * @returns `'unsolicited'` if the message is a response that matches no request
  * @throws MalformedMessage to close the link
  */
-export type MessageHandler<T extends PeerMessage['type']> = (
+type MessageHandler<T extends PeerMessage['type']> = (
   turn: Turn,
   link: Link,
   message: Extract<PeerMessage, { type: T }>,

@@ -233,7 +233,7 @@ export interface ChangeList extends Pick<CellUpdate, 'bucket' | 'from'> {
 }
 
 /** A transient message for the current subscribers of a topic. */
-export interface PublishedMessage {
+interface PublishedMessage {
   readonly topic: string;
   /** The payload, encoded in the same way as a stored value. */
   readonly message: string;
@@ -241,7 +241,7 @@ export interface PublishedMessage {
 }
 
 /** A heartbeat from a host of ephemeral keys. */
-export interface HostHeartbeat {
+interface HostHeartbeat {
   readonly host: string;
 }
 
@@ -252,7 +252,7 @@ export interface RelayedBytes {
 }
 
 /** Asks the caller to run `recover`. The leader repeats it until the transaction's record is gone. */
-export interface OverdueTransaction {
+interface OverdueTransaction {
   readonly overdue: PendingTransaction;
 }
 

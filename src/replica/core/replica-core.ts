@@ -160,7 +160,7 @@ export const NO_MEMBERS: MemberDirectory = {
 };
 
 /** A peer whose link was refused because it belongs to another generation. */
-export interface RefusedPeer {
+interface RefusedPeer {
   readonly id: PeerId;
   readonly name: string;
   readonly url: string | null;

@@ -459,7 +459,7 @@ function getUsableUrl(link: Link, hello: Hello): string | null {
 const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? getRemoteHost(link);
 
 /** @throws RumeurError `OVERLOADED` if the address book is full */
-export function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
+function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
   if (addresses.isFull && !addresses.get(url)) {
     const hint = 'remove peers that are gone, or raise limits.addresses';
     throw new RumeurError('OVERLOADED', 'the address book is full', { hint });
@@ -474,7 +474,7 @@ export function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): vo
  *   included, and are rejected when their `hello` arrives.
  * @throws RumeurError `NOT_FOUND`
  */
-export function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[] {
+function removePeer(core: ReplicaCore, turn: Turn, target: string): Link[] {
   const { addresses } = core;
   const id = resolvePeerId(core, target);
   const links = [...core.links.values()].filter(({ hello }) => hello && hello.peer === id);

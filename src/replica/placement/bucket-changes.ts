@@ -22,7 +22,7 @@ import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.j
  * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for
  * config buckets, and for definitions that other peers create at the same time.
  */
-export const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
+const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
 
 type Change<K extends BucketChange['do']> = Extract<BucketChange, { do: K }>;
 

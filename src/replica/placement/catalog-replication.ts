@@ -18,7 +18,7 @@ import type { Turn } from '../core/turn.js';
 import type { PlacementState } from './placement-state.js';
 
 /** Statements are never removed. At this number, a peer adds only `delete` statements. */
-export const MAX_STATEMENTS = 20_000;
+const MAX_STATEMENTS = 20_000;
 
 /**
  * Keeps the catalog equal to the replicated statements.

@@ -13,7 +13,7 @@ import { supersedes } from './entry-comparison.js';
  * entry from the query competes with the remote entry if the remote entry supersedes it, or if both have the
  * same dot (write id).
  */
-export interface CompetingEntry {
+interface CompetingEntry {
   readonly entry: Entry;
   readonly items: readonly ListedEntry[];
 }

@@ -25,7 +25,7 @@ const TAG = /(?:W\/)?"([^"]*)"/g;
 const ONLY_SEPARATORS = /^[\s,]*$/;
 
 /** Returns the versions in a list of ETags, or `undefined` if the header is not such a list. */
-export function parseEtags(field: string): string[] | undefined {
+function parseEtags(field: string): string[] | undefined {
   const betweenTags = field.replace(TAG, '');
   if (!ONLY_SEPARATORS.test(betweenTags)) return undefined;
   const versions = new Set<string>();

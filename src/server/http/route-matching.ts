@@ -85,7 +85,7 @@ export function findRoute(method: string, path: string): RouteMatch | undefined 
 }
 
 /** Lists the methods for which a path has an operation. */
-export const listOperationMethods = (path: string): Method[] =>
+const listOperationMethods = (path: string): Method[] =>
   (['GET', 'PUT', 'POST', 'DELETE'] as const).filter((method) => findRoute(method, path) !== undefined);
 
 export const normalizeMethod = (method: string): string => (method === 'HEAD' ? 'GET' : method);

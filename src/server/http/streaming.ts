@@ -23,10 +23,10 @@ export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
 
 /** Whether the client prefers server-sent events to NDJSON. */
-export const wantsSse = ({ raw }: FastifyRequest): boolean => accepts(raw).type([NDJSON, SSE]) === SSE;
+const wantsSse = ({ raw }: FastifyRequest): boolean => accepts(raw).type([NDJSON, SSE]) === SSE;
 
 /** Streams each text to the client as soon as it is produced. */
-export const sendStream = (reply: FastifyReply, isSse: boolean, texts: AsyncIterable<string>): FastifyReply =>
+const sendStream = (reply: FastifyReply, isSse: boolean, texts: AsyncIterable<string>): FastifyReply =>
   reply
     .header('content-type', isSse ? SSE : NDJSON)
     .header('cache-control', 'no-store')

@@ -20,7 +20,7 @@ const PROBES = {
   '/metrics': 'returns the metrics in the Prometheus text format',
 };
 
-export interface OpenApiParameter {
+interface OpenApiParameter {
   readonly name: string;
   readonly in: 'path' | 'query' | 'header';
   readonly description: string;

@@ -18,7 +18,7 @@ export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'clock'> {
  * peer's clock reading lies between `requestedAt` and `now`. Otherwise the offset is the distance from the
  * reading to the nearer of those two times. `requestedAt` and `now` are milliseconds since 1970.
  */
-export const toResponse = (
+const toResponse = (
   { clock, vectors, ...rest }: NodeSummary,
   requestedAt: number,
   now: number,

@@ -18,7 +18,7 @@ const BACKLOG_POLL_MS = 50;
 /** Milliseconds between updates of the cursor from which a cluster client resumes a live watch. */
 const MARKER_INTERVAL_MS = 1_000;
 
-export interface WatchLimits {
+interface WatchLimits {
   readonly watchesPerClient: number;
   /** The maximum number of bytes that may be buffered for the client. */
   readonly clientBufferBytes: number;

@@ -19,7 +19,7 @@ export type VectorRows = readonly (readonly [WriterId, Intervals])[];
  * A large version vector, encoded as a patch. The base of the patch is the bucket's version vector at this
  * position in the log.
  */
-export interface EncodedVectorPatch {
+interface EncodedVectorPatch {
   /**
    * The number of versions in the bucket's vector when the patch was made. A different count during replay
    * means that earlier records were corrupt.

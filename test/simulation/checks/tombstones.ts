@@ -1,5 +1,4 @@
 import type { BucketName, PeerId } from '../../../src/model/base/ids.js';
-import { isLive } from '../../../src/model/cell.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { type Intervals, subtract } from '../../../src/model/base/intervals.js';
@@ -101,8 +100,6 @@ export class WatermarkChecker {
     }
   }
 }
-
-export const isTombstone = (entry: Entry): boolean => !isLive(entry);
 
 /**
  * Checks that a cluster member announces only writes that it has flushed. The check runs only after `flushed`

@@ -16,7 +16,7 @@ export const VOTER_SCENARIO_SEEDS = VOTER_SCENARIOS.map((_, i) => (SCENARIOS.len
 const VOTERS = [1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5, 7];
 
 /** Counts of what happened in a run, which show whether the checks were exercised. */
-export type LeaderRunStats = Record<
+type LeaderRunStats = Record<
   | 'steps'
   | 'virtualMs'
   | 'terms'

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import type { Plan } from '../plan/plan.js';
 
 /** Records that this code version ran the seeds `from` to `to`, inclusive. */
-export interface RangeRow {
+interface RangeRow {
   readonly kind: 'range';
   readonly version: string;
   readonly from: number;
@@ -13,7 +13,7 @@ export interface RangeRow {
   readonly failures: number;
 }
 
-export interface FailureRow {
+interface FailureRow {
   readonly kind: 'failure';
   readonly version: string;
   readonly seed: number;

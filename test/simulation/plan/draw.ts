@@ -4,7 +4,7 @@ import { addBatches } from './batches.js';
 import { drawFault, drawFaultNames } from './draw-faults.js';
 import { addRetries } from './retries.js';
 import { WorkloadGenerator } from './workload.js';
-import type { PlanAction, ActionName, Plan, PlannedPeer, Setup } from './plan.js';
+import type { PlanAction, Plan, PlannedPeer, Setup } from './plan.js';
 
 /** Number of actions in a plan. */
 const ACTIONS = 150;
@@ -134,11 +134,4 @@ function drawActions(
     }
   }
   return actions;
-}
-
-/** Counts the plan's actions by name. */
-export function countActions({ actions }: Plan): Map<ActionName, number> {
-  const tally = new Map<ActionName, number>();
-  for (const { do: name } of actions) tally.set(name, (tally.get(name) ?? 0) + 1);
-  return tally;
 }

@@ -133,10 +133,8 @@ export interface Plan {
   readonly actions: readonly PlanAction[];
 }
 
-export const serializePlan = (plan: Plan): string => JSON.stringify(plan);
-
 /** Formats an action as one line. */
-export const formatAction = ({ at, do: what, ...rest }: PlanAction): string =>
+const formatAction = ({ at, do: what, ...rest }: PlanAction): string =>
   `${String(Math.round(at)).padStart(7)} ms  ${what} ${JSON.stringify(rest)}`;
 
 export const describePlan = ({ seed, setup, actions }: Plan): string =>

@@ -29,7 +29,7 @@ export interface ChaosOptions {
 
 const PROGRESS_MS = 10_000;
 /** All peers must converge within this time after the last fault ends. */
-export const CONVERGED_WITHIN_MS = 10_000;
+const CONVERGED_WITHIN_MS = 10_000;
 /** All tombstones must be garbage-collected within this time after convergence. */
 const GC_WITHIN_MS = 15_000;
 const MAX_FAULT_MS = 60_000;

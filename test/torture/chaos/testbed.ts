@@ -8,7 +8,7 @@ import { type Network, listPairs } from './network.js';
 import { ProxyNetwork } from './proxy-network.js';
 
 /** One bucket per policy. */
-export const BUCKETS = {
+const BUCKETS = {
   default: { policy: 'lww' },
   first: { policy: 'fww' },
   carts: { policy: 'siblings' },

@@ -6,7 +6,7 @@ const SESSIONS = 4;
 /** The pause between two steps of a session, in milliseconds. */
 const PAUSE_MS = 20;
 /** A call hangs if it takes longer than the default deadline of 10 s plus a margin for scheduling. */
-export const HANG_MS = 12_000;
+const HANG_MS = 12_000;
 /** The errors with which a call may fail during a fault. */
 const EXPECTED_CODES = [
   'OUTCOME_UNKNOWN',

@@ -17,7 +17,7 @@ export interface SyscallFault {
   readonly isLasting: boolean;
 }
 
-export const STAGES = ['commit', 'open new', 'open used'] as const;
+const STAGES = ['commit', 'open new', 'open used'] as const;
 export type FaultStage = (typeof STAGES)[number];
 
 const ERRORS = ['EIO', 'ENOSPC'];
@@ -59,7 +59,7 @@ export function countCalls(trace: string, directory: string): Map<string, number
 }
 
 /** Returns the name of the file that a call operates on. */
-export function parseFileName(text: string, directory: string): string | undefined {
+function parseFileName(text: string, directory: string): string | undefined {
   const at = text.indexOf(directory);
   if (at < 0) return undefined;
   const rest = /^[^">,]*/.exec(text.slice(at + directory.length))?.[0] ?? '';

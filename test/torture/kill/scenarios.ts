@@ -29,7 +29,7 @@ async function end(world: LoadedCluster, slot: PeerSlot, signal: NodeJS.Signals 
   world.unanswered.ended(slot.number);
 }
 
-export const KILL_SCENARIOS: readonly KillScenario[] = [
+const KILL_SCENARIOS: readonly KillScenario[] = [
   {
     name: 'under load',
     weight: 8,

@@ -27,7 +27,7 @@ export const kill: Suite = {
   open: (context, count) => Promise.resolve(new KillSuite(context, count)),
 };
 
-export class KillSuite implements OpenSuite {
+class KillSuite implements OpenSuite {
   readonly chunk = CHUNK;
   readonly cases: readonly string[];
   readonly #context: SuiteContext;

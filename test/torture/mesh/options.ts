@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander';
 
-export const PHASES = ['idle', 'calm', 'stalled', 'slow', 'churn'] as const;
-export type Phase = (typeof PHASES)[number];
+const PHASES = ['idle', 'calm', 'stalled', 'slow', 'churn'] as const;
+type Phase = (typeof PHASES)[number];
 
 export interface ClusterOptions {
   readonly peers: number;

@@ -20,7 +20,7 @@ export interface SuiteResult {
 /** The compiled code that determines how a case runs. */
 const FOLDERS = ['src', 'test/torture', 'test/simulation/log', 'test/tools'];
 
-export const buildRunKey = ({ seed }: Pick<TortureOptions, 'seed'>): RunKey => ({
+const buildRunKey = ({ seed }: Pick<TortureOptions, 'seed'>): RunKey => ({
   version: hashCodeVersion(FOLDERS),
   seed,
 });

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 export const NODE = process.env['RUMEUR_NODE'] ?? process.execPath;
 
 /** The package root, whether this file runs from the sources or from `dist/`. */
-export const ROOT = rootAbove(dirname(fileURLToPath(import.meta.url)));
+const ROOT = rootAbove(dirname(fileURLToPath(import.meta.url)));
 
 /** Returns the path of a compiled torture file. Child processes always run the build, even under jest. */
 export function compiled(file: string): string {

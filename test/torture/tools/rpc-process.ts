@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
 
 /** Reports that a child process exited or hung. The `how` field is the signal, the exit code or `hang`. */
-export class ChildExitError extends Error {
+class ChildExitError extends Error {
   readonly how: string;
 
   constructor(how: string) {

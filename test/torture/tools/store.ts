@@ -9,7 +9,7 @@ import type { ReadableStore } from '../../../src/storage/store-types.js';
 export const copyStore = (from: string, to: string): void =>
   cpSync(from, to, { recursive: true, filter: (path) => !path.includes('in-use') });
 
-export interface StoredRow {
+interface StoredRow {
   readonly bucket: string;
   readonly key: string;
   readonly version: string;

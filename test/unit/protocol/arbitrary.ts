@@ -18,8 +18,8 @@ import { RANGE_SHIFTS } from '../../../src/protocol/hash-tree-blocks.js';
 
 const ALPHABET = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-');
 const id = fc.string({ unit: fc.constantFrom(...ALPHABET), minLength: 21, maxLength: 21 });
-export const writerId = id.map((text) => text as WriterId);
-export const peer = id.map((text) => text as PeerId);
+const writerId = id.map((text) => text as WriterId);
+const peer = id.map((text) => text as PeerId);
 const count = fc.maxSafeNat();
 const seq = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const stamp = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map((n) => n as Stamp);
@@ -43,7 +43,7 @@ const intervals = fc
       return [first, last];
     });
   });
-export const vector = fc
+const vector = fc
   .array(fc.tuple(writerId, intervals), { maxLength: 4 })
   .map((rows) => new VersionVector(rows));
 

@@ -24,7 +24,7 @@ export const SEAL_KEY = `${RESERVED_PREFIX}txn-seal`;
 const MAX_FENCED_IDS = 64;
 
 /** The write that an op evaluated to. A commit only copies it into the log, and therefore cannot fail. */
-export interface PreparedWrite {
+interface PreparedWrite {
   readonly key: string;
   readonly value: string | null;
   readonly expiresAt?: number | undefined;

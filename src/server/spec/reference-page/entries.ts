@@ -154,7 +154,7 @@ const MAX_FIELDS = 8;
 const MAX_EXPANDED_FIELDS = 3;
 
 /** Summarizes the shape of a value: `[{ key, value, version, timestamp, expiresAt? }]`. */
-export function formatShape(schema: JsonSchema, components: Components): string {
+function formatShape(schema: JsonSchema, components: Components): string {
   const { $ref, type, anyOf, items, properties, required = [], additionalProperties } = schema;
   const format = (inner: JsonSchema): string => formatShape(inner, components);
   if ($ref !== undefined) {

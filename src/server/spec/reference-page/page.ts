@@ -69,7 +69,7 @@ const renderDetail = ({ name, text, transport }: Detail): Html => markup`
   <tr><td><code>${name}</code></td><td>${prose(text)}</td><td class="soft">${transport ?? ''}</td></tr>`;
 
 /** HTML that is already escaped. */
-export class Html {
+class Html {
   readonly text: string;
 
   constructor(text: string) {
@@ -80,7 +80,7 @@ export class Html {
 type Part = string | Html | readonly Html[];
 
 /** A template tag that escapes every interpolated value, unless the value is `Html`. */
-export const markup = (texts: TemplateStringsArray, ...parts: readonly Part[]): Html =>
+const markup = (texts: TemplateStringsArray, ...parts: readonly Part[]): Html =>
   new Html(String.raw({ raw: texts }, ...parts.map(toMarkup)));
 
 const toMarkup = (part: Part): string => {
@@ -92,4 +92,4 @@ const escape = (text: string): string =>
   text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 
 /** Escapes text, and renders the parts between backticks as code. */
-export const prose = (text: string): Html => new Html(escape(text).replace(/`([^`]+)`/g, '<code>$1</code>'));
+const prose = (text: string): Html => new Html(escape(text).replace(/`([^`]+)`/g, '<code>$1</code>'));

@@ -13,7 +13,7 @@ export type Patch = () => () => void;
 type Method = (this: never, ...args: never[]) => unknown;
 
 /** Replaces a method of a class. */
-export function patch<T extends object, K extends keyof T & string>(
+function patch<T extends object, K extends keyof T & string>(
   prototype: T,
   name: K,
   make: (original: T[K]) => T[K],
