@@ -49,8 +49,11 @@ const OPTIONS_POSITION: Readonly<Record<string, number>> = {
   changes: 0,
 } satisfies Record<keyof KeyValueStore, number>;
 
+type AsyncMethod = (...args: never) => Promise<unknown>;
+
+/** The names of the methods of `Database` that do not return a promise. */
 type SynchronousMethod = {
-  [K in keyof Database]: Database[K] extends (...args: never) => Promise<unknown> ? never : K;
+  [K in keyof Database]: Database[K] extends AsyncMethod ? never : K;
 }[Exclude<keyof Database, 'locks'>];
 
 /**

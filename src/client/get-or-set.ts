@@ -131,7 +131,7 @@ function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: En
         load.controller.abort(signal.reason);
       }
     }
-    return joinLoad(key, loader, options, true);
+    return joinLoad(key, loader, options, /* hasWaited */ true);
   };
 
   return joinLoad;

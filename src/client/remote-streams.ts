@@ -51,7 +51,8 @@ export class RemoteStreams {
 
   open(name: StreamName, args: ArgsOf<StreamName>, options: unknown): StreamSource {
     const isFeed = isRecord(options) && options['since'] !== undefined;
-    let pausedAt: unknown;
+    /** While a feed is paused because its buffer is full, the cursor from which it will resume. */
+    let resumeCursor: unknown;
     /** If the buffer of a watch overflows, the caller can resume from this cursor. */
     let startCursor: string | undefined;
     const onEnd = (): void => {
@@ -66,8 +67,8 @@ export class RemoteStreams {
       }
       buffer.push(item, measureItem(item));
       if (!isFeed || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
-      pausedAt = item['cursor'] ?? item['partialCursor'];
-      if (pausedAt) stop();
+      resumeCursor = item['cursor'] ?? item['partialCursor'];
+      if (resumeCursor) stop();
     };
     const setStartCursor = (cursor: string | undefined): void => {
       startCursor = cursor;
@@ -78,10 +79,10 @@ export class RemoteStreams {
     this.#buffers.add(buffer);
     return {
       next: () => {
-        const hasCaughtUp = pausedAt !== undefined && buffer.bytes === 0;
+        const hasCaughtUp = resumeCursor !== undefined && buffer.bytes === 0;
         if (hasCaughtUp && this.#buffers.has(buffer)) {
-          stop = start({ ...(options as object), since: pausedAt });
-          pausedAt = undefined;
+          stop = start({ ...(options as object), since: resumeCursor });
+          resumeCursor = undefined;
         }
         return buffer.next();
       },

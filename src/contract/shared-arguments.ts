@@ -91,11 +91,11 @@ export const CHANGES: Argument<PutOp[]> = {
   },
   httpBody: 'changes',
   parse: (input, context, options) =>
-    parseChangeList(input, (key, value) =>
-      value === undefined
-        ? { key: KEY.parse(key, context, options), value: null }
-        : toPut(key, value, context, options),
-    ),
+    parseChangeList(input, (key, value) => {
+      const isDelete = value === undefined;
+      if (isDelete) return { key: KEY.parse(key, context, options), value: null };
+      return toPut(key, value, context, options);
+    }),
   format: (ops) => ops.map((op) => (op.value === null ? { ...op, value: undefined, deleted: true } : op)),
 };
 
@@ -227,11 +227,14 @@ function parseItems<T>(
   read: (item: unknown) => string | (() => T),
 ): T[] {
   return parseList(input, listName).map((item, index) => {
-    const parseOp = read(item);
-    if (typeof parseOp === 'string') {
-      throw new RumeurError('ARGUMENT_INVALID', `${itemName} ${index} ${parseOp}; nothing was written`);
+    const problemOrParse = read(item);
+    if (typeof problemOrParse === 'string') {
+      throw new RumeurError(
+        'ARGUMENT_INVALID',
+        `${itemName} ${index} ${problemOrParse}; nothing was written`,
+      );
     }
-    return checkItem(itemName, index, parseOp);
+    return checkItem(itemName, index, problemOrParse);
   });
 }
 

@@ -27,6 +27,7 @@ export function createMatcher(pattern: string): (text: string) => boolean {
       if (found < 0) return false;
       at = found + part.length;
     }
-    return text.length - last.length >= at && text.endsWith(last);
+    const lastPartStart = text.length - last.length;
+    return lastPartStart >= at && text.endsWith(last);
   };
 }

@@ -12,9 +12,11 @@ export interface BackupName {
   readonly series?: string;
 }
 
-/** Matches `<cluster>-<ISO time without colons>-[scheduled-<series>-]<random>.backup`. */
-const NAME =
-  /^(.+)-(\d{4}-\d\d-\d\dT\d\d)(\d\d)(\d\d\.\d{3}Z)-(?:scheduled-([0-9a-f]{8})-)?[0-9a-f]{4}\.backup$/;
+/** An ISO time without colons, such as `2026-01-31T120000.000Z`. */
+const TIME = String.raw`(?<dateAndHour>\d{4}-\d\d-\d\dT\d\d)(?<minute>\d\d)(?<second>\d\d\.\d{3}Z)`;
+const OPTIONAL_SERIES = '(?:scheduled-(?<series>[0-9a-f]{8})-)?';
+const RANDOM_DIGITS = '[0-9a-f]{4}';
+const NAME = new RegExp(`^(?<cluster>.+)-${TIME}-${OPTIONAL_SERIES}${RANDOM_DIGITS}\\.backup$`);
 
 /** Returns a name such as `shop-2026-01-31T120000.000Z-9c1e.backup`. It ends with random digits. */
 export function createBackupName({ cluster, createdAt, series }: BackupName): string {
@@ -26,9 +28,9 @@ export function createBackupName({ cluster, createdAt, series }: BackupName): st
 
 /** Returns `undefined` for a name that {@link createBackupName} did not create. */
 export function parseBackupName(name: string): BackupName | undefined {
-  const match = NAME.exec(name);
-  if (!match) return undefined;
-  const [, cluster = '', dateAndHour, minute, second, series] = match;
+  const parts = NAME.exec(name)?.groups;
+  if (!parts) return undefined;
+  const { cluster = '', dateAndHour, minute, second, series } = parts;
   const createdAt = Date.parse([dateAndHour, minute, second].join(':'));
   if (Number.isNaN(createdAt)) return undefined;
   const parsed = { cluster: unescape(cluster), createdAt };

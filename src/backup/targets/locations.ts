@@ -136,6 +136,7 @@ async function resolveLocation(
 
 function selectNewest(backups: ListedBackup[], location: string, cluster?: string): ListedBackup {
   const clusters = [...new Set(backups.map((backup) => backup.cluster))];
+  // The name of the cluster matters only if the location has backups of several clusters.
   const candidates = clusters.length === 1 ? backups : backups.filter((backup) => backup.cluster === cluster);
   const newest = candidates.at(-1);
   if (newest) return newest;

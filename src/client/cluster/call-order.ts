@@ -31,10 +31,12 @@ export class CallOrder {
   enter(keys: readonly string[], access: KeyAccess): CallGroup[] {
     return keys.map((key) => {
       const newest = this.#newest.get(key);
+      // Consecutive reads share a group, and so do consecutive increments. Each write has its own.
       if (newest?.access === access && access !== 'write') {
         newest.unsettled++;
         return newest;
       }
+      // A group is blocked only if another one precedes it.
       const group = { key, access, unsettled: 1, next: undefined, blocked: newest && createLatch() };
       if (newest) newest.next = group;
       this.#newest.set(key, group);

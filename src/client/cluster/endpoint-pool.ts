@@ -97,10 +97,14 @@ export class EndpointPool {
     const waitMs = waitForReady ? this.#options.timeoutMs : 0;
     const deadline = performance.now() + waitMs;
     this.startProbing();
-    let lastTick = Infinity;
-    while (this.#ticks < lastTick && this.#isOpening(deadline)) {
+    let deadlineTick = Infinity;
+    while (this.#ticks < deadlineTick && this.#isOpening(deadline)) {
       await this.whenChanged();
-      if (this.#available.length > 0) lastTick = Math.min(lastTick, this.#ticks + SUSPECT_AFTER_MS / TICK_MS);
+      if (this.#available.length > 0) {
+        // Once an endpoint has connected, the others get only a grace period.
+        const graceEndTick = this.#ticks + SUSPECT_AFTER_MS / TICK_MS;
+        deadlineTick = Math.min(deadlineTick, graceEndTick);
+      }
     }
     const mismatch = this.listed.find(({ error }) => error?.code === 'CLUSTER_MISMATCH')?.error;
     if (!mismatch && this.#endpoints.some(({ report }) => report)) return;

@@ -64,17 +64,18 @@ export class LockAcquisition {
   /** Holds the lock while `work` runs. `work` receives `null` if the lock was not available. */
   async hold<T>(work: (lock: Lock | null) => T | PromiseLike<T>): Promise<T> {
     const { signal } = this.#options;
-    let grant: Grant | null | undefined;
+    let isUnavailable = false;
     signal?.throwIfAborted();
     try {
       const acquiring = signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire();
-      grant = await acquiring;
+      const grant = await acquiring;
+      isUnavailable = !grant;
       const lock = grant ? this.#keep(grant) : null;
       return await work(lock);
     } finally {
       // Release the lock even if acquiring it failed, because the leader may have granted a request whose
       // reply never arrived.
-      if (grant !== null) await this.#release();
+      if (!isUnavailable) await this.#release();
     }
   }
 

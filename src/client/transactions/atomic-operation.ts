@@ -7,6 +7,7 @@ import type { TransactionItem } from '../../contract/types/transactions.js';
 
 /** Collects the items of one `txn` call. The operation validates their keys and options. */
 export function createAtomicOperation(guard: CallGuard): AtomicOperation {
+  /** Becomes `undefined` when `commit` takes the items. */
   let items: TransactionItem[] | undefined = [];
   const getItems = (): TransactionItem[] => {
     if (items) return items;

@@ -22,14 +22,15 @@ type AlteredByJson = OmittedByJson | ArrayBufferView | ArrayBuffer | Iterable<un
  * `toJSON`. An unsupported type or member resolves to `never`, which causes a compile error.
  */
 export type AsJson<T> = T extends ArrayBufferView
-  ? never
+  ? never // Bytes cannot be nested, even though a `Buffer` has `toJSON`.
   : T extends Json | HasToJson
-    ? T
+    ? T // The type is valid as it is.
     : T extends readonly unknown[]
-      ? { [K in keyof T]: AsJson<T[K]> }
+      ? { [K in keyof T]: AsJson<T[K]> } // Check each element.
       : T extends AlteredByJson | bigint
-        ? never
-        : { [K in keyof T]: AsJson<Exclude<T[K], OmittedByJson>> | Extract<T[K], OmittedByJson> };
+        ? never // JSON would alter or refuse the type.
+        : // Check each property, and allow those that JSON omits.
+          { [K in keyof T]: AsJson<Exclude<T[K], OmittedByJson>> | Extract<T[K], OmittedByJson> };
 
 /** Resolves to `T` if it is a valid value: JSON or bytes. */
 export type AsValue<T> = T extends Uint8Array ? T : AsJson<T>;

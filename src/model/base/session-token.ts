@@ -55,8 +55,16 @@ export interface Session {
 
 type SessionHeader = Omit<Session, 'rows'>;
 
-/** A stored bucket name, the number of shards, a writer id and the bounds. A shard's name contains a dot. */
+/**
+ * Captures the four parts of `bucket~shards.writer.bounds`, such as `carts@k3x.7~16.V1StGXR8_Z5jdHi6B-myT.1.9`:
+ *
+ * 1. The bucket: `*`, or a name that may end with `@*`, `@id` or `@id.shard`.
+ * 2. The number of shards, after a `~`. It is optional.
+ * 3. The writer id, or the witnesses of a coarse or pruned row.
+ * 4. The bounds of the intervals.
+ */
 const ROW =
+  // bucket name                 bucket suffix               shards          writer            bounds
   /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9.]{1,16})?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.(.+)$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
@@ -113,6 +121,7 @@ export function formatWithin(header: SessionHeader, rows: readonly SessionRow[],
   const unknownWitness = '-----';
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;
+  // The interval of a coarse row is only an id. Intervals start at 1.
   const id = parseInt(hashText(token), radix) + 1;
   const seqs = [id, id];
   // Shorten the rows of shards first, so that an unreachable writer delays only its own buckets.

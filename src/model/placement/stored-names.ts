@@ -18,8 +18,13 @@ export const CONFIG_ID = 'config';
 export const BUCKET_ID = /^[a-z0-9]{1,12}$/;
 export const MAX_SHARDS = 256;
 
-/** Matches `name`, `name@id` and `name@id.shard`, and captures the three parts. The id is never `config`. */
-const STORED_NAME = /^([a-z0-9][a-z0-9_-]{0,63})(?:@(?!config\b)([a-z0-9]{1,12})(?:\.(0|[1-9]\d{0,2}))?)?$/;
+const NAME = '[a-z0-9][a-z0-9_-]{0,63}';
+/** Any id except `config`. */
+const ID = '(?!config\\b)[a-z0-9]{1,12}';
+/** A number without leading zeros. */
+const SHARD = '0|[1-9]\\d{0,2}';
+/** Matches `name`, `name@id` and `name@id.shard`, and captures the three parts. */
+const STORED_NAME = /* @__PURE__ */ new RegExp(`^(${NAME})(?:@(${ID})(?:\\.(${SHARD}))?)?$`);
 
 /** Identifies one definition of a bucket. */
 export interface BucketRef {

@@ -94,10 +94,10 @@ export function hasTooManySiblings(writes: readonly UnsealedEntry[]): boolean {
   for (const write of writes) {
     const { context } = write;
     const others = siblings.get(write.key) ?? [];
-    const left = context ? others.filter((other) => !context.covers(other)) : others;
-    left.push(write);
-    if (left.length > MAX_SIBLINGS_PER_WRITER) return true;
-    siblings.set(write.key, left);
+    const remaining = context ? others.filter((other) => !context.covers(other)) : others;
+    remaining.push(write);
+    if (remaining.length > MAX_SIBLINGS_PER_WRITER) return true;
+    siblings.set(write.key, remaining);
   }
   return false;
 }

@@ -155,8 +155,10 @@ function exactSum({ totals, offsets }: CounterState): bigint {
 export const listTotals = (visible: Cell): WriterTotal[] => [...readState(visible).totals.values()];
 
 /** With equal sequence numbers, the offset 0 of `markRestart` wins, because it follows that total. */
-const isLaterOffset = (a: WriterTotal, b: WriterTotal): boolean =>
-  a.seq === b.seq ? a.total === 0 : a.seq > b.seq;
+function isLaterOffset(a: WriterTotal, b: WriterTotal): boolean {
+  if (a.seq !== b.seq) return a.seq > b.seq;
+  return a.total === 0;
+}
 
 /**
  * Whether total `a` replaces total `b`. Both totals belong to the same writer id. They can have the same
@@ -164,8 +166,10 @@ const isLaterOffset = (a: WriterTotal, b: WriterTotal): boolean =>
  * numbers are equal but the amounts differ, they come from concurrent restores or one is forged, and the
  * greater amount wins.
  */
-const isLater = (a: WriterTotal, b: WriterTotal): boolean =>
-  a.seq === b.seq ? a.total > b.total : a.seq > b.seq;
+function isLater(a: WriterTotal, b: WriterTotal): boolean {
+  if (a.seq !== b.seq) return a.seq > b.seq;
+  return a.total > b.total;
+}
 
 /**
  * A counter CRDT. Each writer keeps one running total per key, and the value of the key is the sum of these
@@ -240,8 +244,8 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
   const next = { ...before, total: before.total + by, base };
   // This writer starts again from zero, so the offset of its former total must no longer apply.
   if (!previous && state.offsets?.has(writer.writerId)) next.offsets = [markRestart(cell, writer)];
-  const isSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
-  if (!isSafe || !isSafeSum(sum + BigInt(by))) {
+  const areTotalsSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
+  if (!areTotalsSafe || !isSafeSum(sum + BigInt(by))) {
     throw new RumeurError(
       'VALUE_INVALID',
       `cannot change '${key}' by ${by}: the amount and the result must be safe integers`,

@@ -31,12 +31,11 @@ export function* coordinate(plan: TransactionPlan): StepMachine {
   const names = [...checks, ...ops].map(({ bucket }) => bucket);
   const buckets = [...new Set(names)].sort();
   const [decider] = buckets;
+  const itemCount = Math.max(checks.length, ops.length);
+  const isTooLarge = buckets.length > MAX_TRANSACTION_BUCKETS || itemCount > MAX_TRANSACTION_ITEMS;
   if (decider === undefined) {
     yield { steps: [], outcome: { rows: [] } };
-  } else if (
-    buckets.length > MAX_TRANSACTION_BUCKETS ||
-    Math.max(checks.length, ops.length) > MAX_TRANSACTION_ITEMS
-  ) {
+  } else if (isTooLarge) {
     yield { steps: [], outcome: createTooLargeError() };
   } else if (buckets.length > 1) {
     yield* commitInTwoPhases(plan, decider, buckets);

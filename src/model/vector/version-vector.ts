@@ -34,15 +34,15 @@ export interface VectorPatch {
  * as in Malkhi and Terry, "Concise version vectors in WinFS", 2005.
  */
 export class VersionVector {
-  #writerIds: Map<WriterId, Intervals> | ShardedRows;
+  #rows: Map<WriterId, Intervals> | ShardedRows;
   #hash: Uint8Array | undefined;
   /**
    * The total number of interval bounds (two per interval). Cached because it is read for every push message.
    */
-  #bounds = 0;
+  #boundCount = 0;
 
   constructor(rows: Iterable<readonly [WriterId, Intervals]> = []) {
-    this.#writerIds = new Map();
+    this.#rows = new Map();
     for (const [writerId, set] of rows) this.#set(writerId, set);
   }
 
@@ -67,8 +67,8 @@ export class VersionVector {
    */
   clone(): VersionVector {
     const copy = new VersionVector();
-    copy.#writerIds = this.#writerIds instanceof Map ? new Map(this.#writerIds) : this.#writerIds.clone();
-    copy.#bounds = this.#bounds;
+    copy.#rows = this.#rows instanceof Map ? new Map(this.#rows) : this.#rows.clone();
+    copy.#boundCount = this.#boundCount;
     copy.#hash = this.#hash;
     return copy;
   }
@@ -82,8 +82,8 @@ export class VersionVector {
    * are exactly the rows that differ. Otherwise all rows are returned.
    */
   #rowsToCompare(other: VersionVector): Iterable<[WriterId, Intervals]> {
-    const ours = this.#writerIds;
-    const theirs = other.#writerIds;
+    const ours = this.#rows;
+    const theirs = other.#rows;
     if (ours instanceof Map || theirs instanceof Map) return ours.entries();
     return ours.differingFrom(theirs);
   }
@@ -132,19 +132,19 @@ export class VersionVector {
   }
 
   get size(): number {
-    return this.#writerIds.size;
+    return this.#rows.size;
   }
 
   get(writerId: WriterId): Intervals {
-    return this.#writerIds.get(writerId) ?? NO_INTERVALS;
+    return this.#rows.get(writerId) ?? NO_INTERVALS;
   }
 
   entries(): IterableIterator<[WriterId, Intervals]> {
-    return this.#writerIds.entries();
+    return this.#rows.entries();
   }
 
   covers(dot: Dot): boolean {
-    const set = this.#writerIds.get(dot.writerId);
+    const set = this.#rows.get(dot.writerId);
     return set !== undefined && intervals.has(set, dot.seq);
   }
 
@@ -163,12 +163,12 @@ export class VersionVector {
   #set(writerId: WriterId, set: Intervals): void {
     const former = this.get(writerId);
     if (set.length === 0 || set === former) return;
-    this.#bounds += set.length - former.length;
-    this.#writerIds.set(writerId, set);
+    this.#boundCount += set.length - former.length;
+    this.#rows.set(writerId, set);
     this.#hash = undefined;
     const hasGrownLarge = former.length === 0 && this.isLarge;
-    if (hasGrownLarge && this.#writerIds instanceof Map) {
-      this.#writerIds = new ShardedRows(this.#writerIds);
+    if (hasGrownLarge && this.#rows instanceof Map) {
+      this.#rows = new ShardedRows(this.#rows);
     }
   }
 
@@ -180,8 +180,8 @@ export class VersionVector {
       this.#set(writerId, rest);
       return;
     }
-    if (!this.#writerIds.delete(writerId)) return;
-    this.#bounds -= former.length;
+    if (!this.#rows.delete(writerId)) return;
+    this.#boundCount -= former.length;
     this.#hash = undefined;
   }
 
@@ -218,7 +218,7 @@ export class VersionVector {
    * the same list object.
    */
   equals(other: VersionVector): boolean {
-    if (this.size !== other.size || this.#bounds !== other.#bounds) return false;
+    if (this.size !== other.size || this.#boundCount !== other.#boundCount) return false;
     for (const [writerId, set] of this.#rowsToCompare(other)) {
       if (!intervals.equal(set, other.get(writerId))) return false;
     }
@@ -237,7 +237,7 @@ export class VersionVector {
    * memory and on the wire.
    */
   intervalCount(): number {
-    return this.#bounds / 2;
+    return this.#boundCount / 2;
   }
 
   /**
@@ -250,14 +250,14 @@ export class VersionVector {
   }
 
   #computeHash(): Uint8Array {
-    const rows = this.#writerIds;
+    const rows = this.#rows;
     if (this.isLarge && rows instanceof ShardedRows) return rows.hash();
     return digest128(utf8(this.toText()));
   }
 
   /** The canonical text: `writerId:lo-hi,lo-hi;` for each writer id, sorted by writer id. */
   toText(): string {
-    const rows = this.#writerIds instanceof Map ? this.#writerIds : new Map(this.entries());
+    const rows = this.#rows instanceof Map ? this.#rows : new Map(this.entries());
     return rowsToText(rows);
   }
 }

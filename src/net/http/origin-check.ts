@@ -118,8 +118,11 @@ function getHeaderValues(rawHeaders: readonly string[], name: string): string[] 
   return values;
 }
 
-/** Matches `[IPv6 address]` or a plain name, and an optional port. */
-const HOST = /^(?:\[([0-9a-f:.]+)\]|([a-z0-9._-]+))(?::\d{1,5})?$/;
+const BRACKETED_ADDRESS = String.raw`\[([0-9a-f:.]+)\]`;
+const PLAIN_NAME = '([a-z0-9._-]+)';
+const OPTIONAL_PORT = String.raw`(?::\d{1,5})?`;
+/** Captures either the IPv6 address or the name in a `Host` header. */
+const HOST = new RegExp(`^(?:${BRACKETED_ADDRESS}|${PLAIN_NAME})${OPTIONAL_PORT}$`);
 /** Matches `scheme://authority`, without credentials or a path. */
 const ORIGIN = /^[a-z][a-z0-9+.-]*:\/\/[^/\\?#@\s]+$/i;
 

@@ -243,8 +243,10 @@ function buildResponseContext(
   const written = operation.http?.echoesValue ? (args[1] as string | Uint8Array) : undefined;
   const leaderBucket = policy?.usesConsensus ? bucket?.stored[0] : undefined;
   // This peer may drop its copy while the call runs, which must not fail a call that has succeeded.
-  const findGroup: ResponseContext['findGroup'] = () =>
-    leaderBucket && services.consensus.buckets.get(leaderBucket)?.state;
+  const findGroup: ResponseContext['findGroup'] = () => {
+    if (!leaderBucket) return undefined;
+    return services.consensus.buckets.get(leaderBucket)?.state;
+  };
   return { subject, hasEtag, written, findGroup };
 }
 

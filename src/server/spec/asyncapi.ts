@@ -136,6 +136,7 @@ function describePayload({ args, options }: Signature): object {
     properties: Object.fromEntries(optionEntries),
     additionalProperties: false,
   };
+  // An optional last argument gives two forms of the call: without it, and with it.
   const lists = args.at(-1)?.optional ? [args.slice(0, -1), args] : [args];
   const tuples = lists.map((list) => ({
     type: 'array',

@@ -97,6 +97,7 @@ export class IndexSnapshot implements StoreSnapshot {
       const key = keys[i] as string;
       const mayHaveLiveSiblings = state === UNCHANGED && hasSiblings;
       const slots = mayHaveLiveSiblings ? this.#live.getSlots(bucket, key) : [slot];
+      // Siblings come from the live index, or from the saved cell if the key has changed since.
       const siblings = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
       cells.push(siblings ?? [whole.entry(i, key)]);
       this.#cells.delete(slot);

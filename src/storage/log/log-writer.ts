@@ -72,8 +72,8 @@ export class LogWriter {
    */
   #isDirectoryFlushed = false;
   /** How many bytes of the active segment have been written, and how many have been flushed. */
-  #written = 0;
-  #flushed = 0;
+  #writtenBytes = 0;
+  #flushedBytes = 0;
   /** The number of items queued, written and flushed so far. */
   #queued = 0;
   #writtenUpTo = 0;
@@ -95,7 +95,7 @@ export class LogWriter {
     this.#fs = fs;
     this.#index = index;
     this.segments = new Map(segments);
-    this.#written = this.segments.get(this.current) ?? 0;
+    this.#writtenBytes = this.segments.get(this.current) ?? 0;
     this.quarantined = quarantined;
     this.#corruptionHandler = corruptionHandler;
     this.#onFailed = onFailed;
@@ -178,9 +178,9 @@ export class LogWriter {
     // A caller's records are written, so it only waits for the flush.
     if (this.#waiters.some(({ upTo, needsFlush }) => needsFlush && upTo <= this.#writtenUpTo)) return true;
     // A segment's checkpoint is flushed before any record follows it.
-    if (this.#flushed === 0 && this.#written > 0) return true;
+    if (this.#flushedBytes === 0 && this.#writtenBytes > 0) return true;
     // Flush the current segment before starting the next. Otherwise a crash could leave a gap in the log.
-    return item.kind === 'checkpoint' && this.#flushed !== this.#written;
+    return item.kind === 'checkpoint' && this.#flushedBytes !== this.#writtenBytes;
   }
 
   #takeDone(): readonly Waiter[] {
@@ -205,13 +205,13 @@ export class LogWriter {
     const name = segmentFileName(this.current);
     const parts: Uint8Array[] = [];
     const locations: { frame: Frame; at: number }[] = [];
-    let at = this.#written;
+    let at = this.#writtenBytes;
     for (const item of items) {
       if (item.kind === 'retired') this.segments.delete(item.segment);
       if (item.kind !== 'change') continue;
       const { header } = item;
       if (item.endsRecovery) this.quarantined = [];
-      parts.push(sealHeader(header, name, at, this.#flushed));
+      parts.push(sealHeader(header, name, at, this.#flushedBytes));
       at += header.length;
       this.#waitingBytes -= header.length;
       for (const frame of item.frames) {
@@ -232,10 +232,10 @@ export class LogWriter {
       isSynchronous && !this.#isRejectedByFullDisk(name, error);
     this.#perform(append, isUnreliable, () => {
       if (isSynchronous) {
-        this.#flushed = at;
+        this.#flushedBytes = at;
         this.#flushedUpTo = upTo;
       }
-      this.#written = at;
+      this.#writtenBytes = at;
       this.#writtenUpTo = upTo;
       this.segments.set(this.current, at);
       for (const location of locations) location.frame.unload(source, location.at);
@@ -247,7 +247,7 @@ export class LogWriter {
    * than a plain write, so every waiter must need a flush.
    */
   #canWriteSynchronously(): boolean {
-    if (this.#fs.appendAndFlush === undefined || this.#flushed !== this.#written) return false;
+    if (this.#fs.appendAndFlush === undefined || this.#flushedBytes !== this.#writtenBytes) return false;
     return this.#waiters.length > 0 && this.#waiters.every(({ needsFlush }) => needsFlush);
   }
 
@@ -257,7 +257,7 @@ export class LogWriter {
    */
   #isRejectedByFullDisk(name: string, error: unknown): boolean {
     const appended = error instanceof ShortWriteError ? error.written : 0;
-    const confirmed = this.#written + appended;
+    const confirmed = this.#writtenBytes + appended;
     try {
       return isDiskFullError(error) && this.#fs.identify(name).size === confirmed;
     } catch {
@@ -266,14 +266,14 @@ export class LogWriter {
   }
 
   #flush(): void {
-    const length = this.#written;
+    const length = this.#writtenBytes;
     const upTo = this.#writtenUpTo;
     this.#perform(
       (done) => this.#fs.flush(segmentFileName(this.current), done),
       ALWAYS_UNRELIABLE,
       () => {
-        const isFirst = this.#flushed === 0;
-        this.#flushed = length;
+        const isFirst = this.#flushedBytes === 0;
+        this.#flushedBytes = length;
         this.#flushedUpTo = upTo;
         // The checkpoint is now on disk, so any segment that is not listed in the checkpoint can be deleted.
         if (isFirst && upTo > 0) this.#removeObsoleteFiles();
@@ -305,8 +305,8 @@ export class LogWriter {
       () => {
         this.#queue.shift();
         this.#writtenUpTo++;
-        this.#written = header.length;
-        this.#flushed = 0;
+        this.#writtenBytes = header.length;
+        this.#flushedBytes = 0;
         this.#isDirectoryFlushed = false;
         this.segments.set(segment, header.length);
       },

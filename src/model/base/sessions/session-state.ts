@@ -103,7 +103,7 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
 /** An item is a key, a pair that starts with a key, or an object that has one. Anything else has the key `''`. */
 export function getItemKey(item: unknown): string {
   if (typeof item === 'string') return item;
-  // Index 0 is the key of a pair.
+  // Take the property `key`, or else index 0, which is the key of a pair.
   const { 0: pairKey, key = pairKey } = Object(item) as Record<string, unknown>;
   return typeof key === 'string' ? key : '';
 }
