@@ -52,10 +52,9 @@ export async function buildPatched(folder: string, patches: readonly Patch[]): P
   for (const [file, from, to] of patches) {
     const path = join(REPOSITORY, 'src', `${file}.ts`);
     const before = sources.get(path) ?? readFileSync(path, 'utf8');
-    sources.set(path, before.replace(from, to));
-    if (sources.get(path) === before) {
-      throw new Error(`update this patch: src/${file}.ts lacks ${String(from)}`);
-    }
+    const after = before.replace(from, to);
+    if (after === before) throw new Error(`update this patch: src/${file}.ts lacks ${String(from)}`);
+    sources.set(path, after);
   }
   const { dependencies } = readJson(join(REPOSITORY, 'package.json')) as { dependencies: object };
   await build({
@@ -89,8 +88,8 @@ export async function buildPatched(folder: string, patches: readonly Patch[]): P
 
 /** Returns `RUMEUR_OLD_BUILD` (a built directory or a Git ref), or else the latest release tag, if any. */
 export function findOldBuild(): string | undefined {
-  const given = process.env['RUMEUR_OLD_BUILD'];
-  if (given) return given;
+  const configured = process.env['RUMEUR_OLD_BUILD'];
+  if (configured) return configured;
   const args = ['describe', '--tags', '--abbrev=0', '--match', 'v[0-9]*', 'HEAD^'];
   const { status, stdout } = spawnSync('git', args, { cwd: REPOSITORY, encoding: 'utf8' });
   return status === 0 ? stdout.trim() : undefined;

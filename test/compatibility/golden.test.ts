@@ -40,25 +40,26 @@ describe('the peer protocol', () => {
   test('has a golden sample of every message type', () =>
     explainFailure('protocol', () => {
       const types = new Set(readSamples(current).map(({ message }) => message.type));
-      expect(['push', ...Object.keys(MESSAGE_TABLE)].filter((type) => !types.has(type))).toEqual([]);
+      const allTypes = ['push', ...Object.keys(MESSAGE_TABLE)];
+      expect(allTypes.filter((type) => !types.has(type))).toEqual([]);
     }));
 
   test('encodes every sample to its golden bytes', () =>
     explainFailure('protocol', () => {
       const golden = readSamples(current);
       // The values in the examples of the docs may change, but a new field needs a golden sample.
-      const known = new Set(golden.flatMap(({ message }) => listFields(message)));
-      const added = buildMessageSamples().flatMap(({ message }) => listFields(message));
-      expect(added.filter((field) => !known.has(field))).toEqual([]);
-      expect(golden.map(({ message }) => ({ message, hex: toHex(encodeDescribed(message)) }))).toEqual(
-        golden,
-      );
+      const goldenFields = new Set(golden.flatMap(({ message }) => listFields(message)));
+      const currentFields = buildMessageSamples().flatMap(({ message }) => listFields(message));
+      expect(currentFields.filter((field) => !goldenFields.has(field))).toEqual([]);
+      const encoded = golden.map(({ message }) => ({ message, hex: toHex(encodeDescribed(message)) }));
+      expect(encoded).toEqual(golden);
     }));
 
   test('decodes the samples of every supported version', () =>
     explainFailure('protocol', () => {
       for (const [version, folder] of listGolden('protocol')) {
-        for (const { message, hex } of version < PROTOCOL_MIN ? [] : readSamples(folder)) {
+        if (version < PROTOCOL_MIN) continue;
+        for (const { message, hex } of readSamples(folder)) {
           expect(describeMessage(Buffer.from(hex, 'hex'))).toMatchObject(message);
         }
       }
@@ -71,7 +72,9 @@ const listFields = (message: { type: string }): string[] =>
 describe('the log', () => {
   const current = join(GOLDEN, `log-${CURRENT_FORMATS.log}`);
   let copy: string;
-  beforeEach(() => void (copy = mkdtempSync(join(tmpdir(), 'rumeur-golden-'))));
+  beforeEach(() => {
+    copy = mkdtempSync(join(tmpdir(), 'rumeur-golden-'));
+  });
   afterEach(() => rmSync(copy, { recursive: true, force: true }));
 
   test('has the golden fields, and decodes to the golden records', () =>
@@ -119,14 +122,14 @@ test('reads a backup of every format, including the current one', () =>
 
 test('every release has golden files, and this build supports the protocol of the latest one', () => {
   const releases = readReleases();
-  const listed = [...readPage('CHANGELOG.md').text.matchAll(/^## \[(\d[^\]]*)\]/gm)].map(
-    ([, name = '']) => name,
-  );
+  const versionHeadings = readPage('CHANGELOG.md').text.matchAll(/^## \[(\d[^\]]*)\]/gm);
+  const listed = [...versionHeadings].map(([, name = '']) => name);
   expect(listed.filter((name) => !(name in releases))).toEqual([]);
   for (const formats of Object.values(releases)) {
     for (const name of ['protocol', 'log', 'backup'] as const) {
       expect(listGolden(name).map(([version]) => version)).toContain(formats[name]);
     }
   }
-  expect(PROTOCOL_MIN).toBeLessThanOrEqual(Object.values(releases).at(-1)?.protocol ?? PROTOCOL_MIN);
+  const latest = Object.values(releases).at(-1);
+  if (latest) expect(PROTOCOL_MIN).toBeLessThanOrEqual(latest.protocol);
 });

@@ -17,7 +17,8 @@ test('ignores a field after the last one of any message, even if optional fields
     const [number, fields] = MESSAGE_TABLE[message.type];
     const list: unknown[] = [number];
     (fields as Field<PackedMessage>).write(message, list);
-    expect(describeMessage(packList([...list, 'added']))).toEqual(describeMessage(bytes));
+    const extended = packList([...list, 'added']);
+    expect(describeMessage(extended)).toEqual(describeMessage(bytes));
   }
 });
 

@@ -20,8 +20,16 @@ const generation = { id: 'backup', createdAt: 1_700_000_000_000, source: 's', le
 const voter = { peer: PEER, voterId: PEER, name: 'one', url: null };
 const NO_STAMP = '0000000000000000';
 const placedMember = {
-  ...{ peer: PEER, name: 'one', url: null, number: '018bcfe568000003', writerIds: [WRITER], vectors: [] },
-  ...{ evictedUpTo: NO_STAMP, downUpTo: NO_STAMP, bannedAt: NO_STAMP, readmittedAt: NO_STAMP },
+  peer: PEER,
+  name: 'one',
+  url: null,
+  number: '018bcfe568000003',
+  writerIds: [WRITER],
+  vectors: [],
+  evictedUpTo: NO_STAMP,
+  downUpTo: NO_STAMP,
+  bannedAt: NO_STAMP,
+  readmittedAt: NO_STAMP,
   copies: [['orders@k3x9ab000', 'leaving']],
   labels: ['shop=lyon'],
   isVacating: true,
@@ -114,10 +122,12 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
 /** Encodes the example of each message in docs/internals/protocol.md, and its variants. */
 export function buildMessageSamples(): MessageSample[] {
   const page = readFileSync(join(REPOSITORY, 'docs/internals/protocol.md'), 'utf8');
+  // Captures the first JSON block under each heading of the form "### `hello` (1)".
   const examples = [...page.matchAll(/^### `\w+`(?: \(\d+\))?$.*?^```json\n(.*?)^```$/gms)];
   return examples.flatMap(([, json = '']) => {
     const example = JSON.parse(json) as { type: string };
-    return [{}, ...(VARIANTS[example.type] ?? [])].map((variant) => {
+    const variants = VARIANTS[example.type] ?? [];
+    return [{}, ...variants].map((variant) => {
       const bytes = encodeDescribed({ ...example, ...variant });
       const message = JSON.parse(JSON.stringify(describeMessage(bytes))) as MessageSample['message'];
       return { message, hex: toHex(bytes) };

@@ -7,9 +7,8 @@ import { regenerate } from './regenerate.js';
 import type { DescribedBackup } from './sample-backup.js';
 
 function listBackupFields(folder: string): string[][] {
-  const { header } = readJson(
-    join(folder, `backup-${CURRENT_FORMATS.backup}`, 'content.json'),
-  ) as DescribedBackup;
+  const path = join(folder, `backup-${CURRENT_FORMATS.backup}`, 'content.json');
+  const { header } = readJson(path) as DescribedBackup;
   return [header, ...header.buckets].map((part) => Object.keys(part));
 }
 
@@ -23,8 +22,9 @@ test('regeneration writes an unreleased format, and never a released one', async
     );
     const kept = [`protocol-${protocol}`, `log-${log}`, `backup-${backup - 1}`];
     for (const name of kept) mkdirSync(join(folder, name));
-    expect((await regenerate(folder)).filter((line) => line.includes('not overwritten'))).toHaveLength(2);
-    expect(kept.flatMap((name) => readdirSync(join(folder, name)))).toEqual([]);
+    const report = await regenerate(folder);
+    expect(report.filter((line) => line.includes('not overwritten'))).toHaveLength(2);
+    for (const name of kept) expect(readdirSync(join(folder, name))).toEqual([]);
     // Ids and times differ in every backup, so compare only the fields of a new backup with the golden ones.
     await explainFailure('backup', () => expect(listBackupFields(folder)).toEqual(listBackupFields(GOLDEN)));
   } finally {

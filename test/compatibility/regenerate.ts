@@ -47,12 +47,13 @@ export async function regenerate(folder: string): Promise<string[]> {
   const scratch = mkdtempSync(join(tmpdir(), 'rumeur-golden-'));
   try {
     await writeSamples(scratch);
-    return (Object.entries(CURRENT_FORMATS) as [FormatName, number][]).map(([name, version]) => {
+    const formats = Object.entries(CURRENT_FORMATS) as [FormatName, number][];
+    return formats.map(([name, version]) => {
       if (isReleased(name, version, releases)) {
         return `${name}-${version}: released, so not overwritten. To change the format, raise its version`;
       }
-      for (const [other, path] of listGolden(name, folder)) {
-        if (!isReleased(name, other, releases)) rmSync(path, { recursive: true });
+      for (const [goldenVersion, path] of listGolden(name, folder)) {
+        if (!isReleased(name, goldenVersion, releases)) rmSync(path, { recursive: true });
       }
       cpSync(join(scratch, name), join(folder, `${name}-${version}`), { recursive: true });
       return `${name}-${version}: written`;
@@ -68,12 +69,13 @@ export async function main(args: string[]): Promise<number> {
   if (help) {
     console.log('golden [--release]: with --release, marks the current golden files as released');
   } else if (!release) {
-    console.log((await regenerate(GOLDEN)).join('\n'));
+    const report = await regenerate(GOLDEN);
+    console.log(report.join('\n'));
   } else {
-    const missing = Object.entries(CURRENT_FORMATS).find(
-      ([name, n]) => !existsSync(join(GOLDEN, `${name}-${n}`)),
-    );
-    if (missing) throw new Error(`${missing.join('-')} has no golden files: run without --release first`);
+    for (const [name, version] of Object.entries(CURRENT_FORMATS)) {
+      if (existsSync(join(GOLDEN, `${name}-${version}`))) continue;
+      throw new Error(`${name}-${version} has no golden files: run without --release first`);
+    }
     if (VERSION in readReleases()) {
       throw new Error(`${VERSION} is already released: raise the package version`);
     }

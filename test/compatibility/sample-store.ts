@@ -59,12 +59,13 @@ export const SAMPLE_DATA = {
 
 export async function readSampleData(peer: Peer): Promise<unknown> {
   const rows = await peer.bucket<unknown>('lww').entries().toArray();
+  const siblings = await peer.bucket<string>('siblings').siblings('k');
   return {
     lww: Object.fromEntries(
       rows.map(({ key, value }) => [key, ArrayBuffer.isView(value) ? toHex(value as Uint8Array) : value]),
     ),
     fww: await peer.bucket('fww').get('k'),
-    siblings: (await peer.bucket<string>('siblings').siblings('k')).values.map(({ value }) => value).sort(),
+    siblings: siblings.values.map(({ value }) => value).sort(),
     counter: await peer.bucket('counter').get('k'),
     set: await peer.bucket('set').smembers('k').toArray(),
     leader: await peer.bucket('leader').get('seat'),
@@ -82,10 +83,10 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
   await compactStore(dataDir, newId);
   const one = await openSampleStore(dataDir);
   const two = await open('two', otherDir, { advertise: OTHER_URL });
-  for (const [peer, by] of [
-    [one, 2],
-    [two, 3],
-  ] as const) {
+  for (const { peer, by } of [
+    { peer: one, by: 2 },
+    { peer: two, by: 3 },
+  ]) {
     await peer.bucket('siblings').set('k', `from ${peer.name}`);
     await peer.bucket('counter').incr('k', by);
   }
@@ -110,7 +111,9 @@ export async function writeSampleStore(dataDir: string, otherDir: string): Promi
   await two.addPeer(`127.0.0.1:${one.port}`);
   await eventually('the peers are in sync', async () => {
     const { inSync, peers } = await one.status();
-    return inSync && peers.length > 0 && (await one.bucket('counter').get('k')) === 5;
+    if (!inSync || peers.length === 0) return false;
+    const total = await one.bucket('counter').get('k');
+    return total === SAMPLE_DATA.counter;
   });
   await one.whenSynced();
   await two.close();
@@ -132,30 +135,12 @@ export function readRecords(dataDir: string): { file: string; bytes: Buffer; rec
 }
 
 /** Converts a write to plain JSON. */
-export const describeEntry = ({
-  key,
-  writerId,
-  seq,
-  stamp,
-  value,
-  context,
-  meta,
-  batch,
-  check,
-}: Entry): unknown =>
-  JSON.parse(
-    JSON.stringify({
-      key,
-      writerId,
-      seq,
-      stamp: String(stamp),
-      value,
-      context: context?.toText(),
-      meta,
-      batch,
-      check,
-    }),
-  );
+export function describeEntry(entry: Entry): unknown {
+  const { key, writerId, seq, value, meta, batch, check } = entry;
+  const stamp = String(entry.stamp);
+  const context = entry.context?.toText();
+  return JSON.parse(JSON.stringify({ key, writerId, seq, stamp, value, context, meta, batch, check }));
+}
 
 export const describeRecords = (dataDir: string): unknown[] =>
   readRecords(dataDir).map(({ record }) => ({
@@ -190,9 +175,8 @@ export function listStoredFields(): string[] {
     return types.flatMap((type) => {
       const [body] = new RegExp(`^export interface ${type} .*?^}`, 'ms').exec(source) ?? [];
       if (body === undefined) throw new Error(`src/${file}.ts does not declare ${type}`);
-      return [...body.matchAll(/^ {2}(?:readonly )?(\w+\??):/gm)]
-        .map(([, field]) => `${type}.${field}`)
-        .sort();
+      const topLevelFields = [...body.matchAll(/^ {2}(?:readonly )?(\w+\??):/gm)];
+      return topLevelFields.map(([, field]) => `${type}.${field}`).sort();
     });
   });
 }

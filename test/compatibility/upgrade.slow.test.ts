@@ -25,7 +25,9 @@ const TRANSIENT = [
 ];
 
 let cluster: Cluster;
-beforeEach(() => void (cluster = new Cluster()));
+beforeEach(() => {
+  cluster = new Cluster();
+});
 afterEach(() => cluster.stop());
 
 /** Writes new keys to both buckets until it is stopped, and remembers which writes were acknowledged. */
@@ -67,8 +69,10 @@ async function waitForFullCluster(peers: readonly TestPeer[]): Promise<void> {
       `${peer.name} sees the whole cluster`,
       async () => {
         const { peers: rows } = (await peer.value('clusterStatus', {})) as ClusterStatus;
-        const isWhole = ({ status }: (typeof rows)[number]): boolean =>
-          status?.links.length === 2 && status.buckets['seats']?.leadership?.failureTolerance === 1;
+        const isWhole = ({ status }: (typeof rows)[number]): boolean => {
+          if (status?.links.length !== 2) return false;
+          return status.buckets['seats']?.leadership?.failureTolerance === 1;
+        };
         return rows.length === 3 && rows.every(isWhole);
       },
       PATIENT,
@@ -128,15 +132,19 @@ async function upgradeAndRollBack(from: string, to: string): Promise<TestPeer[]>
 }
 
 test('a rolling upgrade from this build to a simulated next release, and back, loses no write', async () => {
-  const peers = await upgradeAndRollBack(CLI, await buildPatched(join(cluster.folder, 'next'), NEXT_RELEASE));
+  const nextRelease = await buildPatched(join(cluster.folder, 'next'), NEXT_RELEASE);
+  const peers = await upgradeAndRollBack(CLI, nextRelease);
   for (const peer of peers) expect(peer.log).toContain('added-message');
 }, 300_000);
 
 const OLD_BUILD = findOldBuild();
-(OLD_BUILD === undefined ? test.skip : test)(
+const testWithOldBuild = OLD_BUILD === undefined ? test.skip : test;
+
+testWithOldBuild(
   `a rolling upgrade from an older build (${OLD_BUILD ?? 'none found'}), and back, loses no write`,
   async () => {
-    await upgradeAndRollBack(buildOld(join(cluster.folder, 'old'), OLD_BUILD ?? ''), CLI);
+    const oldCli = buildOld(join(cluster.folder, 'old'), OLD_BUILD ?? '');
+    await upgradeAndRollBack(oldCli, CLI);
   },
   900_000,
 );
@@ -147,9 +155,9 @@ const readLog = ({ dataDir }: TestPeer): string[] =>
     .map((name) => `${name} ${readFileSync(join(dataDir, name), 'hex')}`);
 
 test('a build with no common protocol or log format is refused by name, and changes no data', async () => {
-  const [p1 = 0, p2 = 0] = await findFreePorts(2);
-  const current = await cluster.start('current', { port: p1, peers: [p2] });
-  const newer = cluster.configure('newer', { port: p2, peers: [p1] });
+  const [currentPort = 0, newerPort = 0] = await findFreePorts(2);
+  const current = await cluster.start('current', { port: currentPort, peers: [newerPort] });
+  const newer = cluster.configure('newer', { port: newerPort, peers: [currentPort] });
   newer.build = await buildPatched(join(cluster.folder, 'incompatible'), INCOMPATIBLE_RELEASE);
   await current.set('k', 'current');
   await newer.start();
@@ -175,7 +183,8 @@ test('a build with no common protocol or log format is refused by name, and chan
   const before = readLog(newer);
   newer.build = CLI;
   await expect(newer.start()).rejects.toThrow(/has format \d+, but this version .*run the newer version/);
-  expect(getFinding(await runDoctor([newer.config]), 'DATA_DIR_UNUSABLE')?.message).toContain('has format');
+  const offlineReport = await runDoctor([newer.config]);
+  expect(getFinding(offlineReport, 'DATA_DIR_UNUSABLE')?.message).toContain('has format');
   expect(readLog(newer)).toEqual(before);
   newer.build = incompatible;
   await newer.start();

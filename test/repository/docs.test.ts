@@ -40,14 +40,16 @@ describe('links', () => {
       const paths = files.map(({ path }) => path);
       const isPublished = (target: string): boolean =>
         paths.some((path) => path === target || path.startsWith(posix.join(target, '/')));
-      const broken = paths
-        .filter((path) => path.endsWith('.md'))
-        .flatMap((path) =>
-          extractLinks({ path, text: readFileSync(join(ROOT, path), 'utf8') })
-            .filter((link) => !link.startsWith('#'))
-            .filter((link) => !isPublished(posix.join(dirname(path), link.replace(/#.*/, ''))))
-            .map((link) => `${path}: ${link}`),
-        );
+      const broken: string[] = [];
+      for (const path of paths.filter((name) => name.endsWith('.md'))) {
+        const text = readFileSync(join(ROOT, path), 'utf8');
+        for (const link of extractLinks({ path, text })) {
+          if (link.startsWith('#')) continue;
+          const [file = ''] = link.split('#');
+          const target = posix.join(dirname(path), file);
+          if (!isPublished(target)) broken.push(`${path}: ${link}`);
+        }
+      }
       expect(paths).toContain('docs/reference/config.md');
       expect(broken).toEqual([]);
     },
@@ -106,6 +108,7 @@ test('each alert is documented and links to a runbook', () => {
   expect(names.filter((name) => !text.includes(`\`${name}\``))).toEqual([]);
 });
 
+/** Returns the target of each `[text](target)` that points into the repository. */
 const extractLinks = (page: MarkdownPage): string[] =>
   [...extractProse(page).matchAll(/\]\(([^)\s]+)\)/g)]
     .map(([, link = '']) => link)
@@ -116,7 +119,7 @@ function isValidLink(page: MarkdownPage, link: string): boolean {
   const path = file === '' ? page.path : posix.join(dirname(page.path), file);
   if (!existsSync(join(ROOT, path))) return false;
   if (anchor === undefined) return true;
-  const target = pages.find((one) => one.path === path);
+  const target = pages.find((candidate) => candidate.path === path);
   return target !== undefined && listAnchors(target).includes(anchor);
 }
 
@@ -162,18 +165,18 @@ describe('docs/reference', () => {
 
   test('lists every field of status and getPeers, and every counter', () => {
     const writes = status.shape.latency.shape.writes.unwrap();
-    const fields = [status, bucketStatus, peerSync, peerInfo, status.shape.latency, writes].flatMap(
-      ({ shape }) => Object.keys(shape),
-    );
+    const schemas = [status, bucketStatus, peerSync, peerInfo, status.shape.latency, writes];
+    const fields = schemas.flatMap(({ shape }) => Object.keys(shape));
     expect(fields).toEqual(expect.arrayContaining(['inSync', 'rttMs', 'behind', 'successRate']));
-    expect(findMissing('status', [...fields, ...Object.keys(createCounters())])).toEqual([]);
+    const counters = Object.keys(createCounters());
+    expect(findMissing('status', [...fields, ...counters])).toEqual([]);
   });
 });
 
 test('docs/internals/simulator.md lists every field of simulate --json', () => {
   const fields = ['ExperimentOptions', 'ExperimentResult', 'HopStats'].flatMap((name) => [
-    ...listMembers('../simulator/experiment/options.ts', name),
-    ...listMembers('../simulator/experiment/measurement-window.ts', name),
+    ...listProperties('../simulator/experiment/options.ts', name),
+    ...listProperties('../simulator/experiment/measurement-window.ts', name),
   ]);
   expect(fields).toEqual(expect.arrayContaining(['partitionMs', 'byDeltas', 'afterMs', 'mean']));
   const text = extractProse(readPage('docs/internals/simulator.md'));
@@ -223,14 +226,14 @@ function findLogEvents(): string[] {
 }
 
 /** Returns the property names of an interface, including nested ones. */
-function listMembers(file: string, name: string): string[] {
-  const members: string[] = [];
+function listProperties(file: string, name: string): string[] {
+  const properties: string[] = [];
   const collect = (node: ts.Node): void => {
-    if (ts.isPropertySignature(node)) members.push(node.name.getText());
+    if (ts.isPropertySignature(node)) properties.push(node.name.getText());
     ts.forEachChild(node, collect);
   };
   parseSource(join(ROOT, 'src', file)).forEachChild((node) => {
     if (ts.isInterfaceDeclaration(node) && node.name.text === name) collect(node);
   });
-  return members;
+  return properties;
 }

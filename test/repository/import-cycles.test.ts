@@ -11,14 +11,14 @@ function readImports(folder: string): Map<string, string[]> {
   const files = readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
     .filter((file) => /\.tsx?$/.test(file))
     .map((file) => join(folder, file));
-  return new Map(
-    files.map((file) => [
-      file.replace(/\.tsx?$/, ''),
-      [...readFileSync(join(ROOT, file), 'utf8').matchAll(/ from '(\.[^']*)\.js';$/gm)].map(([, path = '']) =>
-        join(dirname(file), path),
-      ),
-    ]),
-  );
+  const imports = new Map<string, string[]>();
+  for (const file of files) {
+    const source = readFileSync(join(ROOT, file), 'utf8');
+    const relativeImports = [...source.matchAll(/ from '(\.[^']*)\.js';$/gm)];
+    const targets = relativeImports.map(([, path = '']) => join(dirname(file), path));
+    imports.set(file.replace(/\.tsx?$/, ''), targets);
+  }
+  return imports;
 }
 
 test.each(['simulator', 'cli', 'console', 'bench'])('%s has no import cycle', (folder) => {
@@ -26,7 +26,10 @@ test.each(['simulator', 'cli', 'console', 'bench'])('%s has no import cycle', (f
   const cycles: string[] = [];
   const visited = new Set<string>();
   const visit = (module: string, stack: readonly string[]): void => {
-    if (stack.includes(module)) cycles.push([...stack.slice(stack.indexOf(module)), module].join(' -> '));
+    if (stack.includes(module)) {
+      const cycle = stack.slice(stack.indexOf(module));
+      cycles.push([...cycle, module].join(' -> '));
+    }
     if (visited.has(module)) return;
     visited.add(module);
     for (const imported of imports.get(module) ?? []) visit(imported, [...stack, module]);

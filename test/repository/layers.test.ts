@@ -121,10 +121,8 @@ function listImports(tree: ts.SourceFile): Import[] {
     if ((ts.isImportDeclaration(node) || ts.isExportDeclaration(node)) && node.moduleSpecifier) {
       const specifier = (node.moduleSpecifier as ts.StringLiteral).text;
       const bindings = ts.isImportDeclaration(node) ? node.importClause?.namedBindings : undefined;
-      const names =
-        bindings && ts.isNamedImports(bindings)
-          ? bindings.elements.map((e) => (e.propertyName ?? e.name).text)
-          : [];
+      const elements = bindings && ts.isNamedImports(bindings) ? bindings.elements : [];
+      const names = elements.map((element) => (element.propertyName ?? element.name).text);
       imports.push({ specifier, names });
     } else if (ts.isCallExpression(node) && node.expression.kind === ts.SyntaxKind.ImportKeyword) {
       const [argument] = node.arguments;
@@ -199,31 +197,31 @@ describe('the layers', () => {
   });
 
   test('contain no replica component that imports another component', () => {
+    // Each subfolder of replica/ is a component, except the shared ones: core, state and sync.
     const getComponent = (path: string): string | undefined =>
       /^replica[\\/](?!core|state|sync)([\w-]+)[\\/]/.exec(path)?.[1];
     const violations = sources.flatMap(({ path, imports }) =>
       imports.flatMap(({ specifier }) => {
-        const component = getComponent(relative(SRC, resolve(SRC, dirname(path), specifier)));
+        if (!path.startsWith('replica')) return [];
         // replica.ts is exempt, because it wires the components together.
-        const isAllowed =
-          component === undefined || component === getComponent(path) || path.endsWith('replica.ts');
-        return isAllowed || !path.startsWith('replica') ? [] : [`${path} -> ${specifier}`];
+        if (path.endsWith('replica.ts')) return [];
+        const target = relative(SRC, resolve(SRC, dirname(path), specifier));
+        const component = getComponent(target);
+        if (component === undefined || component === getComponent(path)) return [];
+        return [`${path} -> ${specifier}`];
       }),
     );
     expect(violations).toEqual([]);
   });
 
   test('have no import cycles', () => {
-    const graph = new Map(
-      sources.map((source) => [
-        source.path,
-        source.imports
-          .filter(({ specifier }) => specifier.startsWith('.'))
-          .map(({ specifier }) =>
-            relative(SRC, resolve(SRC, dirname(source.path), specifier)).replace(/\.js$/, '.ts'),
-          ),
-      ]),
-    );
+    const graph = new Map<string, string[]>();
+    for (const { path, imports } of sources) {
+      const relativeImports = imports.filter(({ specifier }) => specifier.startsWith('.'));
+      const targets = relativeImports.map(({ specifier }) => resolve(SRC, dirname(path), specifier));
+      const files = targets.map((target) => relative(SRC, target).replace(/\.js$/, '.ts'));
+      graph.set(path, files);
+    }
     expect(findCycles(graph)).toEqual([]);
   });
 
@@ -234,11 +232,9 @@ describe('the layers', () => {
         imports
           .filter(({ specifier }) => !specifier.startsWith('.'))
           .filter(({ specifier, names }) => {
+            if (!PURE_PACKAGES.includes(specifier)) return true;
             const allowed = PURE_NAMES[specifier];
-            return (
-              !PURE_PACKAGES.includes(specifier) ||
-              (allowed && !names.every((name) => allowed.includes(name)))
-            );
+            return allowed !== undefined && names.some((name) => !allowed.includes(name));
           })
           .map(({ specifier, names }) => `${path} -> ${specifier} ${names.join(', ')}`),
       );
@@ -257,15 +253,10 @@ function findImpurities({ path, tree }: Source): string[] {
     found.push(`${path}:${tree.getLineAndCharacterOfPosition(node.getStart()).line + 1} ${what}`);
   };
   const visit = (node: ts.Node): void => {
-    const isMember = ts.isPropertyAccessExpression(node.parent) && node.parent.name === node;
-    if (
-      ts.isIdentifier(node) &&
-      IMPURE.test(node.text) &&
-      !isMember &&
-      !ts.isPropertySignature(node.parent)
-    ) {
-      report(node, node.text);
-    }
+    const isAccessedProperty = ts.isPropertyAccessExpression(node.parent) && node.parent.name === node;
+    const isProperty = isAccessedProperty || ts.isPropertySignature(node.parent);
+    const isImpureName = ts.isIdentifier(node) && IMPURE.test(node.text);
+    if (isImpureName && !isProperty) report(node, node.text);
     if (ts.isPropertyAccessExpression(node) && node.getText() === 'Math.random') report(node, 'Math.random');
     if (ts.isAwaitExpression(node)) report(node, 'await');
     ts.forEachChild(node, visit);

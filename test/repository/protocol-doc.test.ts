@@ -90,10 +90,11 @@ const findBlocks = (heading: string, language: string): string[] =>
 
 const parseHex = (hex: string): Buffer => Buffer.from(hex.replaceAll(/\s/g, ''), 'hex');
 /** Formats bytes as hex with 32 bytes per line, as the protocol documentation does. */
-const formatHex = (bytes: Uint8Array): string =>
-  toHex(bytes)
-    .replaceAll(/(.{2})(?=.)/g, '$1 ')
-    .replaceAll(/((?:\S\S ){31}\S\S) /g, '$1\n');
+function formatHex(bytes: Uint8Array): string {
+  const spaced = toHex(bytes).replaceAll(/(.{2})(?=.)/g, '$1 ');
+  // Replace the space after every 32nd byte.
+  return spaced.replaceAll(/((?:\S\S ){31}\S\S) /g, '$1\n');
+}
 
 describe('docs/internals/protocol.md', () => {
   for (const [type, number] of Object.entries(TYPES)) {
@@ -109,7 +110,9 @@ describe('docs/internals/protocol.md', () => {
       expect(hex[0]).toBe(formatHex(encodeDescribed(described)));
       expect(describeMessage(parseHex(hex[0] ?? ''))).toEqual(described);
       const [first, second] = parseHex(hex[0] ?? '');
-      expect(number === undefined ? first : second).toBe(number ?? FRAME_KIND);
+      // A frame starts with its kind. In other messages, the number follows the header of the list.
+      if (number === undefined) expect(first).toBe(FRAME_KIND);
+      else expect(second).toBe(number);
     });
   }
 
@@ -133,10 +136,12 @@ describe('docs/internals/protocol.md', () => {
     const preimages = entries.map(buildPreimage);
     expect(hashed).toBe(preimages.map(formatHex).join('\n'));
     const byPage = entries.map(({ writerId }, i) => computeTerm(writerId, preimages[i] as Buffer));
-    expect(byPage.map(toHex)).toEqual(entries.map((entry) => toHex(sum([entry]))));
+    const byCode = entries.map((entry) => sum([entry]));
+    expect(byPage.map(toHex)).toEqual(byCode.map(toHex));
     expect(terms).toBe(byPage.map(formatHex).join('\n'));
     expect(entries.map(({ value }) => value === null)).toEqual([false, true, false]);
-    expect(state).toBe(formatHex(sum(entries.filter(({ value }) => value !== null))));
+    const live = entries.filter(({ value }) => value !== null);
+    expect(state).toBe(formatHex(sum(live)));
   });
 
   test('has sums in the `compare` example that match the example of state hashes', () => {
@@ -145,8 +150,11 @@ describe('docs/internals/protocol.md', () => {
     const entries = workedExample();
     const computeBlockSum = ({ writerId, level, index }: RangeBlock): string => {
       const size = 2 ** (RANGE_SHIFTS[level] ?? NaN);
-      const inBlock = entries.filter((e) => e.writerId === writerId && Math.floor(e.seq / size) === index);
-      return toHex(sum(inBlock.filter(({ value }) => value !== null)).subarray(0, 8));
+      const inBlock = entries.filter(
+        (entry) => entry.writerId === writerId && Math.floor(entry.seq / size) === index,
+      );
+      const live = inBlock.filter(({ value }) => value !== null);
+      return toHex(sum(live).subarray(0, 8));
     };
     expect(blocks.map(({ sum: written }) => written)).toEqual(blocks.map(computeBlockSum));
     expect(blocks.length).toBeGreaterThan(1);
@@ -177,9 +185,8 @@ describe('docs/internals/protocol.md', () => {
 
   test('refers to a table that lists every policy', () => {
     const rows = parseTableRows(readPage('docs/internals/replication.md'), 3).map(([name = '']) => name);
-    expect(rows.filter((name) => (POLICIES as readonly string[]).includes(name.slice(1, -1)))).toEqual(
-      POLICIES.map((name) => `\`${name}\``),
-    );
+    const policies = POLICIES.map((name) => `\`${name}\``);
+    expect(rows.filter((name) => policies.includes(name))).toEqual(policies);
   });
 
   test('has a correct table of limits', () => {
@@ -194,15 +201,22 @@ describe('docs/internals/protocol.md', () => {
   });
 });
 
-const workedExample = (): UnsealedEntry[] =>
-  (JSON.parse(findBlocks('State hashes', 'json')[0] ?? '') as Record<string, unknown>[]).map(reviveEntry);
+function workedExample(): UnsealedEntry[] {
+  const [json = ''] = findBlocks('State hashes', 'json');
+  const described = JSON.parse(json) as Record<string, unknown>[];
+  return described.map(reviveEntry);
+}
 
 function buildPreimage({ value, seq, key, context }: UnsealedEntry): Buffer {
   const bytes = Buffer.alloc(16);
   bytes.writeBigUInt64LE(BigInt(seq));
   const contextHash = context && createHash('sha256').update(context.toText()).digest().subarray(0, 16);
-  const sum = crc32(Buffer.concat([Buffer.from(value ?? ''), contextHash ?? Buffer.alloc(0)]));
-  bytes.writeUInt32LE(sum - (sum % 2) + (value === null ? 0 : 1), 8);
+  const content = Buffer.concat([Buffer.from(value ?? ''), contextHash ?? Buffer.alloc(0)]);
+  const checksum = crc32(content);
+  // The lowest bit of the checksum is replaced by whether the entry has a value.
+  const valueBit = value === null ? 0 : 1;
+  bytes.writeUInt32LE(checksum - (checksum % 2) + valueBit, 8);
+  // FNV-1a with 32 bits, over the key's UTF-16 code units.
   let keyHash = 2_166_136_261n;
   for (let i = 0; i < key.length; i++) {
     keyHash = BigInt.asUintN(32, (keyHash ^ BigInt(key.charCodeAt(i))) * 16_777_619n);
@@ -224,7 +238,9 @@ function murmur3(bytes: Buffer, seed: number): number {
   const rotateLeft = (n: bigint, by: bigint): bigint => word(n << by) | (n >> (32n - by));
   let hash = BigInt(seed);
   for (let at = 0; at < bytes.length; at += 4) {
-    hash ^= word(rotateLeft(word(BigInt(bytes.readUInt32LE(at)) * 0xcc9e2d51n), 15n) * 0x1b873593n);
+    const block = BigInt(bytes.readUInt32LE(at));
+    const rotated = rotateLeft(word(block * 0xcc9e2d51n), 15n);
+    hash ^= word(rotated * 0x1b873593n);
     hash = word(rotateLeft(hash, 13n) * 5n + 0xe6546b64n);
   }
   hash ^= BigInt(bytes.length);

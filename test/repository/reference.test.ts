@@ -11,6 +11,7 @@ test.each(Object.entries(SECTIONS))(
     const page = readPage(`docs/${name}.md`);
     let expected = page.text;
     for (const [section, render] of Object.entries(sections)) {
+      // Matches the text between the section's two markers.
       const body = new RegExp(`(?<=<!-- generated: ${section} -->\\n)[^]*?(?=<!-- end -->)`);
       expect(expected).toMatch(body);
       const text = await render(page);

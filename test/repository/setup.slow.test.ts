@@ -141,8 +141,6 @@ test('cli.js installs and builds once when several commands start in a fresh clo
   const [first, second] = await Promise.all([start('config1.json'), start('config2.json')]);
   expect(first.stdout).toBe('config1.json start\n');
   expect(second.stdout).toBe('config2.json start\n');
-  expect((first.stderr + second.stderr).match(/^(Installing|Building)/gm)).toEqual([
-    'Installing',
-    'Building',
-  ]);
+  const steps = (first.stderr + second.stderr).match(/^(Installing|Building)/gm);
+  expect(steps).toEqual(['Installing', 'Building']);
 });

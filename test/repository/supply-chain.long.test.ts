@@ -28,7 +28,8 @@ test('npm audit finds an advisory for a bundled package, even with offline and p
     },
     env: { npm_execpath: 'npm.cjs', NPM: process.env['npm_execpath'], NODE_ENV: 'production' },
   }).finally(() => registry.close());
-  expect([code, ...lines.slice(3, 5)]).toEqual([1, 'advisories: FAILED', '  copied (low): GHSA-1']);
+  expect(code).toBe(1);
+  expect(lines.slice(3, 5)).toEqual(['advisories: FAILED', '  copied (low): GHSA-1']);
 });
 
 test('the SBOM lists installed and bundled packages, and no development tools', () => {
@@ -42,7 +43,7 @@ test('the SBOM lists installed and bundled packages, and no development tools', 
   expect(names).toEqual(expect.arrayContaining(['fastify', 'zod', 'ws', 'preact']));
   expect(names).not.toContain('jest');
   expect(components.filter(({ hashes, licenses }) => !hashes || !licenses)).toEqual([]);
-  expect(new Set(dependencies.flatMap(({ dependsOn }) => dependsOn))).toEqual(
-    new Set(components.map((one) => one['bom-ref'])),
-  );
+  const dependedOn = new Set(dependencies.flatMap(({ dependsOn }) => dependsOn));
+  const listed = new Set(components.map((component) => component['bom-ref']));
+  expect(dependedOn).toEqual(listed);
 });

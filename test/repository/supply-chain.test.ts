@@ -9,8 +9,10 @@ const projectWithReports = (audit: object, signatures: object): Project => ({
   packages: { used: {}, copied: { dev: true }, tool: { dev: true } },
   bundled: ['copied'],
   files: {
-    'answers.json': [audit, signatures],
-    'npm.cjs': `console.log(JSON.stringify(require('./answers.json')[+process.argv.includes('signatures')]))`,
+    'audit.json': audit,
+    'signatures.json': signatures,
+    'npm.cjs': `const report = process.argv.includes('signatures') ? './signatures.json' : './audit.json';
+      console.log(JSON.stringify(require(report)));`,
   },
   env: { npm_execpath: 'npm.cjs' },
 });

@@ -17,9 +17,7 @@ test('every RUMEUR_ variable in the docs and the sources is accepted without a w
   const text = [...sources, ...readPages().map((page) => page.text)].join('\n');
   const names = new Set(text.match(/\bRUMEUR_[A-Z][A-Z_]*[A-Z]\b/g));
   expect(names).toContain('RUMEUR_SEEDS');
-  const { warnings } = new EnvironmentOverrides(
-    Object.fromEntries([...names].map((name) => [name, '1'])),
-    true,
-  );
+  const environment = Object.fromEntries([...names].map((name) => [name, '1']));
+  const { warnings } = new EnvironmentOverrides(environment, true);
   expect(warnings).toEqual([]);
 });

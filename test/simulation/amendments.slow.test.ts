@@ -8,7 +8,8 @@ import { runPlan } from './run-plan.js';
 describe('a deleted or expired key leaves nothing behind at any peer', () => {
   test.each(Object.entries(AMENDMENT_PLANS))('when %s', (_, plan) => {
     const { world } = runPlan(plan(1));
-    expect(world.peers.map(({ view }) => view.get('a' as BucketName, 'k').length)).toEqual([0, 0, 0]);
+    const entryCounts = world.peers.map(({ view }) => view.get('a' as BucketName, 'k').length);
+    expect(entryCounts).toEqual([0, 0, 0]);
   });
 });
 
@@ -31,14 +32,16 @@ test('a returning peer keeps a value that was renewed in a batch while the peer 
     { at: 30_000, do: 'heal' },
   ]);
   const { world } = runPlan(plan(1));
-  expect(world.peers.map(({ view }) => view.get('a' as BucketName, 'k')[0]?.value)).toEqual(
-    Array(3).fill('"v1"'),
-  );
+  const values = world.peers.map(({ view }) => view.get('a' as BucketName, 'k')[0]?.value);
+  expect(values).toEqual(['"v1"', '"v1"', '"v1"']);
 });
 
 test.each(TTL_DIVERGENCE_SEEDS)('peers repair a divergence among values with a TTL (seed %i)', (seed) => {
   // Run the plan with different timings until one of them causes the divergence.
-  const isRepaired = (timing: number): boolean =>
-    (runPlan({ ...drawPlan(seed), seed: timing }).tally.get('repairs') ?? 0) > 0;
-  expect(Array.from({ length: 20 }, (_, i) => i + 1).some(isRepaired)).toBe(true);
+  const isRepaired = (timing: number): boolean => {
+    const { tally } = runPlan({ ...drawPlan(seed), seed: timing });
+    return (tally.get('repairs') ?? 0) > 0;
+  };
+  const timings = Array.from({ length: 20 }, (_, i) => i + 1);
+  expect(timings.some(isRepaired)).toBe(true);
 });

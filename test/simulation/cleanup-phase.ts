@@ -76,7 +76,8 @@ function replaceStranded(world: World): void {
     if (policy.name !== 'leader') return false;
     const vectors = world.running.map((other) => other.getBucket(name).vector);
     const missing = gcWatermark.minus(vector);
-    return vectors.some((other) => !other.equals(vector)) && !vectors.some((other) => missing.within(other));
+    const isConverged = vectors.every((candidate) => candidate.equals(vector));
+    return !isConverged && !vectors.some((candidate) => missing.within(candidate));
   };
   const stranded = world.running.filter((peer) => world.buckets.some((name) => isStranded(peer, name)));
   for (const peer of stranded) {
@@ -98,36 +99,37 @@ function waitForDisks(world: World): void {
 }
 
 /** Counts the tombstones of all peers. */
-const countTombstones = (world: World): number =>
-  world.peers.reduce(
-    (sum, peer) => sum + world.buckets.reduce((n, name) => n + peer.getBucket(name).tombstones, 0),
-    0,
-  );
+function countTombstones(world: World): number {
+  let count = 0;
+  for (const peer of world.peers) {
+    for (const name of world.buckets) count += peer.getBucket(name).tombstones;
+  }
+  return count;
+}
+
+const listCells = (world: World) =>
+  world.peers.flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})]));
 
 /**
  * Lists the expiry times of all stored values that have a TTL. Note that a peer counts these values as
  * tombstones even before they expire.
  */
-const listExpiries = (world: World): number[] =>
-  world.peers
-    .flatMap(({ view }) => world.buckets.flatMap((name) => [...view.cells(name, {})].flat()))
-    .filter(({ key }) => !isInternalRecordKey(key))
-    .map(getExpiry)
-    .filter((end) => end < Infinity);
+function listExpiries(world: World): number[] {
+  const entries = listCells(world).flat();
+  const userEntries = entries.filter(({ key }) => !isInternalRecordKey(key));
+  return userEntries.map(getExpiry).filter((end) => end < Infinity);
+}
 
 const hasShadowedRenewals = (world: World): boolean =>
-  world.peers.some(({ view }) =>
-    world.buckets.some((name) =>
-      [...view.cells(name, {})].some((cell) => findShadowed(cell).some(isRenewal)),
-    ),
-  );
+  listCells(world).some((cell) => findShadowed(cell).some(isRenewal));
 
 /** Lists each peer's active members, for the violation message. */
 function describeMembers(world: World): string {
   return world.peers
     .map(({ url, replica: { members } }) => {
-      const known = members.listActive().map(({ name, number }) => `${name}@${number >> 16n}`);
-      return `${url} counts ${known.join(' ')}`;
+      // An announcement number is a timestamp. The shift drops its counter and leaves the milliseconds.
+      const active = members.listActive().map(({ name, number }) => `${name}@${number >> 16n}`);
+      return `${url} counts ${active.join(' ')}`;
     })
     .join('; ');
 }
@@ -158,13 +160,15 @@ export function waitForTombstoneCollection(world: World, { durableWatermarkInter
   const expiries = listExpiries(world);
   const countLasting = (): number => listExpiries(world).filter((end) => end > YEAR_2100).length;
   const lasting = countLasting();
-  const lastExpiry = expiries.reduce((last, end) => (end < YEAR_2100 ? Math.max(last, end) : last), 0);
+  const shortExpiries = expiries.filter((end) => end < YEAR_2100);
+  const lastExpiry = Math.max(0, ...shortExpiries);
   const retainedMs = Math.max(0, lastExpiry + MIN_RETENTION_MS - world.time);
   const usualMs = isFullMesh(world) ? ANNOUNCEMENTS * durableWatermarkIntervalMs + SLACK_MS : MULTI_HOP_MS;
   // An expired value may hide a TTL renewal. When the value is garbage-collected, the peer may invalidate
   // that renewal. The invalidation is a new tombstone, which needs a second round of garbage collection.
   const rounds = hasShadowedRenewals(world) ? 2 : 1;
-  const withinMs = rounds * usualMs + (expiries.length > lasting ? retainedMs + EXPIRY_SCAN_MS : 0);
+  const expiryMs = expiries.length > lasting ? retainedMs + EXPIRY_SCAN_MS : 0;
+  const withinMs = rounds * usualMs + expiryMs;
   const isDone = (): boolean =>
     countTombstones(world) <= lasting && countTombstones(world) === countLasting();
   if (world.run(from + withinMs, isDone)) return world.now - from;

@@ -105,9 +105,10 @@ describe.each([1, 2, 3])('the hold of a consumer (seed %i)', (seed) => {
     world.addPeer({ peers: [writer.url] });
     run(120_000);
     expect(world.isConverged).toBe(true);
-    expect(world.peers.map((peer) => [read(peer, 'a'), read(peer, 'b')])).toEqual(
-      world.peers.map(() => [undefined, '"old"']),
-    );
+    for (const peer of world.peers) {
+      expect(read(peer, 'a')).toBeUndefined();
+      expect(read(peer, 'b')).toBe('"old"');
+    }
     hold();
     run(70_000);
     expect(countTombstones()).toEqual([0, 0, 0, 0, 0]);

@@ -6,7 +6,10 @@ import { runPlan } from './run-plan.js';
 import { isLong } from '../tools/long.js';
 import { dumpState } from '../../simulator/state-dump.js';
 
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 400 : 8));
+/** With this many seeds, every kind of fault, write and message is expected to occur. */
+const FULL_RUN_SEEDS = 400;
+const DEFAULT_SEEDS = isLong ? FULL_RUN_SEEDS : 8;
+const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
 const REDUCE_MS = 15_000;
 
@@ -39,7 +42,7 @@ describe('simulated peers', () => {
       // Check that the runs did real work, because an idle run would satisfy every invariant.
       expect(tally.get('writes')).toBeGreaterThan(SEEDS * 30);
       expect(tally.get('cells')).toBeGreaterThan(SEEDS * 100);
-      if (SEEDS < 400) return;
+      if (SEEDS < FULL_RUN_SEEDS) return;
       const faults = FAULT_NAMES.filter((name) => !TRAITS.has(name)).map((name) => ACTIONS[name] ?? name);
       const writes = [
         'set',
@@ -61,12 +64,13 @@ describe('simulated peers', () => {
   );
 
   test('produce the same run from the same plan, also after a JSON round trip', () => {
-    const text = (plan: ReturnType<typeof drawPlan>): string => {
+    const describeRun = (plan: ReturnType<typeof drawPlan>): string => {
       const { world } = runPlan(plan);
       const states = world.peers.flatMap((peer) => world.buckets.map((name) => dumpState(peer, name)));
       return [world.steps, world.now, ...states].join('\n');
     };
     const plan = drawPlan(7);
-    expect(text(JSON.parse(JSON.stringify(plan)) as typeof plan)).toBe(text(plan));
+    const copy = JSON.parse(JSON.stringify(plan)) as typeof plan;
+    expect(describeRun(copy)).toBe(describeRun(plan));
   });
 });

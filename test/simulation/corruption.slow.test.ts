@@ -20,11 +20,15 @@ const writes = (peers: number): PlanAction[] =>
  * Runs the actions once for each value in `POSITIONS`. At time `at`, each run corrupts the log of `peer` at
  * that position.
  */
-function expectRecovery(peers: number, at: number, peer: number, actions: readonly PlanAction[]): void {
+function expectRecovery(
+  { peers, at, peer }: { peers: number; at: number; peer: number },
+  actions: readonly PlanAction[],
+): void {
   const outcomes = POSITIONS.map((position) => {
     const corruption: PlanAction = { at, peer, do: 'corrupt', position, length: 20 };
     const all = [...actions, corruption].sort((a, b) => a.at - b.at);
-    const result = tryPlan(scriptPlan(all, { peers: planPeers(peers) })(1), 0);
+    const planForSeed = scriptPlan(all, { peers: planPeers(peers) });
+    const result = tryPlan(planForSeed(1), 0);
     return result.ok ? 'ok' : `${result.finding.kind} at ${position}: ${result.finding.message}`;
   });
   expect(outcomes).toEqual(POSITIONS.map(() => 'ok'));
@@ -32,7 +36,10 @@ function expectRecovery(peers: number, at: number, peer: number, actions: readon
 
 describe('salvage of a corrupted store loses no recoverable write and restores no deleted value', () => {
   test('on a single peer', () => {
-    expectRecovery(1, 4000, 0, [...writes(1), { at: 2000, peer: 0, bucket: 'a', do: 'delete', key: 'k1' }]);
+    expectRecovery({ peers: 1, at: 4000, peer: 0 }, [
+      ...writes(1),
+      { at: 2000, peer: 0, bucket: 'a', do: 'delete', key: 'k1' },
+    ]);
   });
 
   test('when the only copy of a write is corrupted after its flush and before its acknowledgement', () => {
@@ -51,7 +58,7 @@ describe('salvage of a corrupted store loses no recoverable write and restores n
   });
 
   test('while other peers delete keys and collect the tombstones', () => {
-    expectRecovery(3, 3000, 2, [
+    expectRecovery({ peers: 3, at: 3000, peer: 2 }, [
       ...writes(2),
       { at: 3100, peer: 0, bucket: 'a', do: 'delete', key: 'k0' },
       { at: 3200, peer: 2, do: 'crash', kept: 1, silent: false },
@@ -61,7 +68,7 @@ describe('salvage of a corrupted store loses no recoverable write and restores n
   });
 
   test('on an evicted peer that missed a delete which all other peers have garbage-collected', () => {
-    expectRecovery(3, 9000, 2, [
+    expectRecovery({ peers: 3, at: 9000, peer: 2 }, [
       ...writes(2),
       isolate(3000, 2),
       { at: 4000, peer: 0, do: 'evict', other: 2 },
@@ -72,7 +79,7 @@ describe('salvage of a corrupted store loses no recoverable write and restores n
   });
 
   test('when a store is corrupted again during salvage, and two peers are corrupted at once', () => {
-    expectRecovery(3, 3000, 2, [
+    expectRecovery({ peers: 3, at: 3000, peer: 2 }, [
       ...writes(2),
       isolate(2000, 2),
       { at: 2500, peer: 2, bucket: 'a', do: 'set', key: 'k9', n: 9 },

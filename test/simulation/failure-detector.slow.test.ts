@@ -32,7 +32,8 @@ class Mesh extends World {
   get announced(): Set<string> {
     const events = this.peers.flatMap((peer) => peer.logEvents.filter(({ event }) => event === 'peer-down'));
     const urls = new Map(this.peers.map((peer) => [peer.replica.peerId as string, peer.url]));
-    return new Set(events.map(({ fields }) => urls.get(String(fields?.['peer'])) ?? 'unknown peer'));
+    const ids = events.map(({ fields }) => String(fields?.['peer']));
+    return new Set(ids.map((id) => urls.get(id) ?? 'unknown peer'));
   }
 }
 
@@ -106,7 +107,8 @@ describe('the failure detector with 8 peers', () => {
     expect(b.replica.liveness.isSuspect(a.replica.peerId)).toBe(true);
     // The two peers redial with backoff. No other link is lost.
     expect(world.dials).toBeLessThan(120);
-    expect(world.network.size).toBe((8 * 7) / 2 - 1);
+    const fullMeshLinks = (8 * 7) / 2;
+    expect(world.network.size).toBe(fullMeshLinks - 1);
     world.network.heal();
     expect(world.run(world.now + 10_000, () => isFullMesh(world))).toBe(true);
   });
@@ -118,9 +120,8 @@ describe('the failure detector with 8 peers', () => {
       if (other !== alone) world.network.partition(alone, other, 'lose');
     }
     world.run(world.now + 60_000);
-    expect(world.peers.filter(({ replica }) => alone.replica.liveness.isDown(replica.peerId))).toHaveLength(
-      7,
-    );
+    const declaredDown = world.peers.filter(({ replica }) => alone.replica.liveness.isDown(replica.peerId));
+    expect(declaredDown).toHaveLength(7);
     const events = alone.logEvents.filter(({ event }) => event === 'peer-down');
     expect(events.map(({ fields }) => fields?.['witnesses'])).toEqual(events.map(() => 0));
     world.network.heal();

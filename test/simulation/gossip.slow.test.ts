@@ -26,7 +26,7 @@ describe('broadcast trees', () => {
     const { steady } = runSteady(mesh);
     expect(steady.reached).toBe(1);
     expect(steady.window.redundancy).toBeLessThanOrEqual(0.1);
-    expect(steady.window.needed).toBe(12 * 11);
+    expect(steady.window.needed).toBe(mesh.writers * mesh.writes * (mesh.peers - 1));
   });
 
   test('have few duplicates and short paths in a sparse graph, after the warm-up', () => {

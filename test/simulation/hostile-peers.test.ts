@@ -23,8 +23,10 @@ function addSinks(world: World, count: number): void {
   for (let i = 0; i < count; i++) {
     sinks.add(world.addPeer({ peers, settings: { url: null, discovery: false }, durable: false }));
   }
-  world.network.tamper = (from, _, bytes) =>
-    !sinks.has(from) || KEEPALIVE_TYPES.has(decodeMessage(bytes).type) ? bytes : undefined;
+  world.network.tamper = (from, _, bytes) => {
+    if (!sinks.has(from)) return bytes;
+    return KEEPALIVE_TYPES.has(decodeMessage(bytes).type) ? bytes : undefined;
+  };
 }
 
 /**
@@ -35,11 +37,11 @@ function measureSlowestWrite(world: World, peers: readonly SimPeer[]): number {
   for (const [i, writer] of peers.entries()) {
     const begun = world.now;
     writer.set(`of ${i} at ${begun}`, 'x');
-    const have = (): boolean => {
+    const hasReachedAll = (): boolean => {
       const { vector } = writer.bucket;
       return peers.every((peer) => vector.within(peer.bucket.vector));
     };
-    expect(world.run(world.now + 30_000, have)).toBe(true);
+    expect(world.run(world.now + 30_000, hasReachedAll)).toBe(true);
     longest = Math.max(longest, world.now - begun);
     world.run(world.now + 500);
   }
@@ -68,7 +70,9 @@ longTest(
     const world = new World(4);
     for (let i = 0; i < 40; i++) {
       const isHidden = i % 2 === 1;
-      const seedUrl = buildPeerUrl(2 * world.random.integer(0, Math.max(0, Math.ceil(i / 2) - 1)));
+      // The seed is an earlier peer that can be dialled, which means one with an even index.
+      const dialablePeers = Math.max(1, Math.ceil(i / 2));
+      const seedUrl = buildPeerUrl(2 * world.random.integer(0, dialablePeers - 1));
       world.addPeer({
         peers: i === 0 ? [] : [seedUrl],
         settings: { fullMeshMaxPeers: 12, ...(isHidden ? { url: null } : {}) },

@@ -10,20 +10,20 @@ const VISITS = 'visits' as BucketName;
 test('an idempotent write is applied once, regardless of when its peer crashes or whether it was replicated', () => {
   for (let crashAfter = 0; crashAfter <= 100; crashAfter += 4) {
     const world = new World(crashAfter, { policies: { [VISITS]: 'counter' } });
-    const one = world.addPeer({ flushMs: [40, 80] });
-    const other = world.addPeer({ peers: [buildPeerUrl(0)] });
+    const writer = world.addPeer({ flushMs: [40, 80] });
+    const neighbour = world.addPeer({ peers: [buildPeerUrl(0)] });
     world.run(world.now + 2_000);
-    const increment = (): void => one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
+    const increment = (): void => writer.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
     increment();
     world.run(world.now + crashAfter);
-    one.crash();
+    writer.crash();
     world.run(world.now + 200);
-    one.start();
+    writer.start();
     world.run(world.now + 2_000);
     increment();
     world.run(world.now + 5_000);
-    const counted = [one, other].map((peer) => counterValue(peer.replica.core.view.get(VISITS, 'k')));
-    expect([crashAfter, ...counted]).toEqual([crashAfter, 1, 1]);
+    const counted = [writer, neighbour].map((peer) => counterValue(peer.replica.core.view.get(VISITS, 'k')));
+    expect({ crashAfter, counted }).toEqual({ crashAfter, counted: [1, 1] });
   }
 });
 
@@ -41,27 +41,29 @@ test.each(['lww', 'fww'] as const)(
 );
 
 test('a caller that floods both sides of a partition does not lock out another caller', () => {
-  expect(runPlan(IDEMPOTENCY_PLANS.FLOOD(1)).tally.get('refusedKeys')).toBeGreaterThan(0);
+  const { tally } = runPlan(IDEMPOTENCY_PLANS.FLOOD(1));
+  expect(tally.get('refusedKeys')).toBeGreaterThan(0);
 });
 
 test('a peer does not suspect a restored store when a neighbour fetched one of its writes before the flush', () => {
   const world = new World(1, { policies: { [VISITS]: 'counter' } });
-  const one = world.addPeer({ flushMs: [20_000, 20_000] });
-  const other = world.addPeer({ peers: [buildPeerUrl(0)] });
-  one.write(VISITS, { key: 'k', increment: 1 });
-  one.leave();
-  one.start();
+  const writer = world.addPeer({ flushMs: [20_000, 20_000] });
+  const neighbour = world.addPeer({ peers: [buildPeerUrl(0)] });
+  writer.write(VISITS, { key: 'k', increment: 1 });
+  writer.leave();
+  writer.start();
   world.run(world.now + 30_000);
-  one.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
-  one.request({ kind: 'compare' });
-  expect(world.run(world.now + 10_000, () => counterValue(other.view.get(VISITS, 'k')) === 2)).toBe(true);
-  other.leave();
+  writer.write(VISITS, { key: 'k', increment: 1, idempotencyKey: 'an id' });
+  writer.request({ kind: 'compare' });
+  const hasFetched = (): boolean => counterValue(neighbour.view.get(VISITS, 'k')) === 2;
+  expect(world.run(world.now + 10_000, hasFetched)).toBe(true);
+  neighbour.leave();
   world.run(world.now + 60_000);
   // Make the vectors differ, because peers with equal vectors would not compare their writes.
-  one.write(VISITS, { key: 'k', increment: 1 });
-  other.start();
+  writer.write(VISITS, { key: 'k', increment: 1 });
+  neighbour.start();
   world.run(world.now + 30_000);
-  expect(one.hasLogged('writer-id-changed')).toBe(false);
+  expect(writer.hasLogged('writer-id-changed')).toBe(false);
 });
 
 test('a peer with a full heap accepts idempotent overwrites, and with a critical heap still replays their results', () => {
@@ -69,8 +71,9 @@ test('a peer with a full heap accepts idempotent overwrites, and with a critical
   const peer = world.addPeer({});
   const outcomes: unknown[] = [];
   world.observer = {
-    handled: (_peer, _input, { writeOutcomes = [] }) =>
-      void outcomes.push(...writeOutcomes.map((one) => (one instanceof Error ? one.code : 'done'))),
+    handled: (_peer, _input, { writeOutcomes = [] }) => {
+      for (const outcome of writeOutcomes) outcomes.push(outcome instanceof Error ? outcome.code : 'done');
+    },
   };
   const increment = (idempotencyKey: string): void =>
     peer.write(VISITS, { key: 'k', increment: 1, idempotencyKey });

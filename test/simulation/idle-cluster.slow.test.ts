@@ -3,12 +3,17 @@ import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
 
 const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const PEERS = 5;
+const LINKS = 10;
+const PINGS_PER_MINUTE = 12;
+const MAX_ROUNDS_PER_MINUTE = 8;
 
 /** Builds a converged, idle full mesh of five peers with some data. */
 function buildMesh(seed: number): World {
   const world = new World(seed);
   const first = world.addPeer();
-  for (let i = 0; i < 4; i++) world.addPeer({ peers: [first.url] });
+  for (let i = 1; i < PEERS; i++) world.addPeer({ peers: [first.url] });
   for (let i = 0; i < 50; i++) {
     (world.random.pick(world.peers) as SimPeer).set(`k${i % 20}`, `v${i}`);
     world.run(world.now + 50);
@@ -29,13 +34,13 @@ describe('an idle cluster', () => {
   test('sends only pings and occasional digests, and handles few turns', () => {
     const world = buildMesh(1);
     expect(world.isConverged).toBe(true);
-    expect(world.network.size).toBe(10);
+    expect(world.network.size).toBe(LINKS);
     const steps = world.steps;
     const sent = runOneMinute(world);
     expect([...sent.keys()].sort()).toEqual(['digest', 'ping', 'pong', 'same']);
     // One ping per direction every 5 s, and one anti-entropy round per peer every 7.5 to 15 s.
-    expect(sent.get('ping')).toBeLessThanOrEqual(10 * 2 * 12);
-    expect(sent.get('digest')).toBeLessThanOrEqual(5 * 8);
+    expect(sent.get('ping')).toBeLessThanOrEqual(LINKS * 2 * PINGS_PER_MINUTE);
+    expect(sent.get('digest')).toBeLessThanOrEqual(PEERS * MAX_ROUNDS_PER_MINUTE);
     expect(world.steps - steps).toBeLessThan(1000);
   });
 
@@ -45,7 +50,7 @@ describe('an idle cluster', () => {
     // Restart without links, because neighbours would reveal that the clock is wrong.
     ahead.crash();
     ahead.start();
-    ahead.options.skewMs = 2 * 3_600_000;
+    ahead.options.skewMs = 2 * HOUR_MS;
     ahead.set('from', 'the future');
     ahead.options.skewMs = 0;
     const holders = (): number => world.peers.filter((peer) => peer.bucket.deferred.size > 0).length;
@@ -54,11 +59,11 @@ describe('an idle cluster', () => {
     expect(world.run(world.now + 3 * MINUTE_MS, () => holders() === 4)).toBe(true);
     const sent = runOneMinute(world);
     expect(sent.get('deltaRequest') ?? 0).toBe(0);
-    expect(sent.get('vectors') ?? 0).toBeLessThanOrEqual(5 * 8 * 2);
+    expect(sent.get('vectors') ?? 0).toBeLessThanOrEqual(PEERS * MAX_ROUNDS_PER_MINUTE * 2);
     // Other writes still replicate. The deferred write is applied once the clocks reach its timestamp.
     for (const peer of world.peers) peer.set('mine', peer.url);
     world.run(world.now + MINUTE_MS);
-    world.skipTime(2 * 3_600_000);
+    world.skipTime(2 * HOUR_MS);
     expect(world.run(world.now + MINUTE_MS, () => world.isConverged)).toBe(true);
   });
 
@@ -71,17 +76,16 @@ describe('an idle cluster', () => {
     world.run(world.now + MINUTE_MS);
     // The redial backoff is at most 5 s in the simulation, and jitter can shorten it to a quarter of that.
     expect(world.network.dials - dials).toBeLessThanOrEqual(60);
-    expect([...a.replica.core.links.values()].some((link) => link.hello?.peer === b.replica.peerId)).toBe(
-      false,
-    );
+    const linkedIds = [...a.replica.core.links.values()].map((link) => link.hello?.peer);
+    expect(linkedIds).not.toContain(b.replica.peerId);
   });
 
   test('replaces half-open links without a storm of dials', () => {
     const world = buildMesh(4);
     const { dials } = world.network;
-    for (let i = 0; i < 10; i++) world.network.halfOpen(i);
+    for (let i = 0; i < LINKS; i++) world.network.halfOpen(i);
     world.run(world.now + 20_000);
-    expect(world.network.size).toBe(10);
+    expect(world.network.size).toBe(LINKS);
     expect(world.network.dials - dials).toBeLessThan(40);
   });
 });

@@ -43,8 +43,11 @@ function interruptFirstSync(seed: number) {
   expect(getOnlyBucket(source).tombstones).toBe(0);
 
   let chunks = 0;
-  world.network.tamper = (_from, _to, bytes) =>
-    getMessageType(bytes) === 'chunk' && ++chunks > 1 ? undefined : bytes;
+  world.network.tamper = (_from, _to, bytes) => {
+    if (getMessageType(bytes) !== 'chunk') return bytes;
+    chunks++;
+    return chunks === 1 ? bytes : undefined;
+  };
   const fresh = join(0, 1);
   world.run(world.now + 2_000);
   expect(getOnlyBucket(fresh).keys).toBeGreaterThan(0);

@@ -20,7 +20,9 @@ describe('a cluster with more peers than the link limit', () => {
   test('merges two halves of a cluster that each reached the link limit while they were separate', () => {
     const world = new World(8);
     for (let i = 1; i <= 8; i++) {
-      world.addPeer({ peers: i === 1 ? [] : [buildUrl(i <= 4 ? 1 : 5)], links: 3 });
+      const firstOfHalf = i <= 4 ? 1 : 5;
+      const peers = i === 1 ? [] : [buildUrl(firstOfHalf)];
+      world.addPeer({ peers, links: 3 });
     }
     world.run(60_000);
     (world.peers[0] as SimPeer).take({ kind: 'addPeer', request: 99, url: buildUrl(5) });
@@ -32,7 +34,8 @@ describe('a cluster with more peers than the link limit', () => {
   test.each(sampleRows([1, 2, 3], 1))('connects twenty peers with six links each (seed %i)', (seed) => {
     const world = new World(seed);
     for (let i = 1; i <= 20; i++) {
-      world.addPeer({ peers: i === 1 ? [] : [buildUrl(world.random.integer(1, i - 1))], links: 6 });
+      const peers = i === 1 ? [] : [buildUrl(world.random.integer(1, i - 1))];
+      world.addPeer({ peers, links: 6 });
       world.run(world.now + 500);
     }
     world.run(world.now + 60_000);

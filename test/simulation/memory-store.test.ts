@@ -27,13 +27,12 @@ test('SimMemoryStore matches the store model', () => {
   const model = new StoreModel();
   expectSame(store, model, [{}]);
   for (let i = 0; i < 60; i++) {
-    store.commit(model.batch(Array.from({ length: random.integer(1, 6) }, () => draw(random))));
+    const ops = Array.from({ length: random.integer(1, 6) }, () => draw(random));
+    store.commit(model.batch(ops));
     if (i % 10 === 9) expectSame(store, model, [{}, { prefix: 'a' }, { after: 'ab' }]);
   }
   expectSame(store, model);
-  expect(
-    WRITER_IDS.some(
-      (writerId) => [...store.tombstones(BUCKETS[0] as ModelOp['bucket'], writerId, 1, 100)].length > 0,
-    ),
-  ).toBe(true);
+  const bucket = BUCKETS[0] as ModelOp['bucket'];
+  const tombstones = WRITER_IDS.flatMap((writerId) => [...store.tombstones(bucket, writerId, 1, 100)]);
+  expect(tombstones.length).toBeGreaterThan(0);
 });

@@ -11,8 +11,13 @@ import type { PolicyName } from '../../src/model/policies/policy.js';
 import { LeaderCluster } from './leader/cluster.js';
 
 const setMemory = (peer: SimPeer, state: MemoryState): void => peer.take({ kind: 'memory', state });
-const listKeys = (peer: SimPeer): string[] =>
-  [...peer.view.cells(BUCKET, {})].flatMap(([entry]) => (entry && entry.key > '\u0001' ? entry.key : []));
+
+function listKeys(peer: SimPeer): string[] {
+  const keys = [...peer.view.cells(BUCKET, {})].flatMap(([entry]) => entry?.key ?? []);
+  // Skip internal keys, which start with a control character.
+  return keys.filter((key) => key > '\u0001');
+}
+
 const makeKeys = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 const advance = (world: World, ms: number): void => void world.run(world.now + ms);
@@ -20,7 +25,8 @@ const advance = (world: World, ms: number): void => void world.run(world.now + m
 /** Commits the ops at the peer, and returns `ok` or the error code. */
 function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName = BUCKET): string {
   let outcome = 'unanswered';
-  world.observer.handled = (_peer, _input, { writeOutcomes: [result] = [] }) => {
+  world.observer.handled = (_peer, _input, { writeOutcomes = [] }) => {
+    const [result] = writeOutcomes;
     if (result) outcome = result instanceof RumeurError ? result.code : 'ok';
   };
   peer.take({ kind: 'writes', writes: [{ bucket, ops }] });
@@ -92,7 +98,8 @@ describe.each([1, 2, 3])('replication, seed %i', (seed) => {
     // link.
     expect(small.replica.core.counters.graftsSent).toBe(0);
     expect(large.replica.core.counters.deltaEntriesSent).toBeLessThan(4_000);
-    expect([large, small].map((peer) => peer.hasLogged('disconnected'))).toEqual([false, false]);
+    expect(large.hasLogged('disconnected')).toBe(false);
+    expect(small.hasLogged('disconnected')).toBe(false);
     setMemory(small, 'full');
     advance(world, 5_000);
     expect(listKeys(small)).toEqual(listKeys(large));

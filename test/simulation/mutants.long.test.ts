@@ -16,7 +16,8 @@ const rows: string[] = [];
 afterAll(() => {
   const path = process.env[TABLE_VARIABLE];
   if (path) {
-    writeFileSync(path, `${['| Mutant | Seeds | Violation |', '| - | -: | - |', ...rows].join('\n')}\n`);
+    const lines = ['| Mutant | Seeds | Violation |', '| - | -: | - |', ...rows];
+    writeFileSync(path, `${lines.join('\n')}\n`);
   }
 });
 

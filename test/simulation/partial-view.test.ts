@@ -7,11 +7,13 @@ import { sampleRows, isLong, longTest } from '../tools/long.js';
 /** Returns each running peer's neighbours. A link counts only if it is active at both ends. */
 function buildGraph(world: World): Map<SimPeer, SimPeer[]> {
   const byId = new Map(world.running.map((peer) => [peer.replica.peerId, peer]));
-  const linked = (peer: SimPeer): SimPeer[] =>
-    activeLinks(peer.replica.core).flatMap(({ hello }) => (hello && byId.get(hello.peer)) ?? []);
-  return new Map(
-    world.running.map((peer) => [peer, linked(peer).filter((other) => linked(other).includes(peer))]),
-  );
+  const listLinked = (peer: SimPeer): SimPeer[] => {
+    const ids = activeLinks(peer.replica.core).flatMap(({ hello }) => hello?.peer ?? []);
+    return ids.flatMap((id) => byId.get(id) ?? []);
+  };
+  const listMutual = (peer: SimPeer): SimPeer[] =>
+    listLinked(peer).filter((neighbour) => listLinked(neighbour).includes(peer));
+  return new Map(world.running.map((peer) => [peer, listMutual(peer)]));
 }
 
 /** Returns the distance from the first peer to each reachable peer. */
@@ -89,8 +91,9 @@ test('a full mesh of the maximum size forms completely when all peers dial at th
 });
 
 test('in a partial view, a seed peer that starts last and dials no peer is soon linked', () => {
+  const seedCount = isLong ? 5 : 1;
   for (const late of [200, 3_000, 60_000]) {
-    for (let seed = 1; seed <= (isLong ? 5 : 1); seed++) {
+    for (let seed = 1; seed <= seedCount; seed++) {
       const world = new World(seed);
       const settings = { fullMeshMaxPeers: 2, activeViewSize: 3 };
       const peers = Array.from({ length: 8 }, (_, i) => buildPeerUrl(i));

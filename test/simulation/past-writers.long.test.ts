@@ -8,7 +8,8 @@ const SEEDS = Array.from({ length: 6 }, (_, i) => i + 1);
 
 describe('a cluster with many past writers', () => {
   test.each(POLICIES)('keeps all invariants under faults while vectors are sent as patches: %s', (policy) => {
-    const runs = SEEDS.map((seed) => runPlan(withPastWriters(drawPlan(seed, { policies: [policy] }))));
+    const plans = SEEDS.map((seed) => drawPlan(seed, { policies: [policy] }));
+    const runs = plans.map((plan) => runPlan(withPastWriters(plan)));
     expect(runs.some(({ tally }) => tally.has('pastWriters'))).toBe(true);
   });
 });

@@ -102,17 +102,22 @@ export class PlanExecutor {
         return { key: toSetMemberKey(key, action.member), value: null };
       case 'resolve': {
         const context = this.#contexts.get(buildSlotKey(name, action));
-        return context && { key, value: action.n === null ? null : buildValue(action.n), context };
+        if (!context) return undefined;
+        const value = action.n === null ? null : buildValue(action.n);
+        return { key, value, context };
       }
     }
   }
 
   #buildExpiry(ttl: Ttl | undefined): { expiresAt?: number; ttlMs?: number } {
+    if (!ttl) return {};
     const now = Math.ceil(this.#world.time);
     const expiries = { expired: PAST, short: now + SHORT_TTL_MS, hour: now + 3_600_000, long: FUTURE };
     // Also set `ttlMs`. As in production, the peer compares `ttlMs`, not the expiry time, when it matches a
     // retry to its original request.
-    return ttl ? { expiresAt: expiries[ttl], ttlMs: Object.keys(expiries).indexOf(ttl) } : {};
+    // Any number that differs between the kinds of TTL serves that purpose.
+    const ttlMs = Object.keys(expiries).indexOf(ttl);
+    return { expiresAt: expiries[ttl], ttlMs };
   }
 
   #injectFault(action: ({ peer: number } & PeerFault) | NetworkFault): boolean {
@@ -206,13 +211,12 @@ export class PlanExecutor {
   }
 }
 
-const buildIdempotencyOptions = ({
-  idempotencyKey,
-  ifAbsent,
-}: Idempotent): { idempotencyKey?: string; ifVersion?: null } => ({
-  ...(idempotencyKey !== undefined && { idempotencyKey }),
-  ...(ifAbsent === true && { ifVersion: null }),
-});
+function buildIdempotencyOptions({ idempotencyKey, ifAbsent }: Idempotent) {
+  const options: { idempotencyKey?: string; ifVersion?: null } = {};
+  if (idempotencyKey !== undefined) options.idempotencyKey = idempotencyKey;
+  if (ifAbsent) options.ifVersion = null;
+  return options;
+}
 
 const buildSlotKey = (name: BucketName, { slot, key }: { slot: number; key: string }): string =>
   `${name} ${slot} ${key}`;
@@ -227,8 +231,11 @@ const FUTURE = 3e15;
 const SHORT_TTL_MS = 3000;
 
 /** Gives every fourth value a TTL. Half of those have already expired. */
-const buildValueExpiry = (n: number): { expiresAt?: number } =>
-  n % 4 === 0 ? { expiresAt: n % 8 === 0 ? PAST : FUTURE } : {};
+function buildValueExpiry(n: number): { expiresAt?: number } {
+  if (n % 8 === 0) return { expiresAt: PAST };
+  if (n % 4 === 0) return { expiresAt: FUTURE };
+  return {};
+}
 
 const buildValue = (n: number): string => JSON.stringify(`v${n}`);
 

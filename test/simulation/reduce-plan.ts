@@ -38,11 +38,9 @@ export function reduce(
       parts = Math.min(best.actions.length, parts * 2);
     }
   }
-  for (
-    let fewer = withoutLastPeer(best);
-    fewer && !isLate() && stillFails(fewer);
-    fewer = withoutLastPeer(best)
-  ) {
+  while (!isLate()) {
+    const fewer = withoutLastPeer(best);
+    if (!fewer || !stillFails(fewer)) break;
     best = fewer;
   }
   return { plan: best, tries };
@@ -81,5 +79,6 @@ function withoutLastPeer(plan: Plan): Plan | undefined {
 function refersToPeer(action: PlanAction, index: number): boolean {
   if (action.do === 'join') return true;
   if (action.do === 'cut') return action.directions.some((way) => way.some((peer) => peer >= index));
-  return ('peer' in action && action.peer >= index) || ('other' in action && action.other >= index);
+  if ('other' in action && action.other >= index) return true;
+  return 'peer' in action && action.peer >= index;
 }

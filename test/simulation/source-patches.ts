@@ -16,7 +16,8 @@ export function patchSources(root: string, patches: readonly SourcePatch[]): Map
   const sources = new Map<string, string>();
   for (const [file, text, replacement] of patches) {
     const path = join(root, 'src', `${file}.ts`);
-    const parts = (sources.get(path) ?? readFileSync(path, 'utf8')).split(text);
+    const source = sources.get(path) ?? readFileSync(path, 'utf8');
+    const parts = source.split(text);
     if (parts.length !== 2) {
       throw new Error(`${file}.ts contains ${JSON.stringify(text)} ${parts.length - 1} times, expected once`);
     }

@@ -39,6 +39,14 @@ function createScenario() {
 
 type SyncScenario = ReturnType<typeof createScenario>;
 
+/** Selects every chunk for `source`, and all but the first chunk of any other delta. */
+const interruptDeltas =
+  (source: SimPeer) =>
+  (message: PeerMessage, to: SimPeer): boolean => {
+    if (to === source) return message.type === 'chunk';
+    return isLaterChunk(message);
+  };
+
 const isLaterChunk = (message: PeerMessage): boolean => message.type === 'chunk' && message.n > 0;
 
 test('a sync restores no deleted value after two GC watermarks have merged', () => {
@@ -56,7 +64,7 @@ test('a sync restores no deleted value after two GC watermarks have merged', () 
   expect(getOnlyBucket(source).tombstones).toBe(0);
   expect(getOnlyBucket(isolated).tombstones).toBe(0);
 
-  dropIf((message, to) => isLaterChunk(message) || (message.type === 'chunk' && to === source));
+  dropIf(interruptDeltas(source));
   world.network.heal();
   expect(runUntil(() => getOnlyBucket(isolated).keys > 0)).toBe(true);
   source.crash();
@@ -77,7 +85,8 @@ function omitValueFromWatermark({ join, write, dropIf, runUntil }: SyncScenario)
   const { writerId } = outdated.replica.core;
   dropIf((message, to) => {
     if (to !== lagging) return false;
-    return message.type === 'chunk' || (message.type === 'push' && message.frame.writerId === writerId);
+    if (message.type === 'push') return message.frame.writerId === writerId;
+    return message.type === 'chunk';
   });
   write(outdated, { do: 'set', key: 'secret', n: 1 });
   expect(storesSecret(source)).toBe(true);
@@ -107,18 +116,18 @@ function splitMergedWatermark({ world, join, write, dropIf, runUntil }: SyncScen
   for (let n = 0; n < KEPT_KEYS; n++) write(source, { do: 'set', key: `k${n}`, n: 1 });
   world.network.split(new Set([source]));
   write(syncing, { do: 'delete', key: 'unrelated' });
-  expect(
-    runUntil(() =>
-      getOnlyBucket(syncing).vector.within(flushedVector(outdated, getOnlyBucket(outdated).name)),
-    ),
-  ).toBe(true);
+  const hasOutdatedFlushed = (): boolean => {
+    const { name, vector } = getOnlyBucket(syncing);
+    return vector.within(flushedVector(outdated, name));
+  };
+  expect(runUntil(hasOutdatedFlushed)).toBe(true);
   outdated.crash();
   write(source, { do: 'delete', key: 'secret' });
   runUntil();
   expect(getOnlyBucket(source).tombstones).toBe(0);
   expect(getOnlyBucket(syncing).tombstones).toBe(0);
 
-  dropIf((message, to) => isLaterChunk(message) || (message.type === 'chunk' && to === source));
+  dropIf(interruptDeltas(source));
   world.network.heal();
   expect(runUntil(() => getOnlyBucket(syncing).keys > 0)).toBe(true);
   source.crash();

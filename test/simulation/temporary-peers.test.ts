@@ -5,7 +5,8 @@ import { activeLinks } from '../../src/replica/core/replica-core.js';
 import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
 
 let world: World;
-let [first, second] = [] as unknown as [SimPeer, SimPeer];
+let first: SimPeer;
+let second: SimPeer;
 
 const within = (ms: number, done?: () => boolean): boolean => world.run(world.now + ms, done);
 const addTemporary = (): SimPeer => world.addPeer({ peers: [first.url], settings: { temporary: true } });
@@ -96,7 +97,7 @@ test('a peer that was admitted as temporary cannot link as a permanent peer', ()
   world.network.authenticate = () => (peer) => ({
     key: peer.url,
     url: null,
-    isGuest: peer === liar || undefined,
+    isGuest: peer === liar ? true : undefined,
   });
   within(10_000);
   expect(activeLinks(first.replica.core).map(({ hello }) => hello?.url)).toEqual([second.url]);

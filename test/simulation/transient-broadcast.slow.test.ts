@@ -20,12 +20,11 @@ function startCluster(seed: number, count: number, fullMeshMaxPeers = 50): SimPe
   outcomes = new Map();
   world.observer = {
     handled: (peer, _input, { deliveries = [], replies }) => {
-      for (const { message } of deliveries.filter((one) => 'topic' in one)) {
-        received.set(peer, [...(received.get(peer) ?? []), message]);
-      }
-      for (const { host } of deliveries.filter((one) => 'host' in one)) {
-        received.set(peer, [...(received.get(peer) ?? []), host]);
-      }
+      const messages = deliveries.filter((delivery) => 'topic' in delivery).map(({ message }) => message);
+      const hosts = deliveries.filter((delivery) => 'host' in delivery).map(({ host }) => host);
+      const inbox = received.get(peer) ?? [];
+      inbox.push(...messages, ...hosts);
+      received.set(peer, inbox);
       for (const { request, outcome } of replies) {
         if ('kind' in outcome) outcomes.set(request, outcome);
       }
@@ -44,7 +43,7 @@ function startCluster(seed: number, count: number, fullMeshMaxPeers = 50): SimPe
 
 const publish = (peer: SimPeer | undefined, message: string): void =>
   peer?.take({ kind: 'publish', topic: 'news', message });
-const getReceived = (peer: SimPeer | undefined): readonly string[] => (peer && received.get(peer)) ?? [];
+const getReceived = (peer: SimPeer): readonly string[] => received.get(peer) ?? [];
 const topicsSent = (): number => world.network.sent.get('topic') ?? 0;
 
 test('in a partial view, the heartbeats of a host reach exactly the peers on its side of a partition', () => {
@@ -62,7 +61,8 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
   for (const peer of world.peers) {
     if (peer !== isolated) world.network.partition(peer, isolated);
   }
-  expect(sendHeartbeats('during').map((peer) => peer === isolated)).toEqual([true]);
+  const unreached = sendHeartbeats('during');
+  expect(unreached.map(({ url }) => url)).toEqual([isolated.url]);
   world.heal();
   world.run(world.now + 30_000);
   expect(sendHeartbeats('after')).toHaveLength(0);
@@ -70,11 +70,11 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
 
 describe('topics', () => {
   test.each([
-    ['a full mesh', 12, 50],
-    ['a partial view', isLong ? 60 : 24, 12],
+    { overlay: 'a full mesh', count: 12, fullMeshMaxPeers: 50 },
+    { overlay: 'a partial view', count: isLong ? 60 : 24, fullMeshMaxPeers: 12 },
   ])(
-    'every peer in %s receives each message once, and duplicates soon stop',
-    (_what, count, fullMeshMaxPeers) => {
+    'every peer in $overlay receives each message once, and duplicates soon stop',
+    ({ count, fullMeshMaxPeers }) => {
       const peers = startCluster(1, count, fullMeshMaxPeers);
       for (let i = 0; i < 30; i++) {
         publish(peers[0], `${i}`);
@@ -90,7 +90,9 @@ describe('topics', () => {
         // A message may be lost while the broadcast tree is being built.
         expect(getReceived(peer).length).toBeGreaterThanOrEqual(38);
       }
-      expect((topicsSent() - before) / 10).toBeLessThan(1.15 * (count - 1));
+      const sendsPerMessage = (topicsSent() - before) / last.length;
+      const receivers = count - 1;
+      expect(sendsPerMessage).toBeLessThan(1.15 * receivers);
     },
   );
 
@@ -119,15 +121,16 @@ describe('topics', () => {
     const { steps } = world;
     world.run(world.now + 10_000);
     // A finished broadcast must not keep waking the peers.
-    expect((world.steps - steps) / 3).toBeLessThan(60);
+    const stepsPerPeer = (world.steps - steps) / world.peers.length;
+    expect(stepsPerPeer).toBeLessThan(60);
   });
 });
 
 describe('write confirmation', () => {
   let requests = 1000;
   function confirm(peer: SimPeer, wanted: Quorum, withinMs = 5_000): () => RequestOutcome | undefined {
-    peer.set(`k${++requests}`, 'v');
-    const request = requests;
+    const request = ++requests;
+    peer.set(`k${request}`, 'v');
     const { writerId } = peer.replica.core;
     const seq = highest(peer.bucket.vector.get(writerId));
     peer.take({
@@ -141,7 +144,9 @@ describe('write confirmation', () => {
     return () => outcomes.get(request);
   }
 
-  beforeEach(() => void (requests += 100));
+  beforeEach(() => {
+    requests += 100;
+  });
 
   test.each<[Quorum, number]>([
     [1, 1],
@@ -190,7 +195,8 @@ describe('write confirmation', () => {
     const waits: (() => RequestOutcome | undefined)[] = [];
     const before = { requests: requestsSent(), responses: responsesSent() };
     for (let i = 0; i < 1_000; i++) {
-      waits.push(confirm(peers[0] as SimPeer, i % 2 === 0 ? 'all' : 4, 10_000));
+      const wanted = i % 2 === 0 ? 'all' : 4;
+      waits.push(confirm(peers[0] as SimPeer, wanted, 10_000));
       world.run(world.now + 3);
     }
     world.run(world.now + 1_000);
@@ -287,21 +293,21 @@ test('a flood of messages with forged senders causes no duplicate delivery and n
 });
 
 test.each([
-  ['a full mesh', 6, 50],
-  ['a partial view', 20, 8],
+  { overlay: 'a full mesh', count: 6, fullMeshMaxPeers: 50 },
+  { overlay: 'a partial view', count: 20, fullMeshMaxPeers: 8 },
 ])(
-  'every peer in %s answers each status query once, even if the previous route has just failed',
-  (_what, count, fullMeshMaxPeers) => {
+  'every peer in $overlay answers each status query once, even if the previous route has just failed',
+  ({ count, fullMeshMaxPeers }) => {
     const [requester] = startCluster(3, count, fullMeshMaxPeers) as [SimPeer];
     const answered: string[] = [];
     world.observer = {
       handled: (peer, _input, { deliveries = [] }) => {
-        for (const one of deliveries.filter((any) => 'type' in any)) {
-          if (one.type === 'statusResponse') {
-            answered.push(one.text);
+        for (const status of deliveries.filter((delivery) => 'type' in delivery)) {
+          if (status.type === 'statusResponse') {
+            answered.push(status.text);
           } else {
             world.after(1, () =>
-              peer.take({ kind: 'statusResponse', to: one.sender, round: one.round, text: peer.url }),
+              peer.take({ kind: 'statusResponse', to: status.sender, round: status.round, text: peer.url }),
             );
           }
         }
@@ -313,12 +319,9 @@ test.each([
       if (round === 3) world.network.partition(requester, other, 'lose');
       requester.take({ kind: 'statusRequest', round, traced: [] });
       world.run(world.now + 500);
-      expect(answered.splice(0).sort()).toEqual(
-        world.peers
-          .slice(1)
-          .map(({ url }) => url)
-          .sort(),
-      );
+      const responders = world.peers.slice(1).map(({ url }) => url);
+      expect(answered.toSorted()).toEqual(responders.sort());
+      answered.length = 0;
     }
   },
 );

@@ -15,12 +15,13 @@ export class Violation extends Error {
 export function getViolationKind(thrown: unknown): string {
   if (thrown instanceof Violation) return thrown.kind;
   const message = thrown instanceof Error ? thrown.message : String(thrown);
-  return `threw: ${message.replace(/[\w-]{21}|'[^']*'|\d+/g, '_').slice(0, 80)}`;
+  // An id has 21 characters, and a name is in single quotes.
+  const pattern = message.replace(/[\w-]{21}|'[^']*'|\d+/g, '_');
+  return `threw: ${pattern.slice(0, 80)}`;
 }
 
 export const getErrorMessage = (thrown: unknown): string => {
-  if (thrown instanceof Error) {
-    return thrown instanceof Violation ? thrown.message : (thrown.stack ?? thrown.message);
-  }
+  if (thrown instanceof Violation) return thrown.message;
+  if (thrown instanceof Error) return thrown.stack ?? thrown.message;
   return String(thrown);
 };

@@ -1,7 +1,7 @@
 import type { BucketName } from '../../../src/model/base/ids.js';
 import type { Entry } from '../../../src/model/entry.js';
 import type { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { type LogRecord, RecordReader } from '../../../src/storage/log/record-codec.js';
+import { RecordReader } from '../../../src/storage/log/record-codec.js';
 import type { DiskCorruption } from '../../../simulator/disk/sim-disk.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { World } from '../../../simulator/world.js';
@@ -44,14 +44,10 @@ export class AcknowledgedWrites {
    * acknowledgement. The acknowledgement can come much later, if it waits for the flush of a later record.
    */
   add(ack: TrackedAck): void {
-    const { peer: writer, name, entry } = ack;
-    const wasHit = this.#undetected.some(
-      ({ peer, incarnation, store }) =>
-        peer === writer &&
-        incarnation === writer.incarnation &&
-        store.vectors.get(name)?.covers(entry) === true &&
-        store.touched?.has(`${name} ${entry.key}`) !== false,
-    );
+    const wasHit = this.#undetected.some(({ peer, incarnation, store }) => {
+      const isSameProcess = peer === ack.peer && incarnation === ack.peer.incarnation;
+      return isSameProcess && hadWrite(store, ack) && isAtRisk(store, ack);
+    });
     if (!wasHit || this.#hasCopy(ack)) this.all.push(ack);
   }
 
@@ -82,15 +78,22 @@ export class AcknowledgedWrites {
   }
 
   /** Returns whether any disk holds an intact copy of the write. */
-  #hasCopy({ name, entry }: TrackedAck): boolean {
+  #hasCopy(ack: TrackedAck): boolean {
     return this.#world.peers.some((peer) => {
       if (!peer.options.durable) return false;
       const former = this.#corruptedStores.get(peer);
-      if (!former) return flushedVector(peer, name).covers(entry);
-      if (former.touched?.has(`${name} ${entry.key}`) !== false) return false;
-      return former.vectors.get(name)?.covers(entry) === true;
+      if (!former) return flushedVector(peer, ack.name).covers(ack.entry);
+      return hadWrite(former, ack) && !isAtRisk(former, ack);
     });
   }
+}
+
+function hadWrite({ vectors }: CorruptedStore, { name, entry }: TrackedAck): boolean {
+  return vectors.get(name)?.covers(entry) ?? false;
+}
+
+function isAtRisk({ touched }: CorruptedStore, { name, entry }: TrackedAck): boolean {
+  return touched === undefined || touched.has(`${name} ${entry.key}`);
 }
 
 /**
@@ -102,14 +105,15 @@ export function findAffectedKeys(peer: SimPeer, { name, from, to }: DiskCorrupti
   const file = peer.disk.files.get(name);
   const touched = new Set<string>();
   if (!file) return touched;
-  const isNewest = [...peer.disk.files.keys()].filter((other) => other.endsWith('.log')).at(-1) === name;
+  const segments = [...peer.disk.files.keys()].filter((fileName) => fileName.endsWith('.log'));
+  const isNewest = segments.at(-1) === name;
   const reader = new RecordReader({ read: (_, at, length) => file.read(at, length) }, name);
-  for (
-    let at = 0, record: LogRecord | undefined;
-    (record = reader.read(at, 'headers'));
-    at += record.length
-  ) {
-    if (at + record.length <= from || (at >= to && !isNewest)) continue;
+  let end = 0;
+  for (let record = reader.read(0, 'headers'); record; record = reader.read(end, 'headers')) {
+    const start = end;
+    end += record.length;
+    if (end <= from) continue;
+    if (start >= to && !isNewest) continue;
     // A directory may still contain files from a previous store, and only the new store's first checkpoint
     // marks where the new store begins. If that checkpoint is corrupted, any key may be affected.
     if (record.kind === 'checkpoint' && record.metadata.segments.length === 0) return undefined;

@@ -50,10 +50,17 @@ export class AmendmentChecker {
     const target = getVersion(entry);
     const endsTarget = (op: Entry): boolean => {
       const intent = this.#getIntent(name, op);
-      if (!intent) return isSameDot(op, target) ? getExpiry(op) < YEAR_2100 : compareWrites(op, target) > 0;
-      return isSameDot(intent.target, target) && (intent.kind !== 'renewal' || getExpiry(op) < YEAR_2100);
+      const expires = getExpiry(op) < YEAR_2100;
+      if (intent) {
+        if (!isSameDot(intent.target, target)) return false;
+        // An invalidation always ends its target. A renewal does so only by expiring.
+        return intent.kind !== 'renewal' || expires;
+      }
+      if (isSameDot(op, target)) return expires;
+      return compareWrites(op, target) > 0;
     };
-    if (!log.listByKey(entry.key).some((op) => !isSameDot(op, entry) && endsTarget(op))) {
+    const otherWrites = log.listByKey(entry.key).filter((op) => !isSameDot(op, entry));
+    if (!otherWrites.some(endsTarget)) {
       throw new Violation('cleanup', `${peer.url} invalidates ${dotToText(target)}, which is still current`);
     }
     this.#intents.set(`${name} ${dotToText(entry)}`, { kind: 'cleanup', target });
@@ -70,13 +77,15 @@ export class AmendmentChecker {
     { before, after }: { before: Cell; after: Cell },
     covered: (dot: Dot) => boolean,
   ): void {
-    const was = findValue(before);
-    const is = findValue(after);
-    const intent = is && this.#getIntent(name, is);
-    if (!is || !intent || was?.value === is.value || !covered(intent.target)) return;
+    const shown = findValue(after);
+    if (!shown || shown.value === findValue(before)?.value) return;
+    const intent = this.#getIntent(name, shown);
+    if (!intent) return;
+    // The peer cannot have removed a value that it had never received.
+    if (!covered(intent.target)) return;
     throw new Violation(
       'resurrected',
-      `${peer.url} shows ${is.value} under '${is.key}' again, because of the renewal ${dotToText(is)}`,
+      `${peer.url} shows ${shown.value} under '${shown.key}' again, because of the renewal ${dotToText(shown)}`,
     );
   }
 
@@ -88,16 +97,19 @@ export class AmendmentChecker {
     const ordered = covered.toSorted(compareWrites);
     // Look up the `set` that each renewal or invalidation refers to. That `set` may be missing from
     // `covered`, because it may have been lost in a crash.
-    const sets = ordered.flatMap((op) => log.find(this.#getIntent(name, op)?.target ?? op) ?? []);
+    const versions = ordered.map((op) => this.#getIntent(name, op)?.target ?? op);
+    const sets = versions.flatMap((version) => log.find(version) ?? []);
     const winner = sets.sort(compareWrites).at(-1);
     const amendments = ordered.filter((op) => {
       const intent = this.#getIntent(name, op);
       return intent && winner && isSameDot(intent.target, winner);
     });
     const last = amendments.at(-1) ?? winner;
-    const isGone = !last || getExpiry(last) < YEAR_2100 || amendments.some(({ value }) => value === null);
+    const isInvalidated = amendments.some(({ value }) => value === null);
+    const isGone = !last || getExpiry(last) < YEAR_2100 || isInvalidated;
     const expected = isGone ? null : last.value;
-    const shown = filterVisible(peer.view.get(name, key), () => YEAR_2100).at(-1)?.value ?? null;
+    const visible = filterVisible(peer.view.get(name, key), () => YEAR_2100);
+    const shown = visible.at(-1)?.value ?? null;
     if (shown !== expected) {
       throw new Violation('amended', `'${key}' of '${name}' holds ${shown}, and should hold ${expected}`);
     }
@@ -115,5 +127,6 @@ export class AmendmentChecker {
  */
 function findSet(log: BucketLog, renewal: Entry): Entry | undefined {
   const writes = log.listByKey(renewal.key).filter((op) => op.value === renewal.value);
-  return writes.find((op) => isSameDot(op, getVersion(renewal)) && !isSameDot(op, renewal)) ?? writes[0];
+  const renewed = writes.find((op) => isSameDot(op, getVersion(renewal)) && !isSameDot(op, renewal));
+  return renewed ?? writes[0];
 }

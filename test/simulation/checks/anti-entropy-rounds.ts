@@ -56,12 +56,17 @@ export class RoundChecker {
     const open = getPeerSet(this.#unanswered, peer);
     if (input.kind === 'received') {
       const answers = input.messages.filter(({ bytes }) => isDigestResponse(bytes));
-      const rounds = answers.filter(({ link }) => open.delete(`${peer.incarnation} ${link}`)).length;
-      this.#rounds.set(peer, (this.#rounds.get(peer) ?? 0) + rounds);
+      let rounds = this.#rounds.get(peer) ?? 0;
+      for (const { link } of answers) {
+        const wasOpen = open.delete(`${peer.incarnation} ${link}`);
+        if (wasOpen) rounds++;
+      }
+      this.#rounds.set(peer, rounds);
     }
     if (input.kind !== 'wake' || this.#isFetching) return;
     const [digest, ...others] = step.sends.filter(({ bytes }) => getMessageType(bytes) === 'digest');
-    const isFollowUp = now - (this.#fetchedAt.get(peer) ?? -Infinity) < FOLLOW_UP_MS + peer.options.busyMs;
+    const fetchedAt = this.#fetchedAt.get(peer) ?? -Infinity;
+    const isFollowUp = now - fetchedAt < FOLLOW_UP_MS + peer.options.busyMs;
     if (digest && others.length === 0 && !isFollowUp) open.add(`${peer.incarnation} ${digest.link}`);
   }
 
@@ -79,13 +84,9 @@ export class RoundChecker {
     const awaited = getPeerSet(this.#awaited, peer);
     if (input.kind === 'received') {
       for (const { link, bytes } of input.messages) {
-        if (
-          DELTA_END_TYPES.has(getMessageType(bytes)) &&
-          isEnd(bytes) &&
-          awaited.delete(buildRequestKey(peer, link, bytes))
-        ) {
-          this.#fetchedAt.set(peer, now);
-        }
+        if (!DELTA_END_TYPES.has(getMessageType(bytes)) || !isEnd(bytes)) continue;
+        const wasAwaited = awaited.delete(buildRequestKey(peer, link, bytes));
+        if (wasAwaited) this.#fetchedAt.set(peer, now);
       }
     }
     for (const { link, bytes } of sends) {
@@ -120,11 +121,12 @@ function isEnd(bytes: Uint8Array): boolean {
 
 function buildRequestKey({ incarnation }: SimPeer, link: number, bytes: Uint8Array): string {
   const message = decodeMessage(bytes);
-  return `${incarnation} ${link} ${'request' in message ? message.request : 0}`;
+  const request = 'request' in message ? message.request : 0;
+  return `${incarnation} ${link} ${request}`;
 }
 
 const buildRepairKey = ({ incarnation }: SimPeer, bucket: string): string =>
-  `${incarnation} session ${bucket}`;
+  `${incarnation} repair ${bucket}`;
 
 function readBucket(bytes: Uint8Array): string {
   const message = decodeMessage(bytes);

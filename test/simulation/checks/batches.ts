@@ -40,26 +40,33 @@ export class BatchChecker {
 
   corrupted(peer: SimPeer, corruption: DiskCorruption): void {
     const touched = findAffectedKeys(peer, corruption);
-    this.#corrupted = touched && this.#corrupted && new Set([...this.#corrupted, ...touched]);
+    if (touched && this.#corrupted) this.#corrupted = new Set([...this.#corrupted, ...touched]);
+    else this.#corrupted = undefined;
   }
 
   handled(peer: SimPeer, input: ReplicaInput, { persist, writeOutcomes = [] }: Effects): void {
-    for (const [i, { bucket }] of (input.kind === 'writes' ? input.writes : []).entries()) {
+    const writes = input.kind === 'writes' ? input.writes : [];
+    for (const [i, { bucket }] of writes.entries()) {
       const results = writeOutcomes[i];
       if (results === undefined || results instanceof Error) continue;
-      const entries = results.flatMap(({ entry, cell }) => (entry && cell.length > 0 ? entry : []));
+      // A result with an empty `cell` was replayed from an idempotency record.
+      const executed = results.filter(({ cell }) => cell.length > 0);
+      const entries = executed.flatMap(({ entry }) => entry ?? []);
       const log = this.#log.get(peer, bucket);
-      if (entries.length > 1) this.#batches.set(log, [...(this.#batches.get(log) ?? []), entries]);
+      const earlier = this.#batches.get(log) ?? [];
+      if (entries.length > 1) this.#batches.set(log, [...earlier, entries]);
     }
-    for (const name of new Set(persist?.vectors.map(({ bucket }) => bucket))) this.check(peer, name);
+    const changedBuckets = new Set(persist?.vectors.map(({ bucket }) => bucket));
+    for (const name of changedBuckets) this.check(peer, name);
   }
 
   check(peer: SimPeer, name: BucketName): void {
     const { vector } = peer.getBucket(name);
     const log = this.#log.get(peer, name);
+    const isAtRisk = ({ key }: Entry): boolean => !this.#corrupted || this.#corrupted.has(`${name} ${key}`);
     for (const batch of this.#batches.get(log) ?? []) {
       const covered = batch.find((entry) => vector.covers(entry));
-      if (!covered || batch.some(({ key }) => this.#corrupted?.has(`${name} ${key}`) !== false)) continue;
+      if (!covered || batch.some(isAtRisk)) continue;
       const missing = batch.find((entry) => !vector.covers(entry) && !this.#isReplaced(peer, name, entry));
       if (!missing) continue;
       const text = `covers ${dotToText(covered)} without ${dotToText(missing)} of the same batch`;

@@ -32,23 +32,23 @@ export function checkCell(
   };
   for (const entry of held) checkHeld(bucket, entry, log, fail);
   const gone = [...dropped, ...covered.filter(isPurged)];
-  const above = [...held, ...gone];
+  const heldOrGone = [...held, ...gone];
   for (const op of covered) {
-    if (!above.some((other) => isSameDot(other, op) || log.supersedes(other, op))) {
+    if (!includesOrSupersedes(log, heldOrGone, op)) {
       fail('coverage', `covers ${dotToText(op)} but does not store it`);
     }
   }
   for (const entry of held) {
     if (!isLive(entry)) continue;
-    const newer = covered.find((op) => log.supersedes(op, entry) && !isGone(log, gone, op));
+    const newer = covered.find((op) => log.supersedes(op, entry) && !includesOrSupersedes(log, gone, op));
     if (newer) fail('superseded', `holds ${dotToText(entry)}, which ${dotToText(newer)} supersedes`);
   }
 }
 
 const isStored = (cell: Cell, op: Entry): boolean => cell.some((entry) => isSameDot(entry, op));
 
-const isGone = (log: BucketLog, gone: readonly Entry[], op: Entry): boolean =>
-  gone.some((other) => isSameDot(other, op) || log.supersedes(other, op));
+const includesOrSupersedes = (log: BucketLog, entries: readonly Entry[], op: Entry): boolean =>
+  entries.some((entry) => isSameDot(entry, op) || log.supersedes(entry, op));
 
 /** Checks that a stored entry was really written, is unchanged, and is included in the peer's vector. */
 function checkHeld(

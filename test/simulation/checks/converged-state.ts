@@ -33,9 +33,9 @@ export function checkAtRest(world: World, observer: InvariantObserver): void {
  * garbage-collected.
  */
 export function checkNoRepairs({ checkCounts, corruptedPeers, mustMatchModel }: InvariantObserver): void {
-  const sessions = checkCounts.get('repairs') ?? 0;
-  if (mustMatchModel && corruptedPeers.size === 0 && sessions > 0) {
-    throw new Violation('repair', `${sessions} repairs ran although no member missed a collected tombstone`);
+  const repairs = checkCounts.get('repairs') ?? 0;
+  if (mustMatchModel && corruptedPeers.size === 0 && repairs > 0) {
+    throw new Violation('repair', `${repairs} repairs ran although no member missed a collected tombstone`);
   }
 }
 
@@ -60,15 +60,17 @@ function checkGroup(
     // The GC watermark may include writes that are no longer in any version vector, because the peers that
     // had those writes were wiped.
     const beyond = gcWatermark.minus(vector);
-    if (group.some((other) => other.getBucket(name).vector.intersect(beyond).size > 0) && !world.tainted) {
+    const isStillCovered = group.some((holder) => holder.getBucket(name).vector.intersect(beyond).size > 0);
+    if (isStillCovered && !world.tainted) {
       throw new Violation(
         'watermark',
         `the watermark of ${peer.url} in '${name}' exceeds its converged vector`,
       );
     }
     for (const [writerId, set] of vector.entries()) {
-      if (set.length / 2 <= MAX_INTERVALS) continue;
-      throw new Violation('intervals', `${peer.url} covers ${writerId} in ${set.length / 2} intervals`);
+      const intervalCount = set.length / 2;
+      if (intervalCount <= MAX_INTERVALS) continue;
+      throw new Violation('intervals', `${peer.url} covers ${writerId} in ${intervalCount} intervals`);
     }
   }
   if (observer.mustMatchModel) checkAgainstModel(first, name, observer);
@@ -107,13 +109,14 @@ function checkAgainstModel(peer: SimPeer, name: BucketName, observer: InvariantO
 function checkAcknowledged(world: World, observer: InvariantObserver): void {
   const { acknowledgedWrites, log, reusedWriterIds } = observer;
   for (const { peer: writer, name, entry } of acknowledgedWrites.all) {
-    const own = log.get(writer, name);
+    const bucketLog = log.get(writer, name);
     // Skip a key if any of its writes came from a writer that may have reused sequence numbers. Those writes
     // were later reissued with new versions.
-    if (own.listByKey(entry.key).some(({ writerId }) => reusedWriterIds.has(writerId))) continue;
+    if (bucketLog.listByKey(entry.key).some(({ writerId }) => reusedWriterIds.has(writerId))) continue;
     for (const peer of world.running) {
-      if (log.get(peer, name) !== own || isKept(peer, name, entry, own)) continue;
-      if (wasDeleted(observer, name, entry, own)) continue;
+      const hasSamePolicy = log.get(peer, name) === bucketLog;
+      if (!hasSamePolicy || isKept(peer, name, entry, bucketLog)) continue;
+      if (wasDeleted(observer, name, entry, bucketLog)) continue;
       const what = `acknowledged ${dotToText(entry)} of '${entry.key}' in '${name}'`;
       throw new Violation('lost', `${what} is lost at ${peer.url}`);
     }
@@ -128,16 +131,11 @@ const isAboveOrSame = (log: BucketLog, other: Entry, entry: Entry): boolean =>
  * answer this, because corruption may destroy the watermark of every peer that removed the tombstone. The
  * observer therefore keeps its own record.
  */
-const wasDeleted = (
-  { corruptedPeers, collected }: InvariantObserver,
-  name: BucketName,
-  entry: Entry,
-  log: BucketLog,
-): boolean =>
-  corruptedPeers.size > 0 &&
-  log
-    .listByKey(entry.key)
-    .some((op) => collected.has(`${name} ${dotToText(op)}`) && isAboveOrSame(log, op, entry));
+function wasDeleted(observer: InvariantObserver, name: BucketName, entry: Entry, log: BucketLog): boolean {
+  if (observer.corruptedPeers.size === 0) return false;
+  const wasCollected = (op: Entry): boolean => observer.collected.has(`${name} ${dotToText(op)}`);
+  return log.listByKey(entry.key).some((op) => wasCollected(op) && isAboveOrSame(log, op, entry));
+}
 
 function isKept(peer: SimPeer, name: BucketName, entry: Entry, log: BucketLog): boolean {
   const { gcWatermark } = peer.getBucket(name);

@@ -8,14 +8,15 @@ import { Violation } from '../violation.js';
  * Checks that a peer process accepts a delta chunk only if it requested the delta, and only on the link that
  * carried the request.
  */
-export class SessionChecker {
+export class DeltaRequestChecker {
   readonly #requested = new Set<string>();
 
   handled(peer: SimPeer, input: ReplicaInput, step: Effects): void {
     if (input.kind === 'received') {
       const unrequested = input.messages.filter(({ link, bytes }) => this.#isUnrequested(peer, link, bytes));
       const vectors = step.persist?.vectors.length ?? 0;
-      if (unrequested.length === input.messages.length && unrequested.length > 0 && vectors > 0) {
+      const areAllUnrequested = unrequested.length > 0 && unrequested.length === input.messages.length;
+      if (areAllUnrequested && vectors > 0) {
         throw new Violation('session', `${peer.url} accepts a chunk that it never requested`);
       }
     }

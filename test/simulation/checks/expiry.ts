@@ -18,7 +18,8 @@ const CLOCK_ERROR_MS = 60_000;
  */
 export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now: number): void {
   const totals = before.filter(({ value }) => value !== null);
-  if (totals.some((total) => Math.abs(getExpiry(total) - now) < CLOCK_ERROR_MS)) return;
+  const mayJustHaveExpired = totals.some((total) => Math.abs(getExpiry(total) - now) < CLOCK_ERROR_MS);
+  if (mayJustHaveExpired) return;
   const open = totals.filter((total) => getExpiry(total) > now);
   const own = open.findLast(({ writerId }) => writerId === entry.writerId);
   const expiries = open.length === 0 ? [op.expiresAt ?? Infinity] : open.map(getExpiry);
@@ -40,7 +41,8 @@ export function checkIncrement(op: IncrementOp, before: Cell, entry: Entry, now:
  */
 export function checkCollected(entry: Entry, before: Cell, now: number): void {
   const isShadowed = isAmendment(entry) && before[0] !== entry;
-  if (getExpiry(entry) < Infinity && getExpiry(entry) > now && !isShadowed) {
+  const expiresLater = getExpiry(entry) < Infinity && getExpiry(entry) > now;
+  if (expiresLater && !isShadowed) {
     throw new Violation(
       'early',
       `${dotToText(entry)} is collected ${getExpiry(entry) - now} ms before it expires`,

@@ -13,12 +13,12 @@ import { EPOCH, type World } from '../../../simulator/world.js';
 import { QUIET_CALLER } from '../plan/retries.js';
 import { Violation } from '../violation.js';
 
-const TEN_MINUTES_MS = 600_000;
+const RETENTION_MS = 600_000;
 /**
  * The age by which every peer must have deleted an idempotency record. It is the sum of the ten-minute
  * retention, the allowed clock drift and some slack.
  */
-const DELETED_AFTER_MS = TEN_MINUTES_MS + 70_000;
+const DELETED_AFTER_MS = RETENTION_MS + 70_000;
 /** Each idempotency record counts as at least this many bytes towards the `idempotencyBytes` limit. */
 const MIN_RECORD_BYTES = 768;
 const TRANSIENT_CODES: readonly string[] = ['CATCHING_UP', 'CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
@@ -72,7 +72,9 @@ export class IdempotencyChecker {
 
   handled(peer: SimPeer, input: ReplicaInput, step: Effects): void {
     const { tainted, time, now } = this.#world;
-    this.#mayLoseRecords ||= tainted || peer.options.skewMs !== 0 || time - now > EPOCH + 1;
+    const hasSkippedTime = time - now > EPOCH + 1;
+    const isClockWrong = peer.options.skewMs !== 0 || hasSkippedTime;
+    if (tainted || isClockWrong) this.#mayLoseRecords = true;
     for (const attempt of listAttempts(input, step)) this.#checkAttempt(peer, attempt);
     if (step.persist && !this.#mayLoseRecords) this.#checkRecords(peer);
   }
@@ -82,32 +84,34 @@ export class IdempotencyChecker {
     const { now } = this.#world;
     const outcome = describeOutcome(written);
     const earlier = this.#executions.filter((execution) => execution.idempotencyKey === idempotencyKey);
-    const known = earlier.filter(
-      (execution) => now - execution.at < TEN_MINUTES_MS && this.#mustReplay(peer, execution),
+    const remembered = earlier.filter(
+      (execution) => now - execution.at < RETENTION_MS && this.#mustReplay(peer, execution),
     );
     // Ignore results that were replayed from an idempotency record. Such a result has an empty `cell`.
     const results = written instanceof Error ? [] : written.filter(({ cell }) => cell.length > 0);
     const writes = results.flatMap(({ entry }) => entry ?? []);
-    const same = earlier.filter((execution) => execution.outcome === outcome);
-    const isReplay = !record && writes.length === 0 && same.length > 0;
+    const withSameOutcome = earlier.filter((execution) => execution.outcome === outcome);
+    const isReplay = !record && writes.length === 0 && withSameOutcome.length > 0;
     const fail = (kind: string, text: string): never => {
       throw new Violation(
         kind,
         `${peer.url}, bucket '${bucket}', ${JSON.stringify(idempotencyKey)}: ${text}`,
       );
     };
-    const [first] = known;
+    const [first] = remembered;
     if (first) {
-      const hidesWrite = known.some(hasWritten) && !same.some(hasWritten);
+      const hidesWrite = remembered.some(hasWritten) && !withSameOutcome.some(hasWritten);
       if (!isReplay || hidesWrite) fail('retry', `a retry got ${outcome} after ${first.outcome}`);
-      this.#count(known.some((execution) => execution.peer === peer) ? 'replays' : 'remoteReplays');
+      const wasExecutedHere = remembered.some((execution) => execution.peer === peer);
+      this.#count(wasExecutedHere ? 'replays' : 'remoteReplays');
     }
     if (outcome === 'ARGUMENT_INVALID') fail('retry', 'the key collides with another request');
     if (outcome === 'IDEMPOTENCY_LIMIT') {
       if (idempotencyKey.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
       this.#count('refusedKeys');
     }
-    if (isReplay && !this.#mayLoseRecords && same.every(({ at }) => now - at > DELETED_AFTER_MS)) {
+    const areAllExpired = withSameOutcome.every(({ at }) => now - at > DELETED_AFTER_MS);
+    if (isReplay && areAllExpired && !this.#mayLoseRecords) {
       fail('share', 'an expired record is still stored');
     }
     if (isReplay || TRANSIENT_CODES.includes(outcome)) return;
@@ -132,7 +136,9 @@ export class IdempotencyChecker {
   #checkRecords(peer: SimPeer): void {
     for (const execution of this.#executions) {
       const { bucket, record, at, outcome } = execution;
-      if (!record || this.#world.now - at >= TEN_MINUTES_MS || !coversAny(peer, execution)) continue;
+      const mayHaveExpired = this.#world.now - at >= RETENTION_MS;
+      if (!record || mayHaveExpired) continue;
+      if (!coversAny(peer, execution)) continue;
       if (peer.view.get(bucket, record.key).length > 0) continue;
       throw new Violation('record', `${peer.url} covers ${outcome} in '${bucket}' without its record`);
     }
@@ -143,7 +149,8 @@ const hasWritten = ({ writes }: Execution): boolean => writes.length > 0;
 
 function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolean {
   const { vector } = peer.getBucket(bucket);
-  return writes.some((dot) => vector.covers(dot)) || (record !== undefined && vector.covers(record));
+  if (record && vector.covers(record)) return true;
+  return writes.some((dot) => vector.covers(dot));
 }
 
 /**
@@ -152,7 +159,8 @@ function coversAny(peer: SimPeer, { bucket, writes, record }: Execution): boolea
  */
 function listAttempts(input: ReplicaInput, { persist, writeOutcomes = [] }: Effects): Attempt[] {
   if (input.kind !== 'writes') return [];
-  const added = new Set(persist?.puts.flatMap(({ key, after }) => (isInternalRecordKey(key) ? after : [])));
+  const recordPuts = persist?.puts.filter(({ key }) => isInternalRecordKey(key)) ?? [];
+  const added = new Set(recordPuts.flatMap(({ after }) => after));
   return input.writes.flatMap(({ bucket, ops }, i) => {
     const idempotencyKey = ops[0]?.idempotencyKey;
     const result = writeOutcomes[i];
@@ -164,10 +172,14 @@ function listAttempts(input: ReplicaInput, { persist, writeOutcomes = [] }: Effe
   });
 }
 
-const describeOutcome = (written: WriteOutcome): string =>
-  written instanceof Error
-    ? written.code
-    : written.map(({ found, entry }) => `${entry ? dotToText(entry) : 'no-op'} (found: ${found})`).join(', ');
+function describeOutcome(written: WriteOutcome): string {
+  if (written instanceof Error) return written.code;
+  const results = written.map(({ found, entry }) => {
+    const version = entry ? dotToText(entry) : 'no-op';
+    return `${version} (found: ${found})`;
+  });
+  return results.join(', ');
+}
 
 /** Whether the caller that added this record had already used up half of the `idempotencyBytes` limit. */
 function exceedsShare(peer: SimPeer, { key }: Entry): boolean {

@@ -24,7 +24,7 @@ import { getPeerSet } from './per-peer.js';
 import { AcknowledgedWrites } from './acknowledged-writes.js';
 import { SalvageChecker } from './salvage.js';
 import { RoundChecker } from './anti-entropy-rounds.js';
-import { SessionChecker } from './delta-sessions.js';
+import { DeltaRequestChecker } from './delta-sessions.js';
 import { checkStore } from './stores.js';
 import {
   checkAnnouncements,
@@ -76,7 +76,7 @@ export class InvariantObserver implements SimObserver {
     [this.collected, ...this.#purged.values()].some((dots) => dots.has(`${name} ${dotToText(entry)}`)),
   );
   readonly #watermarks = new WatermarkChecker();
-  readonly #sessions = new SessionChecker();
+  readonly #deltaRequests = new DeltaRequestChecker();
   readonly #salvage: SalvageChecker;
   readonly #idempotency: IdempotencyChecker;
   readonly amendments = new AmendmentChecker();
@@ -138,7 +138,8 @@ export class InvariantObserver implements SimObserver {
       this.#batches.salvaging();
     }
     const { peerId } = peer.replica;
-    this.#hasNewcomers ||= (this.#ids.get(peer) ?? peerId) !== peerId;
+    const formerId = this.#ids.get(peer);
+    if (formerId !== undefined && formerId !== peerId) this.#hasNewcomers = true;
     this.#ids.set(peer, peerId);
     this.#watermarks.started(peer);
     this.rounds.started(peer);
@@ -162,8 +163,10 @@ export class InvariantObserver implements SimObserver {
   #checkCell(peer: SimPeer, name: BucketName, key: string): void {
     if (isInternalRecordKey(key)) return;
     const purged = this.#purged.get(peer);
-    const isPurged = (op: Entry): boolean =>
-      purged?.has(`${name} ${dotToText(op)}`) === true && peer.getBucket(name).gcWatermark.covers(op);
+    const isPurged = (op: Entry): boolean => {
+      if (!purged?.has(`${name} ${dotToText(op)}`)) return false;
+      return peer.getBucket(name).gcWatermark.covers(op);
+    };
     checkCell(peer, name, key, this.log.get(peer, name), isPurged);
   }
 
@@ -180,8 +183,8 @@ export class InvariantObserver implements SimObserver {
     this.#idempotency.handled(peer, input, step);
     this.#recordWrites(peer, input, step);
     for (const put of batch?.puts ?? []) this.#record(peer, put);
-    if (!this.#world.tainted) this.#checkRevived(peer, input, step);
     if (!this.#world.tainted) {
+      this.#checkRevived(peer, input, step);
       for (const put of batch?.puts ?? []) this.#checkAmendments(peer, put);
     }
     const changed = this.#changed(peer, batch?.vectors ?? []);
@@ -198,7 +201,7 @@ export class InvariantObserver implements SimObserver {
     this.#batches.handled(peer, input, step);
     this.#watermarks.handled(peer, input, step);
     checkAnnouncements(peer, input, step);
-    this.#sessions.handled(peer, input, step);
+    this.#deltaRequests.handled(peer, input, step);
     this.#salvage.handled(peer, step);
   }
 
@@ -238,7 +241,9 @@ export class InvariantObserver implements SimObserver {
    */
   get #isTimeKnown(): boolean {
     const [skew = 0, ...others] = this.#skews.values();
-    return skew === 0 || (this.#membersOnly && others.length === 0 && skew < MAX_RETENTION_MS);
+    if (skew === 0) return true;
+    const isOneSmallSkew = others.length === 0 && skew < MAX_RETENTION_MS;
+    return this.#membersOnly && isOneSmallSkew;
   }
 
   /**
@@ -273,15 +278,11 @@ export class InvariantObserver implements SimObserver {
   #record(peer: SimPeer, { bucket: name, before, after }: CellChange): void {
     const log = this.log.get(peer, name);
     for (const entry of after) {
-      if (
-        entry.writerId !== peer.replica.core.writerId ||
-        before.some((former) => isSameDot(former, entry))
-      ) {
-        continue;
-      }
-      const known = log.find(entry);
-      if (known && !this.#world.tainted) {
-        checkSameWrite(known, entry);
+      if (entry.writerId !== peer.replica.core.writerId) continue;
+      if (before.some((former) => isSameDot(former, entry))) continue;
+      const logged = log.find(entry);
+      if (logged && !this.#world.tainted) {
+        checkSameWrite(logged, entry);
         continue;
       }
       if (!this.#world.tainted) checkContext(entry, before, after);
@@ -330,7 +331,9 @@ export class InvariantObserver implements SimObserver {
   ): void {
     const log = this.log.get(peer, name);
     for (let i = 0; i < fresh.length; i += 2) {
-      for (let seq = fresh[i] as number; seq <= (fresh[i + 1] as number); seq++) {
+      const first = fresh[i] as number;
+      const last = fresh[i + 1] as number;
+      for (let seq = first; seq <= last; seq++) {
         const op = log.find({ writerId, seq });
         if (op) {
           cellIds.add(toCellId(name, op.key));
@@ -357,19 +360,15 @@ export class InvariantObserver implements SimObserver {
     for (const entry of listRemoved(put, log)) {
       const hasTtl = getExpiry(entry) < Infinity;
       const isExpired = getExpiry(entry) < YEAR_2100;
-      if (isLive(entry) || (hasTtl && !isSweep)) {
+      const isCollectable = isSweep || !hasTtl;
+      if (isLive(entry) || !isCollectable) {
         if (!isExpired) checkPurge(peer, entry, log);
         getPeerSet(this.#purged, peer).add(`${name} ${dotToText(entry)}`);
         this.count('purges');
       } else {
         if (this.#isTimeKnown) checkCollected(entry, put.before, this.#world.time);
-        checkTombstoneCollection(
-          peer,
-          name,
-          entry,
-          this.listMembers(peer),
-          this.#membersOnly ? this.#intactPeers : [],
-        );
+        const requiredHolders = this.#membersOnly ? this.#intactPeers : [];
+        checkTombstoneCollection(peer, name, entry, this.listMembers(peer), requiredHolders);
         this.collected.add(`${name} ${dotToText(entry)}`);
         this.count('collections');
       }

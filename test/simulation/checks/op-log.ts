@@ -45,7 +45,8 @@ export class BucketLog {
     // sees the idempotency records last.
     const isRecord = isInternalRecordKey(entry.key);
     const former = isRecord ? undefined : this.#last.get(entry.writerId);
-    if (former && !tainted && (entry.seq <= former.seq || !isAbove(entry, former))) {
+    const isOutOfOrder = (previous: Entry): boolean => entry.seq <= previous.seq || !isAbove(entry, previous);
+    if (former && !tainted && isOutOfOrder(former)) {
       throw new Violation(
         'writer-id',
         `${dot} was written after ${dotToText(former)} but is not ordered after it`,
@@ -62,15 +63,19 @@ export class BucketLog {
   /** Returns whether `next` supersedes `former`. Both must have the same key. */
   supersedes(next: Entry, former: Entry): boolean {
     if (isSameDot(next, former)) return false;
-    return this.policy.admit([former], next)?.every((entry) => !isSameDot(entry, former)) === true;
+    const cell = this.policy.admit([former], next);
+    if (!cell) return false;
+    return !cell.some((entry) => isSameDot(entry, former));
   }
 }
 
 /**
  * Returns whether `next` has a later timestamp than `former`. Equal timestamps are accepted within one batch.
  */
-export const isAbove = (next: Entry, former: Entry): boolean =>
-  next.stamp > former.stamp || (next.stamp === former.stamp && isSameBatch(next, former));
+export function isAbove(next: Entry, former: Entry): boolean {
+  if (next.stamp === former.stamp) return isSameBatch(next, former);
+  return next.stamp > former.stamp;
+}
 
 export const isSameDot = (a: Dot, b: Dot): boolean => a.writerId === b.writerId && a.seq === b.seq;
 

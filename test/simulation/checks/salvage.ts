@@ -39,33 +39,31 @@ export class SalvageChecker {
   /** Call this when a peer restarts with an empty store after corruption. */
   restartedEmpty(peer: SimPeer): void {
     const others = this.#world.running.filter((other) => other !== peer && other.isRecovered);
-    this.#restarts.set(peer, {
-      at: this.#world.now,
-      others: others.map((other) => ({
-        peer: other,
-        incarnation: other.incarnation,
-        vectors: new Map(
-          [...other.replica.core.buckets.values()].map(({ name, vector }) => [name, vector.clone()]),
-        ),
-      })),
-    });
+    this.#restarts.set(peer, { at: this.#world.now, others: others.map(captureVectors) });
   }
 
   handled(peer: SimPeer, { persist, replies }: Effects): void {
-    const isRestore = replies.some(
+    const hasSalvaged = replies.some(
       ({ outcome }) => !(outcome instanceof Error) && outcome.kind === 'salvaged',
     );
     const restart = this.#restarts.get(peer);
-    if (!isRestore || !restart) return;
+    if (!hasSalvaged || !restart) return;
     const linked = new Set(activeLinks(peer.replica.core).map(({ hello }) => hello?.peer));
     const isWaiting = linked.size === 0 && this.#world.now - restart.at < ALONE_MS;
     for (const { peer: other, incarnation, vectors } of restart.others) {
       const id = other.replica.peerId;
-      const isReachable = linked.has(id) || (isWaiting && peer.replica.members.get(id) !== undefined);
+      const isAwaited = isWaiting && peer.replica.members.get(id) !== undefined;
+      const isReachable = linked.has(id) || isAwaited;
       if (other.incarnation !== incarnation || !isReachable) continue;
       for (const put of persist?.puts ?? []) checkPut(peer, other, put, vectors.get(put.bucket));
     }
   }
+}
+
+function captureVectors(peer: SimPeer): PeerVectors {
+  const buckets = [...peer.replica.core.buckets.values()];
+  const vectors = new Map(buckets.map(({ name, vector }) => [name, vector.clone()]));
+  return { peer, incarnation: peer.incarnation, vectors };
 }
 
 function checkPut(
@@ -79,8 +77,8 @@ function checkPut(
   // writes whose timestamps are in the future.
   if (policy.name !== other.getBucket(bucket).policy.name || deferred.size > 0) return;
   for (const entry of after) {
-    const isRestored = isLive(entry) && !before.some((former) => isSameDot(former, entry));
-    if (!isRestored || !covered.covers(entry)) continue;
+    const isSalvaged = isLive(entry) && !before.some((former) => isSameDot(former, entry));
+    if (!isSalvaged || !covered.covers(entry)) continue;
     if (other.view.get(bucket, key).some((former) => isSameDot(former, entry))) continue;
     const what = `${dotToText(entry)} of '${key}'`;
     throw new Violation(

@@ -48,7 +48,8 @@ export function checkStore(peer: SimPeer): void {
     }
     const byWriterId = new Map<WriterId, Entry[]>();
     for (const entry of entries) {
-      byWriterId.set(entry.writerId, [...(byWriterId.get(entry.writerId) ?? []), entry]);
+      const earlier = byWriterId.get(entry.writerId) ?? [];
+      byWriterId.set(entry.writerId, [...earlier, entry]);
     }
     for (const [writerId] of bucket.vector.entries()) {
       const own = byWriterId.get(writerId) ?? [];

@@ -52,18 +52,18 @@ export function checkTombstoneCollection(
   };
   const { vector } = peer.getBucket(name);
   if (!vector.covers(entry)) fail('the peer does not cover it');
-  const known = new Set<PeerId>();
+  const activeMembers = new Set<PeerId>();
   for (const record of members) {
     if (isEvicted(record)) continue;
-    known.add(record.peer);
-    const announced = record.vectors.find(([bucket]) => bucket === name)?.[1] ?? new VersionVector();
+    activeMembers.add(record.peer);
+    const announced = new Map(record.vectors).get(name) ?? new VersionVector();
     if (!announced.covers(entry)) fail(`member ${record.name} has not announced it`);
     if (!announced.within(vector)) fail(`member ${record.name} covers writes that the peer lacks`);
   }
   for (const other of all) {
     // Skip cluster members that this peer has not heard of yet. The peer treats them as non-members (rule
     // "late writes").
-    if (!known.has(other.replica.peerId)) continue;
+    if (!activeMembers.has(other.replica.peerId)) continue;
     if (!flushedVector(other, name).covers(entry)) fail(`${other.url} has not flushed it`);
   }
 }

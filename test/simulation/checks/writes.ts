@@ -39,15 +39,17 @@ export function checkRevived(
   { bucket, before, after }: CellChange,
   covered: (name: BucketName, entry: Entry) => Intervals,
 ): void {
-  if (input.kind !== 'received' || input.messages.some(({ bytes }) => !CARRIERS.has(getMessageType(bytes)))) {
-    return;
-  }
+  if (input.kind !== 'received') return;
+  if (input.messages.some(({ bytes }) => !CHECKED_TYPES.has(getMessageType(bytes)))) return;
   for (const entry of after) {
     if (!isLive(entry) || before.some((former) => isSameDot(former, entry))) continue;
-    if (entry.writerId === peer.replica.core.writerId || !has(covered(bucket, entry), entry.seq)) continue;
+    if (entry.writerId === peer.replica.core.writerId) continue;
+    const wasCovered = has(covered(bucket, entry), entry.seq);
+    if (!wasCovered) continue;
     const text = `${dotToText(entry)} of '${entry.key}' reappeared after it was covered and removed`;
     throw new Violation('revived', `${peer.url}: ${text}`);
   }
 }
 
-const CARRIERS: ReadonlySet<string> = new Set(['push', 'chunk', 'ping', 'pong', 'ack']);
+/** The check applies only to events that consist of these messages, none of which belongs to a repair. */
+const CHECKED_TYPES: ReadonlySet<string> = new Set(['push', 'chunk', 'ping', 'pong', 'ack']);

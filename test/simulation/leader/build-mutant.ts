@@ -8,6 +8,10 @@ export const listPatches = ({ patches }: LeaderMutant): SourcePatch[] =>
 /** Bundles the simulation with the mutant's patches. */
 export async function buildMutant(root: string, mutant: LeaderMutant): Promise<typeof runLeaderSeed> {
   const entry = 'test/simulation/leader/run-seed.ts';
-  return (await importPatched<{ runLeaderSeed: typeof runLeaderSeed }>(root, entry, listPatches(mutant)))
-    .runLeaderSeed;
+  const bundle = await importPatched<{ runLeaderSeed: typeof runLeaderSeed }>(
+    root,
+    entry,
+    listPatches(mutant),
+  );
+  return bundle.runLeaderSeed;
 }

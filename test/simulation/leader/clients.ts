@@ -46,14 +46,14 @@ export class SimClients {
   /** Picks a peer, usually one that believes it is the leader. */
   pickPeer(): SimPeer {
     const { leaders, world } = this.#cluster;
-    return this.#random.pick(
-      leaders.length > 0 && this.#random.float() < 0.8 ? leaders : world.peers,
-    ) as SimPeer;
+    const picksLeader = leaders.length > 0 && this.#random.float() < 0.8;
+    return this.#random.pick(picksLeader ? leaders : world.peers) as SimPeer;
   }
 
   act(peer = this.pickPeer()): void {
     const key = this.#random.pick(KEYS) as string;
-    const value = `"${++this.#count}"`;
+    this.#count++;
+    const value = `"${this.#count}"`;
     if (this.#idempotent.tryAct(peer, key, value)) return;
     const commands = [
       () => this.#write(peer, [{ key, value }]),
@@ -71,21 +71,20 @@ export class SimClients {
 
   #getVersion(peer: SimPeer, key: string): string | null {
     const present = this.#history.valueAt(key, Infinity);
-    return present
-      ? `${getRaftGroup(peer).context.log.hardState.bootstrapConfig?.writerId}.${present.seq}`
-      : null;
+    if (!present) return null;
+    const { bootstrapConfig } = getRaftGroup(peer).context.log.hardState;
+    return `${bootstrapConfig?.writerId}.${present.seq}`;
   }
 
   /** Sends a transaction that is occasionally too large for one frame. */
   #transact(peer: SimPeer): void {
     const padding = this.#random.float() < 0.02 ? ' '.repeat(25_000) : '';
-    this.#write(
-      peer,
-      KEYS.map((key, i) => ({
-        key,
-        value: `"${++this.#count}${padding}${i < KEYS.length - 1 ? MORE : ''}"`,
-      })),
-    );
+    const ops = KEYS.map((key, i) => {
+      this.#count++;
+      const suffix = i < KEYS.length - 1 ? MORE : '';
+      return { key, value: `"${this.#count}${padding}${suffix}"` };
+    });
+    this.#write(peer, ops);
   }
 
   #write(peer: SimPeer, ops: readonly LeaderOp[], before = this.#history.writes.length, tries = 3): void {
@@ -98,25 +97,25 @@ export class SimClients {
     }
     this.#cluster.send(peer, { do: 'write', ops, leaderOnlyAck: false }, (outcome) => {
       if (!(outcome instanceof Error)) {
-        return outcome.rows?.forEach((row, i) => this.#checkWriteResult(ops[i] as LeaderOp, row, before));
+        outcome.rows?.forEach((row, i) => this.#checkWriteResult(ops[i] as LeaderOp, row, before));
+        return;
       }
-      if (outcome.code !== 'OUTCOME_UNKNOWN' && op.idempotencyKey === undefined && 'value' in op) {
-        this.#rejected.add(op.value);
-      }
-      if (
-        outcome.code === 'PRECONDITION_FAILED' &&
-        'ifVersion' in op &&
-        op.ifVersion?.startsWith('undefined') !== true
-      ) {
-        this.#checkWasTrue(op.key, before, (seq) => seq !== parseSeq(op.ifVersion));
-      }
+      const isFinal = outcome.code !== 'OUTCOME_UNKNOWN' && op.idempotencyKey === undefined;
+      if (isFinal && 'value' in op) this.#rejected.add(op.value);
+      if (outcome.code !== 'PRECONDITION_FAILED' || !('ifVersion' in op)) return;
+      // A version that was built before the peer knew the group's writer id can never match.
+      if (op.ifVersion?.startsWith('undefined')) return;
+      this.#checkWasTrue(op.key, before, (seq) => seq !== parseSeq(op.ifVersion));
     });
   }
 
   #checkWriteResult(op: LeaderOp, { version, found, sum }: OpResultRow, before: number): void {
     this.acknowledged++;
     const seq = parseSeq(version);
-    if (seq === undefined) return this.#checkWasTrue(op.key, before, (present) => present === undefined);
+    if (seq === undefined) {
+      this.#checkWasTrue(op.key, before, (present) => present === undefined);
+      return;
+    }
     const write = this.#history.writes[seq - 1];
     const former = this.#history.valueAt(op.key, seq - 1);
     const value = 'value' in op ? op.value : String(sum);
@@ -134,7 +133,8 @@ export class SimClients {
     }
     const isMet = !('ifVersion' in op) || parseSeq(op.ifVersion) === former?.seq;
     const isCounted = sum === undefined || sum === Number(former?.value ?? 0) + 1;
-    if (!isMet || !isCounted || found !== (former !== undefined)) {
+    const existed = former !== undefined;
+    if (!isMet || !isCounted || found !== existed) {
       throw new Violation(
         'conditions',
         `write ${seq}, ${JSON.stringify(op)}, followed write ${former?.seq} of its key`,
@@ -158,13 +158,8 @@ export class SimClients {
     const before = this.#history.writes.length;
     const { incarnation } = peer;
     const checkRead = (outcome: unknown): void => {
-      if (
-        outcome instanceof Error ||
-        peer.incarnation !== incarnation ||
-        !getRaftGroup(peer).context.log.isConsistent
-      ) {
-        return;
-      }
+      if (outcome instanceof Error || peer.incarnation !== incarnation) return;
+      if (!getRaftGroup(peer).context.log.isConsistent) return;
       const n = this.#history.read(peer);
       this.reads++;
       if (n < before) {
@@ -209,8 +204,9 @@ export class SimClients {
     this.#cluster.send(peer, command, (outcome) => {
       if (outcome instanceof Error || !outcome.held || world.now >= until) return;
       const lease = { mode, token: outcome.held.fencingToken, until };
-      for (const [other, held] of this.#leases) {
-        if (other === id || (mode === 'shared' && held.mode === 'shared')) continue;
+      for (const [holderId, held] of this.#leases) {
+        if (holderId === id) continue;
+        if (mode === 'shared' && held.mode === 'shared') continue;
         if (held.until > world.now || held.token >= lease.token) {
           throw new Violation(
             'lock exclusion',

@@ -30,8 +30,7 @@ export class LeaderCluster {
   /** @param voters indexes of the voters in the new peer's config, or their number */
   add(
     voters: readonly number[] | number | undefined,
-    options: Partial<SimPeerOptions> = {},
-    forward = true,
+    { forward = true, ...options }: Partial<SimPeerOptions> & { forward?: boolean } = {},
   ): SimPeer {
     const configured = typeof voters === 'object' ? voters.map(buildPeerUrl) : voters;
     const buckets = { [BUCKET]: { policy: 'leader', forward, voters: configured } } as const;
@@ -71,7 +70,8 @@ export class LeaderCluster {
     buildInput: (request: number) => ReplicaInput,
     then: (outcome: ReplicaReply['outcome']) => void,
   ): void {
-    this.#callbacks.set(++this.#lastRequest, then);
+    this.#lastRequest++;
+    this.#callbacks.set(this.#lastRequest, then);
     peer.take(buildInput(this.#lastRequest));
   }
 
@@ -118,8 +118,10 @@ export class LeaderCluster {
    * `holds` returned true.
    */
   within(ms: number, holds: () => boolean = () => false): boolean {
-    for (const end = this.world.now + ms; this.world.now < end; this.world.run(this.world.now + 20)) {
+    const end = this.world.now + ms;
+    while (this.world.now < end) {
       if (holds()) return true;
+      this.world.run(this.world.now + 20);
     }
     return holds();
   }

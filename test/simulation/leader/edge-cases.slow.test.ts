@@ -17,7 +17,9 @@ import { getRaftGroup, LeaderCluster } from './cluster.js';
 type Peers = [SimPeer, SimPeer, SimPeer, SimPeer, SimPeer];
 
 let cluster: LeaderCluster;
-beforeEach(() => void (cluster = new LeaderCluster(1)));
+beforeEach(() => {
+  cluster = new LeaderCluster(1);
+});
 
 const write = (...ops: LeaderOp[]): LeaderCommand => ({ do: 'write', ops, leaderOnlyAck: false });
 const set = (peer: SimPeer, key: string, value = '1'): unknown =>
@@ -40,7 +42,8 @@ const listIds = (...peers: SimPeer[]): PeerId[] => peers.map(({ replica }) => re
 const DONE = { rows: [expect.objectContaining({ version: expect.any(String) })] };
 
 function startCluster(voters: number, all = voters): Peers {
-  const peers = Array.from({ length: all }, () => cluster.add([...new Array<void>(voters).keys()]));
+  const voterIndexes = Array.from({ length: voters }, (_, index) => index);
+  const peers = Array.from({ length: all }, () => cluster.add(voterIndexes));
   cluster.within(1_000);
   expect(cluster.leaders.map(({ index }) => index)).toEqual([0]);
   return peers as Peers;
@@ -59,14 +62,10 @@ describe('bootstrap', () => {
   });
 
   test('does not happen while the configs list different voters', () => {
-    for (const voters of [
-      [0, 1, 2],
-      [0, 1, 2],
-      [2, 1, 3],
-      [2, 1, 3],
-    ]) {
-      cluster.add(voters);
-    }
+    cluster.add([0, 1, 2]);
+    cluster.add([0, 1, 2]);
+    cluster.add([2, 1, 3]);
+    cluster.add([2, 1, 3]);
     cluster.within(2_000);
     for (const peer of cluster.world.peers) {
       expect(getRaftGroup(peer).leadership.warning).toMatch(/is configured with different voters/);
@@ -117,10 +116,10 @@ describe('a voter', () => {
   test('cannot vote twice through a copy of its data directory', () => {
     const [one, two, , copy] = startCluster(3, 4);
     copy.crash();
-    copy.disk.restore(
-      new Map([...two.disk.copy()].map(([name, { bytes }]) => [name, { inode: -1, bytes }])),
-      false,
+    const copiedFiles = [...two.disk.copy()].map(
+      ([name, { bytes }]) => [name, { inode: -1, bytes }] as const,
     );
+    copy.disk.restore(new Map(copiedFiles), false);
     copy.start();
     cluster.within(2_000);
     expect(cluster.execute(one, { do: 'voters', peers: listIds(one, two, copy) })).toEqual({});
@@ -148,9 +147,8 @@ describe('a voter', () => {
     cluster.within(300);
     three.start();
     cluster.within(900);
-    expect(
-      getRaftGroup(one).leadership.commitIndex - getRaftGroup(three).leadership.commitIndex,
-    ).toBeLessThan(50);
+    const lag = getRaftGroup(one).leadership.commitIndex - getRaftGroup(three).leadership.commitIndex;
+    expect(lag).toBeLessThan(50);
     two.crash();
     expect(set(one, 'k')).toEqual(DONE);
   });
@@ -185,7 +183,8 @@ describe('quorum recovery', () => {
     });
     cluster.within(2_000);
     expect(valueAt(four, 'last')).toBe('1');
-    expect(getToken(cluster.execute(four, lock('b')))).toBeGreaterThan(before + 1e6);
+    const after = getToken(cluster.execute(four, lock('b')));
+    expect(after).toBeGreaterThan(before + 1e6);
   });
 
   test('refuses a returning peer that has writes which the recovered group lacks', () => {
@@ -226,7 +225,8 @@ describe('quorum recovery', () => {
   test('discards uncommitted entries that a later leader has superseded', () => {
     const [one, two, three] = startCluster(3, 4);
     for (const peer of [two, three]) cluster.world.network.partition(one, peer, 'lose');
-    cluster.send(one, write(...['a', 'b', 'c', 'd', 'k'].map((key) => ({ key, value: '"dead"' }))));
+    const ops = ['a', 'b', 'c', 'd', 'k'].map((key) => ({ key, value: '"dead"' }));
+    cluster.send(one, write(...ops));
     cluster.within(1_000);
     expect(set(two, 'k', '"kept"')).toEqual(DONE);
     cluster.within(30_000, () => valueAt(one, 'k') !== undefined);
@@ -242,14 +242,14 @@ describe('limits and invalid input', () => {
   test('rejects a small request whose transaction would exceed the limit on uncommitted entries', () => {
     const [one] = startCluster(3);
     set(one, 'set', JSON.stringify(['x'.repeat(1e6)]));
-    const many = (buildOp: (i: number) => LeaderOp): unknown =>
-      cluster.execute(one, write(...Array.from({ length: 1_000 }, (_, i) => buildOp(i))));
-    expect(many((i) => ({ key: `${'\u0002'.repeat(900)}${i}`, value: '1' }))).toMatchObject({
-      code: 'VALUE_TOO_LARGE',
-    });
-    expect(many(() => ({ key: 'set', members: ['none'], areIn: false }))).toMatchObject({
-      code: 'VALUE_TOO_LARGE',
-    });
+    const writeMany = (buildOp: (i: number) => LeaderOp): unknown => {
+      const ops = Array.from({ length: 1_000 }, (_, i) => buildOp(i));
+      return cluster.execute(one, write(...ops));
+    };
+    const withLongKeys = writeMany((i) => ({ key: `${'\u0002'.repeat(900)}${i}`, value: '1' }));
+    expect(withLongKeys).toMatchObject({ code: 'VALUE_TOO_LARGE' });
+    const onLargeSet = writeMany(() => ({ key: 'set', members: ['none'], areIn: false }));
+    expect(onLargeSet).toMatchObject({ code: 'VALUE_TOO_LARGE' });
     expect(set(one, 'k')).toEqual(DONE);
   });
 

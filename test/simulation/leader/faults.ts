@@ -41,7 +41,11 @@ export class LeaderFaults {
     this.#forger = random.float() < 0.2 ? world.peers[voters] : undefined;
     const kinds: ((victim: SimPeer) => void)[] = [
       (victim) => this.#crash(victim),
-      () => world.peers.forEach((peer) => random.float() < 0.7 && this.#crash(peer)),
+      () => {
+        for (const peer of world.peers) {
+          if (random.float() < 0.7) this.#crash(peer);
+        }
+      },
       (victim) => this.#partition(victim),
       (victim) => this.#partition(victim),
       (victim) => victim.stop(random.integer(50, 700)),
@@ -51,29 +55,26 @@ export class LeaderFaults {
       () => this.#changeVoters(),
     ];
     if (random.float() < 0.35) this.#targetCriticalMoments();
-    const some = kinds.filter(() => random.float() < 0.6);
-    this.#kinds = [
-      ...some,
-      () => world.network.heal(),
-      ...(this.#mayLose ? [(victim: SimPeer) => this.#loseStore(victim)] : []),
-    ];
+    const enabled = kinds.filter(() => random.float() < 0.6);
+    enabled.push(() => world.network.heal());
+    if (this.#mayLose) enabled.push((victim) => this.#loseStore(victim));
+    this.#kinds = enabled;
   }
 
   injectFault(): void {
     const { leaders, world } = this.#cluster;
-    const victim = this.#random.pick(
-      leaders.length > 0 && this.#random.float() < 0.6 ? leaders : world.peers,
-    ) as SimPeer;
+    const hitsLeader = leaders.length > 0 && this.#random.float() < 0.6;
+    const victim = this.#random.pick(hitsLeader ? leaders : world.peers) as SimPeer;
     // Send requests so that some are in flight during the fault. Then read from the victim, which may have
     // lost its leadership by that time.
-    for (let i = this.#random.pick([0, 0, 1, 4]) ?? 0; i > 0; i--) {
+    const requests = this.#random.pick([0, 0, 1, 4]) ?? 0;
+    for (let i = 0; i < requests; i++) {
       world.after(this.#random.integer(0, 20), () => this.#clients.act(victim));
     }
     world.after(this.#random.integer(280, 400), () => this.#clients.read(victim));
     world.after(this.#random.integer(0, 15), () => this.#random.pick(this.#kinds)?.(victim));
-    if (this.#forger?.running === true) {
-      world.after(20, () => this.#forgeVotes(this.#forger as SimPeer, victim));
-    }
+    const forger = this.#forger;
+    if (forger?.running) world.after(20, () => this.#forgeVotes(forger, victim));
   }
 
   /**
@@ -86,14 +87,18 @@ export class LeaderFaults {
     const random = this.#random;
     const handled: SimObserver['handled'] = (peer, input, step) => {
       observer.handled?.(peer, input, step);
-      const hasSavedHardState =
-        step.persist?.raftLogChanges?.some(({ hardState }) => hardState?.bootstrapConfig) === true;
+      const changes = step.persist?.raftLogChanges ?? [];
+      const hasSavedHardState = changes.some(({ hardState }) => hardState?.bootstrapConfig);
       if (!hasSavedHardState || world.now > FAULTS_MS - 100) return;
       const { role, context } = getRaftGroup(peer);
       const isBootstrapper = context.log.hardState.term === 0 && peer.index === 0;
-      if (random.float() > (role === 'leader' || isBootstrapper ? 0.7 : 0.04)) return;
+      const faultChance = role === 'leader' || isBootstrapper ? 0.7 : 0.04;
+      if (random.float() > faultChance) return;
       world.after(random.integer(0, 40), () => {
-        if (role !== 'leader' || random.float() < 0.3) return this.#crash(peer);
+        if (role !== 'leader' || random.float() < 0.3) {
+          this.#crash(peer);
+          return;
+        }
         this.#partition(peer);
         for (let i = random.integer(0, 4); i > 0; i--) this.#clients.act(peer);
       });
@@ -109,8 +114,10 @@ export class LeaderFaults {
   }
 
   #restart(peer: SimPeer): void {
-    const pause = this.#random.integer(1, this.#random.float() < 0.5 ? 50 : 600);
-    this.#cluster.world.after(pause, () => peer.running || peer.start());
+    const maxPauseMs = this.#random.float() < 0.5 ? 50 : 600;
+    this.#cluster.world.after(this.#random.integer(1, maxPauseMs), () => {
+      if (!peer.running) peer.start();
+    });
   }
 
   /** Partitions the victim, and possibly other peers, from the rest in one or both directions. */
@@ -122,12 +129,12 @@ export class LeaderFaults {
     const direction = random.pick(['out', 'in', 'both', 'both']);
     const side = peers.filter((peer) => peer === victim || random.float() < share);
     network.heal();
-    for (const one of side) {
-      for (const other of peers.filter(
-        (peer) => !side.includes(peer) && peer !== this.#forger && random.float() < 0.9,
-      )) {
-        if (direction !== 'in') network.partitionOneWay(one, other, how);
-        if (direction !== 'out') network.partitionOneWay(other, one, how);
+    const rest = peers.filter((peer) => !side.includes(peer) && peer !== this.#forger);
+    for (const inside of side) {
+      const unreachable = rest.filter(() => random.float() < 0.9);
+      for (const outside of unreachable) {
+        if (direction !== 'in') network.partitionOneWay(inside, outside, how);
+        if (direction !== 'out') network.partitionOneWay(outside, inside, how);
       }
     }
   }
@@ -139,10 +146,9 @@ export class LeaderFaults {
       .map(({ replica }) => replica.peerId);
     if (this.#random.float() < 0.4) this.#partition(leader);
     this.#random.shuffle(peers);
-    this.#cluster.send(leader, {
-      do: 'voters',
-      peers: peers.slice(0, this.#random.integer(this.#mayLose ? 3 : 1, 5)),
-    });
+    const minVoters = this.#mayLose ? 3 : 1;
+    const voterCount = this.#random.integer(minVoters, 5);
+    this.#cluster.send(leader, { do: 'voters', peers: peers.slice(0, voterCount) });
     if (this.#random.float() < 0.3) this.#changeVoters(leader);
   }
 

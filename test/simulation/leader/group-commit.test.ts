@@ -3,7 +3,7 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { LeaderCommand } from '../../../src/model/consensus/leader-command-types.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
-const write = (key: string, leaderOnlyAck = false): LeaderCommand => ({
+const write = (key: string, { leaderOnlyAck = false } = {}): LeaderCommand => ({
   do: 'write',
   ops: [{ key, value: '1' }],
   leaderOnlyAck,
@@ -36,6 +36,7 @@ test('writes that arrive during a round share the next round, which starts at th
   const { cluster, leader } = start(1);
   const { flushes } = leader.replica.core;
   const commands = ['a', 'b', 'c', 'd'].map((key) => write(key));
+  // A round takes 3 ms: the delay in each direction, and a flush.
   expect(measureLatencies(cluster, leader, commands)).toEqual([3, 6, 6, 6]);
   expect(leader.replica.core.flushes - flushes).toBe(2);
 });
@@ -49,6 +50,6 @@ test('a write with a leader-only ack enters the log without waiting for the prev
   const { cluster, leader } = start(20);
   const { log } = getRaftGroup(leader).context;
   cluster.send(leader, write('a'));
-  cluster.send(leader, write('b', true));
+  cluster.send(leader, write('b', { leaderOnlyAck: true }));
   expect(log.lastIndex - log.commitIndex).toBe(2);
 });

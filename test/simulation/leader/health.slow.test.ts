@@ -5,7 +5,10 @@ import { findWriteError } from '../../../src/runtime/inspection/find-write-error
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
 let cluster: LeaderCluster;
-let [leader, second, third, observer] = [] as unknown as [SimPeer, SimPeer, SimPeer, SimPeer];
+let leader: SimPeer;
+let second: SimPeer;
+let third: SimPeer;
+let observer: SimPeer;
 
 beforeEach(() => {
   cluster = new LeaderCluster(1);
@@ -77,18 +80,21 @@ test('a non-voter in a large cluster only presumes the leader without a link to 
   expect(others.some((peer) => view(peer).voters[0]?.linked === false)).toBe(true);
   for (const peer of others) {
     expect(getNamedLeader(peer)).toBe(voter.replica.peerId);
-    expect(view(peer).leader !== null).toBe(view(peer).voters[0]?.linked);
+    const { leader: confirmedLeader, voters } = view(peer);
+    const isConfirmed = confirmedLeader !== null;
+    expect(isConfirmed).toBe(voters[0]?.linked);
     expect(view(peer).failureTolerance).toBe(0);
   }
   voter.crash();
-  expect(cluster.within(30_000, () => others.every((peer) => getNamedLeader(peer) === undefined))).toBe(true);
+  const isLeaderForgotten = (): boolean => others.every((peer) => getNamedLeader(peer) === undefined);
+  expect(cluster.within(30_000, isLeaderForgotten)).toBe(true);
 });
 
 test('without discovery, a non-voter only presumes a leader whose address is not among its seeds', () => {
   cluster = new LeaderCluster(1);
   const voter = cluster.add([0], { discovery: false });
   const neighbour = cluster.add([0], { discovery: false, peers: [voter.url] });
-  const distant = cluster.add(undefined, { discovery: false, peers: [neighbour.url] }, false);
+  const distant = cluster.add(undefined, { discovery: false, peers: [neighbour.url], forward: false });
   cluster.within(5_000);
   expect(view(distant)).toMatchObject({
     leader: null,

@@ -66,11 +66,11 @@ export class CommitHistory {
       throw new Violation('two bootstrap configs', `${url} commits under a different bootstrap config`);
     }
     if (seq === this.writes.length + 1) this.writes.push({ seq, key, value });
-    const known = this.writes[seq - 1];
-    if (known?.key !== key || known.value !== value) {
+    const committed = this.writes[seq - 1];
+    if (committed?.key !== key || committed.value !== value) {
       throw new Violation(
         'conflicting commits',
-        `${url} commits ${value} as write ${seq}, which was already committed as ${known?.value}`,
+        `${url} commits ${value} as write ${seq}, which was already committed as ${committed?.value}`,
       );
     }
   }
@@ -79,12 +79,14 @@ export class CommitHistory {
     for (const { level, event, message, fields } of logEvents) {
       if (event === 'elected') this.#elected(peer, Number(fields?.['term']));
       const isRefusal = event === 'group-id-mismatch' || fields?.['code'] === 'PROTOCOL_MISMATCH';
-      if (level === 'error' || (isRefusal && !message.includes('voter id belongs to another peer'))) {
+      const isUnexpectedRefusal = isRefusal && !message.includes('voter id belongs to another peer');
+      if (level === 'error' || isUnexpectedRefusal) {
         throw new Violation(`logged ${event}`, `${peer.url}: ${message} ${JSON.stringify(fields)}`);
       }
     }
 
-    if (persist && persist.vectors.length > 0 && getRaftGroup(peer).context.log.isConsistent) this.read(peer);
+    if (!persist || persist.vectors.length === 0) return;
+    if (getRaftGroup(peer).context.log.isConsistent) this.read(peer);
   }
 
   #elected({ url }: SimPeer, term: number): void {
@@ -99,7 +101,8 @@ export class CommitHistory {
    */
   read(peer: SimPeer): number {
     const n = highest(getRaftGroup(peer).context.log.covered);
-    if (this.writes[n - 1]?.value?.includes(MORE) === true) {
+    const lastValue = this.writes[n - 1]?.value;
+    if (lastValue?.includes(MORE)) {
       throw new Violation('partial transaction', `${peer.url} shows a transaction up to write ${n}`);
     }
     for (const key of [...KEYS, COUNTER]) {

@@ -39,23 +39,29 @@ export class IdempotentClients {
    */
   tryAct(peer: SimPeer, key: string, value: string): boolean {
     const random = this.#random;
-    if (this.#cluster.world.seed % 5 !== 1 || random.float() >= 1 / 3) return false;
+    const isActiveRun = this.#cluster.world.seed % 5 === 1;
+    if (!isActiveRun || random.float() >= 1 / 3) return false;
     const condition = random.pick([{ value: null }, { value, ifVersion: null }, { value, ifVersion: '*' }]);
     const op = { key, value, ...condition, idempotencyKey: value };
     // With `acks: 1`, a successful write may still be lost. For such a request, only a rejection counts as a
     // definitive outcome.
-    this.#send(peer, op, random.float() < 0.5);
+    this.#send(peer, op, { leaderOnlyAck: random.float() < 0.5 });
     for (let i = 1; i < ATTEMPTS; i++) {
       this.#cluster.world.after(random.integer(1, MAX_RETRY_DELAY_MS), () =>
-        this.#send(this.#pickPeer(), op, false),
+        this.#send(this.#pickPeer(), op),
       );
     }
     return true;
   }
 
-  #send(peer: SimPeer, op: LeaderOp & { readonly idempotencyKey: string }, leaderOnlyAck: boolean): void {
+  #send(
+    peer: SimPeer,
+    op: LeaderOp & { readonly idempotencyKey: string },
+    { leaderOnlyAck = false } = {},
+  ): void {
     this.#cluster.send(peer, { do: 'write', ops: [op], leaderOnlyAck }, (result) => {
-      if (result instanceof Error ? result.code !== 'PRECONDITION_FAILED' : leaderOnlyAck) return;
+      const isDefinitive = result instanceof Error ? result.code === 'PRECONDITION_FAILED' : !leaderOnlyAck;
+      if (!isDefinitive) return;
       const outcome = result instanceof Error ? result.code : JSON.stringify(result.rows?.map(Object.values));
       const first = this.#outcomes.get(op.idempotencyKey) ?? outcome;
       this.#outcomes.set(op.idempotencyKey, first);

@@ -33,15 +33,17 @@ function playAll(): void {
     const result = runLeaderSeed(seed);
     if ('tally' in result) {
       for (const [name, count] of Object.entries(result.tally)) sums.set(name, (sums.get(name) ?? 0) + count);
-      progress.add(1, 0, (performance.now() - begin) / 1000, result.tally.virtualMs / 1000);
+      const seconds = (performance.now() - begin) / 1000;
+      progress.add({ seconds, virtualSeconds: result.tally.virtualMs / 1000 });
     } else {
       print(`seed ${seed}: ${result.kind}, ${result.message}`);
-      progress.add(1, 1, 0, 0);
+      progress.add({ failures: 1 });
       process.exitCode = 1;
     }
   }
   progress.end();
-  print([...sums].map(([name, sum]) => `${name} ${sum.toLocaleString('en-US')}`).join(', '));
+  const totals = [...sums].map(([name, sum]) => `${name} ${sum.toLocaleString('en-US')}`);
+  print(totals.join(', '));
 }
 
 async function runMutant(mutant: LeaderMutant): Promise<void> {

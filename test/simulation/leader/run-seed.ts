@@ -35,7 +35,8 @@ export type LeaderRunResult =
 
 /** Runs one seed: bootstraps a cluster, uses it under faults, heals it, and checks that it makes progress. */
 export function runLeaderSeed(seed: number): LeaderRunResult {
-  const cluster = new LeaderCluster(seed, { lost: seed % 4 === 0 ? { push: 0.2 } : {} });
+  const lost = seed % 4 === 0 ? { push: 0.2 } : {};
+  const cluster = new LeaderCluster(seed, { lost });
   try {
     return { tally: runCluster(cluster) };
   } catch (thrown) {
@@ -47,26 +48,30 @@ export function runLeaderSeed(seed: number): LeaderRunResult {
   }
 }
 
+function findScenario(seed: number) {
+  if (seed % SCENARIO_EVERY !== 0) return undefined;
+  return ALL_SCENARIOS[(seed / SCENARIO_EVERY) % ALL_SCENARIOS.length];
+}
+
 function runCluster(cluster: LeaderCluster): LeaderRunStats {
   const { world } = cluster;
   const { random } = world;
   const history = new CommitHistory(cluster);
 
   const clients = new SimClients(cluster, history);
-  const scenario =
-    world.seed % SCENARIO_EVERY === 0
-      ? ALL_SCENARIOS[(world.seed / SCENARIO_EVERY) % ALL_SCENARIOS.length]
-      : undefined;
-  scenario?.(cluster, clients);
-  const hasLost = !scenario && runRandomFaults(cluster, history, clients);
+  const scenario = findScenario(world.seed);
+  let hasLostStore = false;
+  if (scenario) scenario(cluster, clients);
+  else hasLostStore = runRandomFaults(cluster, history, clients);
   world.heal();
   requireWithin(cluster, 'no progress after healing', 10_000, () => acceptsWrite(cluster));
   requireWithin(cluster, 'not converged', 60_000, () => world.isConverged);
   for (const peer of world.peers) history.read(peer);
-  if (!hasLost) {
-    random.pick([checkHealthyLeaderStays, checkIsolatedLeaderReplaced, ...new Array<undefined>(10)])?.(
-      cluster,
-    );
+  if (!hasLostStore) {
+    // Each of these checks runs for one seed in twelve.
+    const noCheck = new Array<undefined>(10);
+    const extraCheck = random.pick([checkHealthyLeaderStays, checkIsolatedLeaderReplaced, ...noCheck]);
+    extraCheck?.(cluster);
   }
   clients.checkAll();
   const { acknowledged, reads, locks } = clients;
@@ -77,7 +82,7 @@ function runCluster(cluster: LeaderCluster): LeaderRunStats {
     virtualMs: Math.round(world.now),
     ...done,
     watermarks,
-    lostStores: Number(hasLost),
+    lostStores: hasLostStore ? 1 : 0,
   };
 }
 
@@ -100,30 +105,33 @@ function populate(cluster: LeaderCluster): number {
   const { random } = cluster.world;
   const count = random.pick(VOTERS) ?? 3;
   const voters = Array.from({ length: count }, (_, i) => i);
-  const areConfigured = (count !== 3 && count !== 5) || random.float() < 0.5;
+  const mayOmitVoters = count === 3 || count === 5;
+  const areConfigured = !mayOmitVoters || random.float() < 0.5;
   const flushMs = [1, random.pick([5, 5, 60]) ?? 5] as const;
   // With these settings, tombstones are garbage-collected within one run, even while a peer is down.
-  const watermarks =
-    random.float() < 0.15
-      ? { durableWatermarkIntervalMs: 100, evictAfterMs: random.pick([500, 1e9]) ?? 500 }
-      : {};
+  let watermarks = {};
+  if (random.float() < 0.15) {
+    watermarks = { durableWatermarkIntervalMs: 100, evictAfterMs: random.pick([500, 1e9]) ?? 500 };
+  }
   const settings = { ...watermarks, maxClockDriftMs: 10_000, antiEntropyMs: [500, 2_000] as const };
-  const all = count + (count > 4 ? 0 : (random.pick([0, 0, 1, 1, 2]) ?? 0));
-  for (let i = 0; i < all; i++) {
-    cluster.add(
-      areConfigured ? voters : undefined,
-      { peers: voters.map(buildPeerUrl), flushMs, settings },
-      random.float() < 0.7,
-    );
+  let peerCount = count;
+  if (count <= 4) peerCount += random.pick([0, 0, 1, 1, 2]) ?? 0;
+  const configuredVoters = areConfigured ? voters : undefined;
+  for (let i = 0; i < peerCount; i++) {
+    const forward = random.float() < 0.7;
+    cluster.add(configuredVoters, { peers: voters.map(buildPeerUrl), flushMs, settings, forward });
   }
   return count;
 }
 
 function acceptsWrite(cluster: LeaderCluster): boolean {
   const [leader] = cluster.leaders;
-  const result =
-    leader &&
-    cluster.execute(leader, { do: 'write', ops: [{ key: 'probe', value: '1' }], leaderOnlyAck: false });
+  if (!leader) return false;
+  const result = cluster.execute(leader, {
+    do: 'write',
+    ops: [{ key: 'probe', value: '1' }],
+    leaderOnlyAck: false,
+  });
   return result !== undefined && !(result instanceof Error);
 }
 

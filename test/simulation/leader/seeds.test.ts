@@ -14,8 +14,9 @@ const MINUTES = 60_000;
 test(
   'a leader bucket keeps its invariants under random faults',
   () => {
-    const played = Array.from({ length: isLong ? 1_000 : 16 }, (_, i) => runLeaderSeed(i + 1));
-    expect(played.filter((one) => 'kind' in one)).toEqual([]);
+    const seedCount = isLong ? 1_000 : 16;
+    const played = Array.from({ length: seedCount }, (_, i) => runLeaderSeed(i + 1));
+    expect(played.filter((result) => 'kind' in result)).toEqual([]);
   },
   10 * MINUTES,
 );

@@ -6,6 +6,9 @@ import type { LeaderCommand } from '../../../src/model/consensus/leader-command-
 import type { TransactionPart } from '../../../src/model/transactions/transaction-types.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
+const FAR_FUTURE = 2 ** 50;
+/** Enough aborted transactions to make the decider forget the ids of the first ones. */
+const MANY_ABORTS = 66;
 const LOCKED = { code: 'KEY_LOCKED' };
 const ABORTED = { code: 'TRANSACTION_ABORTED' };
 const PREPARED = { verdict: { rows: expect.any(Array) } };
@@ -47,9 +50,10 @@ test('a prepare refuses what a commit could not write, and locks nothing', () =>
   expect(run(prepare('t', set('\ud800')))).toMatchObject({ code: 'KEY_INVALID' });
   const reserved = { checks: [{ key: '\0leader', version: null }] };
   expect(run(prepare('t', reserved))).toMatchObject({ code: 'KEY_INVALID' });
+  // Exactly 1 MiB, including the two quotes.
   const large = JSON.stringify('x'.repeat(2 ** 20 - 2));
   expect(run(prepare('t', set('a', large)))).toMatchObject({ code: 'VALUE_TOO_LARGE' });
-  expect(run(prepare('t', set('a'), 2 ** 50))).toMatchObject({ code: 'CLOCK_DRIFT' });
+  expect(run(prepare('t', set('a'), FAR_FUTURE))).toMatchObject({ code: 'CLOCK_DRIFT' });
   expect(getRaftGroup(peer).transactions).toEqual([]);
   expect(run(prepare('t', set('a')))).toMatchObject(PREPARED);
 });
@@ -69,8 +73,8 @@ test('a read waits for the locks that it found, but not for later ones', () => {
 
 test('the decider refuses a late prepare, even after the fence has dropped its id', () => {
   const { run } = start();
-  for (let i = 1; i <= 66; i++) run({ do: 'resolve', id: `t${i}`, startedAt: i });
-  for (const i of [1, 2, 3, 66]) expect(run(prepare(`t${i}`, set('a'), i))).toMatchObject(ABORTED);
+  for (let i = 1; i <= MANY_ABORTS; i++) run({ do: 'resolve', id: `t${i}`, startedAt: i });
+  for (const i of [1, 2, 3, MANY_ABORTS]) expect(run(prepare(`t${i}`, set('a'), i))).toMatchObject(ABORTED);
   expect(run(prepare('new', set('a'), 3))).toMatchObject(PREPARED);
 });
 
@@ -147,7 +151,7 @@ test('a bucket is sealed only without decisions, and then decides nothing, even 
 
 test('forged aborts with future start times do not block new transactions', () => {
   const { cluster, run } = start();
-  for (let i = 0; i < 66; i++) run({ do: 'resolve', id: `t${i}`, startedAt: 2 ** 50 });
+  for (let i = 0; i < MANY_ABORTS; i++) run({ do: 'resolve', id: `t${i}`, startedAt: FAR_FUTURE });
   expect(run(prepare('new', set('a'), cluster.world.time))).toMatchObject(PREPARED);
 });
 

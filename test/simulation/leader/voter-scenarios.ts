@@ -32,23 +32,21 @@ function startPods(
 ): [SimPeer, SimPeer, SimPeer] {
   const seeds = Array.from({ length: count }, (_, i) => i);
   const pods = seeds.map(() => addPod(cluster, seeds, options, count));
-  check(
-    'no progress after bootstrap',
-    cluster.within(SETTLE_MS, () => cluster.leaders.length > 0),
-  );
+  const hasLeader = cluster.within(SETTLE_MS, () => cluster.leaders.length > 0);
+  failIf(!hasLeader, 'no progress after bootstrap');
   cluster.within(500);
   const others = pods.filter((pod) => pod !== cluster.leaders[0]);
   return [cluster.leaders[0], ...others] as [SimPeer, SimPeer, SimPeer];
 }
 
-function check(violation: string, holds: boolean): void {
-  if (!holds) throw new Violation(violation, 'in a voter scenario');
+function failIf(isViolated: boolean, violation: string): void {
+  if (isViolated) throw new Violation(violation, 'in a voter scenario');
 }
 
 /** Whether `observer` lists `peer` as a voter, committed or not. */
 const isVoter = (observer: SimPeer, peer: SimPeer): boolean =>
   getRaftGroup(observer).context.log.voterSets.some((set) =>
-    set.some((one) => one.peer === peer.replica.peerId),
+    set.some((voter) => voter.peer === peer.replica.peerId),
   );
 
 const hasConfig = (peer: SimPeer): boolean =>
@@ -62,14 +60,13 @@ function restartEmpty(peer: SimPeer): void {
 function waitUntilRepaired(cluster: LeaderCluster, count: number): void {
   const isRepaired = (peer: SimPeer): boolean => {
     const { voters, nextVoters } = getRaftGroup(peer).leadership;
-    const isFull = voters.length === count && voters.every(({ state }) => state === 'up') && !nextVoters;
+    if (nextVoters) return false;
+    const isFull = voters.length === count && voters.every(({ state }) => state === 'up');
     const members = cluster.world.peers.filter(({ options }) => !options.settings.temporary);
     return isFull && peer.replica.members.listActive().length === members.length;
   };
-  check(
-    'voter not replaced',
-    cluster.within(3 * SETTLE_MS, () => cluster.world.peers.every(isRepaired)),
-  );
+  const areAllRepaired = cluster.within(3 * SETTLE_MS, () => cluster.world.peers.every(isRepaired));
+  failIf(!areAllRepaired, 'voter not replaced');
 }
 
 /** Five peers start at once, and crash or lose their links at random. */
@@ -167,20 +164,16 @@ const voterReturnsEmpty: LeaderScenario = (cluster) => {
   wiped.injectedBugs = {
     replica: (replica) => {
       const handle = replica.handle.bind(replica);
-      replica.handle = (input, now) =>
-        handle(
-          input.kind === 'received'
-            ? {
-                ...input,
-                messages: input.messages.filter(({ bytes }) => decodeMessage(bytes).type !== 'chunk'),
-              }
-            : input,
-          now,
-        );
+      replica.handle = (input, now) => {
+        if (input.kind !== 'received') return handle(input, now);
+        const messages = input.messages.filter(({ bytes }) => decodeMessage(bytes).type !== 'chunk');
+        return handle({ ...input, messages }, now);
+      };
     },
   };
   restartEmpty(wiped);
-  check('voter added before it caught up', !cluster.within(SETTLE_MS / 2, () => isVoter(leader, wiped)));
+  const wasAdded = cluster.within(SETTLE_MS / 2, () => isVoter(leader, wiped));
+  failIf(wasAdded, 'voter added before it caught up');
   wiped.injectedBugs = {};
   wiped.leave();
   wiped.start();
@@ -193,7 +186,7 @@ const twoVotersReturnEmpty: LeaderScenario = (cluster) => {
   for (const pod of [one, two]) restartEmpty(pod);
   const hasOverlap = (): boolean =>
     cluster.leaders.some((pod) => getRaftGroup(pod).context.log.voterSets.length > 2);
-  check('overlapping voter changes', !cluster.within(SETTLE_MS, hasOverlap));
+  failIf(cluster.within(SETTLE_MS, hasOverlap), 'overlapping voter changes');
   waitUntilRepaired(cluster, 5);
 };
 
@@ -206,10 +199,8 @@ const majorityReturnsEmpty: LeaderScenario = (cluster) => {
   }
   for (const pod of [one, two]) restartEmpty(pod);
   cluster.within(SETTLE_MS);
-  check(
-    'voter change without a majority',
-    !isVoter(survivor, one) && !isVoter(survivor, two) && cluster.leaders.length === 0,
-  );
+  const wasAdded = isVoter(survivor, one) || isVoter(survivor, two);
+  failIf(wasAdded || cluster.leaders.length > 0, 'voter change without a majority');
   // Return the original disks, so that the run ends with a quorum.
   for (const pod of [one, two]) pod.restore(true);
 };
@@ -219,7 +210,8 @@ const twinOfLiveVoter: LeaderScenario = (cluster) => {
   const [leader, voter] = startPods(cluster);
   cluster.world.network.partition(leader, voter);
   const twin = addPod(cluster, [leader.index], { settings: { name: voter.url, url: voter.url } });
-  check('live voter replaced', !cluster.within(SETTLE_MS, () => isVoter(leader, twin)));
+  const wasAdded = cluster.within(SETTLE_MS, () => isVoter(leader, twin));
+  failIf(wasAdded, 'live voter replaced');
 };
 
 /** An operator removes a voter. Only a permanent peer that has not been a voter may fill the place. */
@@ -228,12 +220,13 @@ const placeIsVacated: LeaderScenario = (cluster) => {
   const sidecar = addPod(cluster, [0, 1, 2], { settings: { temporary: true } });
   cluster.execute(leader, { do: 'voters', peers: [leader.replica.peerId, kept.replica.peerId] });
   cluster.within(2_000);
-  check('removed voter added again', !isVoter(leader, removed));
-  check('temporary voter', !isVoter(leader, sidecar));
+  failIf(isVoter(leader, removed), 'removed voter added again');
+  failIf(isVoter(leader, sidecar), 'temporary voter');
   // The leader loses its majority, and must not start the change before it steps down.
   kept.crash();
   const spare = addPod(cluster, [leader.index], { settings: { antiEntropyMs: [20, 40] } });
-  check('voter change without a majority', !cluster.within(1_000, () => isVoter(leader, spare)));
+  const wasAdded = cluster.within(1_000, () => isVoter(leader, spare));
+  failIf(wasAdded, 'voter change without a majority');
   kept.start();
   waitUntilRepaired(cluster, 3);
 };

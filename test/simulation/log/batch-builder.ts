@@ -150,7 +150,7 @@ export class BatchBuilder {
    * @param keepsFrames whether to include the writes as prebuilt frames. This is possible only if every write
    *   replaced all the stored entries of its key.
    */
-  batch(keepsFrames: boolean): StoreBatch {
+  batch({ keepsFrames = false } = {}): StoreBatch {
     const rows = (
       changed: ReadonlyMap<string, readonly [BucketName, WriterId]>,
       kind: 'vector' | 'gcWatermark',
@@ -160,19 +160,26 @@ export class BatchBuilder {
         writerId,
         intervals: this.model.bucket(bucket)[kind].get(writerId),
       }));
-    return {
+    const batch: StoreBatch = {
       puts: [...this.#puts.values()],
-      ...(keepsFrames && !this.#isMixed ? { frames: this.#frames() } : {}),
       vectors: rows(this.#vectors, 'vector'),
       gcWatermarks: rows(this.#watermarks, 'gcWatermark'),
       dropped: [...this.#dropped].map((bucket) => ({ bucket, upTo: this.model.bucket(bucket).droppedUpTo })),
       members: this.#members,
       removedMembers: this.#forgotten,
       clock: this.model.clock,
-      ...(this.#copies.length > 0 ? { copies: this.#copies } : {}),
-      ...(this.#addresses ? { addresses: this.#addresses } : {}),
-      ...(this.#writerId === undefined ? {} : { writerId: this.#writerId }),
     };
+    const optional: {
+      frames?: Frame[];
+      copies?: CopyRow[];
+      addresses?: readonly AddressRecord[];
+      writerId?: WriterId;
+    } = {};
+    if (keepsFrames && !this.#isMixed) optional.frames = this.#frames();
+    if (this.#copies.length > 0) optional.copies = this.#copies;
+    if (this.#addresses) optional.addresses = this.#addresses;
+    if (this.#writerId !== undefined) optional.writerId = this.#writerId;
+    return { ...batch, ...optional };
   }
 
   /** Groups consecutive writes into frames where possible. */
@@ -181,8 +188,8 @@ export class BatchBuilder {
     for (const { bucket, entry } of this.#whole) {
       const group = groups.at(-1);
       const last = group?.writes.at(-1);
-      const isNext = group?.bucket === bucket && last?.writerId === entry.writerId && last.seq < entry.seq;
-      if (isNext) group.writes.push(entry);
+      const followsLast = last?.writerId === entry.writerId && last.seq < entry.seq;
+      if (followsLast && group?.bucket === bucket) group.writes.push(entry);
       else groups.push({ bucket, writes: [entry] });
     }
     return groups.map(({ bucket, writes }) => Frame.of(bucket, writes));

@@ -40,10 +40,16 @@ export function checkOrder(index: LogIndex, model: ModelStore, bucket: BucketNam
   const after = random.pick(all);
   const start = random.pick(all);
   const prefix = random.float() < 0.5 ? undefined : start?.slice(0, 1);
-  const range = { ...(after === undefined ? {} : { after }), ...(prefix === undefined ? {} : { prefix }) };
-  const expected = all.filter(
-    (key) => (after === undefined || compareUtf8(key, after) > 0) && key.startsWith(prefix ?? ''),
-  );
+  const range: { after?: string; prefix?: string } = {};
+  let expected = all;
+  if (after !== undefined) {
+    range.after = after;
+    expected = expected.filter((key) => compareUtf8(key, after) > 0);
+  }
+  if (prefix !== undefined) {
+    range.prefix = prefix;
+    expected = expected.filter((key) => key.startsWith(prefix));
+  }
   const found = [...index.cells(bucket, range)].map((cell) => cell[0]?.key);
   assertSame(`the keys with ${prefix} after ${after}`, found.join(' '), expected.join(' '));
 }

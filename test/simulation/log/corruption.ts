@@ -28,27 +28,31 @@ export const UNKNOWN_EXTENT: Corruption = { touched: undefined };
  */
 export function corruptFile(disk: Disk, random: Random, history: StateHistory): Corruption | undefined {
   const name = random.pick([...disk.names.keys()]);
-  const file = name === undefined ? undefined : disk.names.get(name);
-  if (name === undefined || file === undefined || file.size === 0) return undefined;
+  if (name === undefined) return undefined;
+  const file = disk.names.get(name);
+  if (file === undefined || file.size === 0) return undefined;
   const fs = new FaultyFileSystem(disk, random, 0);
   const newest = findNewestCheckpoint(disk, fs);
   const records = readRecords(fs, name);
   const at = chooseOffset(records, file.size, random);
-  const record = records.find((one) => one.at <= at && at < one.at + one.length);
+  const record = records.find(({ at: start, length }) => start <= at && at < start + length);
   // Never corrupt the first checkpoint of a new store. If no record follows that checkpoint, replay cannot
   // detect the loss and would resume the old store.
   if (record?.kind === 'checkpoint' && record.metadata.segments.length === 0) return undefined;
-  const end = Math.min(record ? record.at + record.length : file.size, at + random.integer(1, 80));
+  const limit = record ? record.at + record.length : file.size;
+  const end = Math.min(limit, at + random.integer(1, 80));
   if (random.float() < 0.5) file.bytes.subarray(at, end).fill(0);
-  file.bytes[at] = (file.bytes[at] as number) ^ (1 << random.integer(0, 7));
+  const flippedBit = 1 << random.integer(0, 7);
+  file.bytes[at] = (file.bytes[at] as number) ^ flippedBit;
   const number = parseSegmentNumber(name) as number;
   if (!name.endsWith('.log') || !record) return { touched: new Set() };
   if (number >= newest && !isProven(disk, fs, number, record)) {
     // Replay may stop at this record. A state is therefore guaranteed to survive only if it was flushed
     // before this record.
-    const safe = history.flushPoints.filter(
-      ({ segment, size }) => segment < number || (segment === number && size <= record.at),
-    );
+    const safe = history.flushPoints.filter(({ segment, size }) => {
+      if (segment === number) return size <= record.at;
+      return segment < number;
+    });
     history.written = Math.max(0, ...safe.map(({ state }) => state));
     history.flushed = history.written;
   }
@@ -85,7 +89,8 @@ function findNewestCheckpoint(disk: Disk, fs: FaultyFileSystem): number {
 function readRecords(fs: FaultyFileSystem, name: string): LogRecord[] {
   const reader = new RecordReader(fs, name);
   const records: LogRecord[] = [];
-  for (let at: number | undefined = 0; at !== undefined;) {
+  let at: number | undefined = 0;
+  while (at !== undefined) {
     const record = reader.read(at, 'headers');
     if (record) records.push(record);
     at = record ? at + record.length : reader.next(at);
@@ -103,10 +108,8 @@ function isProven(disk: Disk, fs: FaultyFileSystem, segment: number, { at }: Log
   const mark = disk.isDurable(closed, 1) ? fs.read(closed, 0, 1024).toString() : '';
   // A close marker counts only if it is complete.
   if (mark.endsWith('}')) return true;
-  return readRecords(fs, name).some(
-    (record) =>
-      record.at > at && record.flushedLength > at && disk.isDurable(name, record.at + record.length),
-  );
+  const proofs = readRecords(fs, name).filter((record) => record.at > at && record.flushedLength > at);
+  return proofs.some((record) => disk.isDurable(name, record.at + record.length));
 }
 
 /** A backup that copies the files one at a time while the store keeps running. */
@@ -124,16 +127,13 @@ export class OnlineBackup {
     random.shuffle(this.#left);
   }
 
-  /**
-   * Copies the next file. Returns true if it copied one, and false if none is left. Returns `undefined` if
-   * the file has been deleted, which makes the backup fail.
-   */
-  step(): boolean | undefined {
+  /** Copies the next file. The backup fails if that file has been deleted. */
+  step(): 'copied' | 'done' | 'failed' {
     const name = this.#left.pop();
-    if (name === undefined) return false;
+    if (name === undefined) return 'done';
     const file = this.#disk.names.get(name);
-    if (!file) return undefined;
+    if (!file) return 'failed';
     this.files.set(name, file.copy);
-    return true;
+    return 'copied';
   }
 }

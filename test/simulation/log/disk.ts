@@ -70,7 +70,9 @@ export class Disk {
   }
 
   create(name: string): DiskFile {
-    const file = new DiskFile(++this.#time, ++this.#time);
+    const inode = ++this.#time;
+    const changed = ++this.#time;
+    const file = new DiskFile(inode, changed);
     this.names.set(name, file);
     this.#pending.push([name, file]);
     return file;
@@ -119,10 +121,9 @@ export class Disk {
 
   #tear(file: DiskFile): void {
     const random = this.#random;
-    const page = this.#page;
     if (random.float() < 0.7) file.truncate(random.integer(file.flushed, file.size));
     if (random.float() < 0.5) {
-      for (let at = file.flushed; at < file.size; at = (Math.floor(at / page) + 1) * page) {
+      for (let at = file.flushed; at < file.size; at = this.#findPageEnd(at)) {
         if (random.float() < 0.3) this.#corruptPage(file, at);
       }
     }
@@ -130,10 +131,14 @@ export class Disk {
     file.flushed = file.size;
   }
 
+  #findPageEnd(at: number): number {
+    return (Math.floor(at / this.#page) + 1) * this.#page;
+  }
+
   /** Overwrites the rest of the disk page with zeros, or with data from a deleted file. */
   #corruptPage(file: DiskFile, at: number): void {
     const page = this.#page;
-    const hole = file.bytes.subarray(at, (Math.floor(at / page) + 1) * page).fill(0);
+    const hole = file.bytes.subarray(at, this.#findPageEnd(at)).fill(0);
     const pages = Math.floor(this.#garbage.length / page);
     if (pages === 0 || this.#random.float() < 0.5) return;
     const from = this.#random.integer(0, pages - 1) * page + (at % page);
@@ -141,7 +146,7 @@ export class Disk {
   }
 
   /** Replaces all files with a backup, using the backup's inodes or new ones. */
-  restore(files: ReadonlyMap<string, CopiedFile>, keepsInodes: boolean): void {
+  restore(files: ReadonlyMap<string, CopiedFile>, { keepsInodes }: { keepsInodes: boolean }): void {
     for (const name of [...this.names.keys()]) this.remove(name);
     for (const [name, { inode, bytes }] of files) {
       const file = this.create(name);
@@ -149,6 +154,7 @@ export class Disk {
       this.append(file, bytes);
       file.flushed = file.size;
     }
-    this.flushDirectory()();
+    const finishFlush = this.flushDirectory();
+    finishFlush();
   }
 }

@@ -49,8 +49,13 @@ export class FaultyFileSystem implements FileSystem {
     const all = this.#pending.length + this.#deferred.length;
     if (all === 0) return false;
     const chosen = this.random.integer(0, all - 1);
-    if (chosen < this.#pending.length) this.#pending.splice(chosen, 1)[0]?.finish();
-    else this.#deferred.shift()?.();
+    if (chosen < this.#pending.length) {
+      const [operation] = this.#pending.splice(chosen, 1);
+      operation?.finish();
+    } else {
+      const callback = this.#deferred.shift();
+      callback?.();
+    }
     return true;
   }
 
@@ -100,7 +105,8 @@ export class FaultyFileSystem implements FileSystem {
       finish: () => {
         if (bytes.length > 0 && this.fails()) {
           writePart(bytes.length - 1);
-          return done(new SystemError('ENOSPC', 'write'));
+          done(new SystemError('ENOSPC', 'write'));
+          return;
         }
         this.disk.append(file, bytes);
         done();
@@ -125,11 +131,14 @@ export class FaultyFileSystem implements FileSystem {
       // Earlier bytes are not flushed.
       if (file.flushed >= start) file.flushed = file.size;
       if (isLost) {
-        done(new SystemError(this.random.float() < 0.5 ? 'EIO' : 'ENOSPC', 'write'));
+        const code = this.random.float() < 0.5 ? 'EIO' : 'ENOSPC';
+        done(new SystemError(code, 'write'));
       } else if (written === bytes.length) {
         done();
+      } else if (written > 0) {
+        done(new ShortWriteError(written, bytes.length));
       } else {
-        done(written > 0 ? new ShortWriteError(written, bytes.length) : new SystemError('ENOSPC', 'write'));
+        done(new SystemError('ENOSPC', 'write'));
       }
     };
     this.#pending.push({

@@ -43,7 +43,8 @@ export class StateHistory {
     let found = this.last;
     while (found >= minState && (this.states[found] as ModelStore).text !== text) found--;
     if (found < minState) throw new Violation('state', this.#explain(text, minState));
-    this.lostStates = [...this.lostStates, ...this.states.splice(found + 1)];
+    const lost = this.states.splice(found + 1);
+    this.lostStates = [...this.lostStates, ...lost];
     this.written = found;
     this.flushed = Math.min(this.flushed, found);
     this.flushPoints = this.flushPoints.filter(({ state }) => state <= found);
@@ -55,10 +56,10 @@ export class StateHistory {
       return `the store went back to state ${earlier}, although state ${minState} was confirmed`;
     }
     const difference = (state: ModelStore): string[] => {
-      const was = state.text.split('\n');
-      const is = text.split('\n');
-      const lost = was.filter((line) => !is.includes(line));
-      const added = is.filter((line) => !was.includes(line));
+      const recorded = state.text.split('\n');
+      const replayed = text.split('\n');
+      const lost = recorded.filter((line) => !replayed.includes(line));
+      const added = replayed.filter((line) => !recorded.includes(line));
       return [...lost.map((line) => `- ${line}`), ...added.map((line) => `+ ${line}`)];
     };
     const all = this.states.slice(minState).map(difference);

@@ -46,7 +46,7 @@ export class LogDriver {
     const writers = this.#world.writers;
     const writerId = this.#writerId;
     const first = this.#firstSeq;
-    const acts: readonly (readonly [number, () => unknown])[] = [
+    const acts: readonly (readonly [weight: number, act: () => unknown])[] = [
       [30, () => this.#turn((turn) => writers.write(turn, writerId, first))],
       [15, () => this.#turn((turn) => writers.writeRemote(turn))],
       [10, () => this.#turn((turn) => writers.deliverLate(turn))],
@@ -64,9 +64,14 @@ export class LogDriver {
       [3 * this.#world.faultRate, () => this.#close()],
     ];
     if (this.#copy && this.#world.drawBoolean(0.3)) this.#copyMore(this.#copy);
-    if (this.#compaction?.next().done === true) this.#compaction = undefined;
-    if (this.#reading && this.#world.drawBoolean(0.7)) return this.#salvage();
-    let chosen = random.float() * acts.reduce((sum, [weight]) => sum + weight, 0);
+    const compactionStep = this.#compaction?.next();
+    if (compactionStep?.done) this.#compaction = undefined;
+    if (this.#reading && this.#world.drawBoolean(0.7)) {
+      this.#salvage();
+      return;
+    }
+    const totalWeight = acts.reduce((sum, [weight]) => sum + weight, 0);
+    let chosen = random.float() * totalWeight;
     for (const [weight, act] of acts) {
       chosen -= weight;
       if (chosen < 0) {
@@ -79,7 +84,8 @@ export class LogDriver {
   #turn(change: (turn: BatchBuilder) => unknown): void {
     const turn = new BatchBuilder(this.#world.history.present.clone(), this.#log.index);
     change(turn);
-    this.#log.commit(turn.batch(this.#world.drawBoolean(0.5)));
+    const keepsFrames = this.#world.drawBoolean(0.5);
+    this.#log.commit(turn.batch({ keepsFrames }));
     this.#world.history.states.push(turn.model);
     this.#world.count('turns');
   }
@@ -88,7 +94,8 @@ export class LogDriver {
   #changeCopy(turn: BatchBuilder): void {
     const { random, writers } = this.#world;
     const states = ['complete', 'dropped', 'deleted'] as const;
-    const state = (this.#log.quarantined.length === 0 ? random.pick(states) : undefined) ?? 'complete';
+    let state: (typeof states)[number] = 'complete';
+    if (this.#log.quarantined.length === 0) state = random.pick(states) ?? state;
     turn.putCopy(random.pick(writers.buckets) as BucketName, state, random.integer(1, 3));
     if (state === 'complete') return;
     this.#writerId = random.id() as WriterId;
@@ -113,10 +120,10 @@ export class LogDriver {
   }
 
   #copyMore(copy: OnlineBackup): void {
-    const hasMore = copy.step();
-    if (hasMore === true) return;
+    const progress = copy.step();
+    if (progress === 'copied') return;
     this.#copy = undefined;
-    if (hasMore === undefined) return;
+    if (progress === 'failed') return;
     // The files of an online backup may be inconsistent, so replay may report corruption.
     const history = this.#world.saveBackup(copy.files, UNKNOWN_EXTENT);
     history.flushed = copy.minState;
@@ -125,9 +132,9 @@ export class LogDriver {
 
   #salvage(): void {
     const salvage = this.#world.salvage;
-    if (!salvage || salvage.restoredAt !== undefined) return;
-    this.#reading ??= salvage.read(this.#fs, this.#log.quarantined);
-    const reading = this.#reading;
+    if (!salvage || salvage.recoveredAt !== undefined) return;
+    const reading = this.#reading ?? salvage.read(this.#fs, this.#log.quarantined);
+    // If the next step throws, a later call starts again.
     this.#reading = undefined;
     const { done, value } = reading.next();
     if (done !== true) {
@@ -135,11 +142,11 @@ export class LogDriver {
       return;
     }
     this.#turn((turn) => {
-      for (const { bucket, cell } of value) this.#world.writers.restoreSalvaged(turn, bucket, cell);
+      for (const { bucket, cell } of value) this.#world.writers.applySalvaged(turn, bucket, cell);
     });
     this.#log.releaseQuarantine();
     this.#world.history.states.push(this.#world.history.present.clone());
-    salvage.restoredAt = this.#world.history.last;
+    salvage.recoveredAt = this.#world.history.last;
     this.#world.count('salvaged');
   }
 

@@ -13,7 +13,8 @@ import { FaultyFileSystem } from './faulty-file-system.js';
 import { BatchBuilder } from './batch-builder.js';
 import { isLong } from '../../tools/long.js';
 
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 2000 : 25));
+const DEFAULT_SEEDS = isLong ? 2000 : 25;
+const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
 
 test(
@@ -41,7 +42,8 @@ test(
       'closed',
       'wiped',
     ];
-    if (SEEDS >= 100) expect(rare.filter((what) => (tally.get(what) ?? 0) < SEEDS / 10)).toEqual([]);
+    const tooRare = rare.filter((what) => (tally.get(what) ?? 0) < SEEDS / 10);
+    if (SEEDS >= 100) expect(tooRare).toEqual([]);
     expect(tally.get('turns')).toBeGreaterThan(SEEDS * 20);
   },
   Math.max(60_000, SEEDS * 500),
@@ -51,7 +53,7 @@ describe('the disk usage of a log', () => {
   /**
    * Writes to the keys in round-robin order. Returns the peak disk usage minus the allowed usage, in bytes.
    */
-  function fill(seed: number, rounds: readonly (readonly [writes: number, keys: number])[]): number {
+  function fill(seed: number, rounds: readonly { writes: number; keys: number }[]): number {
     const random = Random.fromNumber(seed);
     const disk = new Disk(random);
     const fs = new FaultyFileSystem(disk, random, 0);
@@ -65,7 +67,7 @@ describe('the disk usage of a log', () => {
     const model = new ModelStore();
     let seq = 0;
     let peak = -Infinity;
-    for (const [writes, keys] of rounds) {
+    for (const { writes, keys } of rounds) {
       for (let i = 0; i < writes; i++) {
         const turn = new BatchBuilder(model, log.index);
         const value = JSON.stringify('x'.repeat(random.integer(0, 200)));
@@ -77,26 +79,25 @@ describe('the disk usage of a log', () => {
           value,
         });
         turn.apply('lww' as BucketName, entry);
-        log.commit(turn.batch(false));
+        log.commit(turn.batch());
         log.when('flushed', () => undefined);
         while (fs.step());
         const used = [...disk.names.values()].reduce((sum, { size }) => sum + size, 0);
         const segment = Math.max(LIMITS.segmentBytes, log.index.liveBytes / 8);
-        peak = Math.max(peak, used - 2.5 * log.index.liveBytes - LIMITS.slackBytes - 2 * segment);
+        const allowed = 2.5 * log.index.liveBytes + LIMITS.slackBytes + 2 * segment;
+        peak = Math.max(peak, used - allowed);
       }
     }
     return peak;
   }
 
   test('is at most 2.5 times the live data, plus slack', () => {
-    for (let seed = 1; seed <= (isLong ? 10 : 3); seed++) {
-      expect(
-        fill(seed, [
-          [300, 100],
-          [600, 2],
-          [300, 300],
-        ]),
-      ).toBeLessThan(0);
-    }
+    const seedCount = isLong ? 10 : 3;
+    const rounds = [
+      { writes: 300, keys: 100 },
+      { writes: 600, keys: 2 },
+      { writes: 300, keys: 300 },
+    ];
+    for (let seed = 1; seed <= seedCount; seed++) expect(fill(seed, rounds)).toBeLessThan(0);
   });
 });

@@ -83,29 +83,21 @@ export class ModelStore {
 
   /** Serializes the whole state. The result is cached, so the state must not change afterwards. */
   get text(): string {
-    return (this.#text ??= formatState(this, (name) => {
+    this.#text ??= formatState(this, (name) => {
       const cells = this.buckets.get(name)?.cells ?? new Map<string, Cell>();
-      return [...cells.keys()].sort(compareUtf8).map((key) => cells.get(key) as Cell);
-    }));
+      const keys = [...cells.keys()].sort(compareUtf8);
+      return keys.map((key) => cells.get(key) as Cell);
+    });
+    return this.#text;
   }
 }
 
 /** Serializes a real store in the same format as `ModelStore.text`. */
-export const formatStore = (index: LogIndex, state: StoreMetadata): string =>
-  formatState(
-    { ...pickMetadata(state), members: new Map(state.memberRecords.map((one) => [one.peer, one])) },
-    (name) => index.cells(name, {}),
-  );
-
-const pickMetadata = ({
-  buckets,
-  clock,
-  addresses,
-}: StoreMetadata): Pick<StoreMetadata, 'buckets' | 'clock' | 'addresses'> => ({
-  buckets,
-  clock,
-  addresses,
-});
+export function formatStore(index: LogIndex, state: StoreMetadata): string {
+  const { buckets, clock, addresses } = state;
+  const members = new Map(state.memberRecords.map((record) => [record.peer, record]));
+  return formatState({ buckets, clock, addresses, members }, (name) => index.cells(name, {}));
+}
 
 interface Described {
   readonly buckets: ReadonlyMap<BucketName, Omit<ModelBucket, 'cells'>>;
@@ -126,7 +118,8 @@ function formatState(
     const { vector, gcWatermark, droppedUpTo, copy } = buckets.get(name) as ModelBucket;
     if (copy) lines.push(`${name} is ${copy.state} in epoch ${copy.epoch}`);
     const about = `${vector.toText()} gcWatermark ${gcWatermark.toText()} dropped ${droppedUpTo}`;
-    if (about !== ' gcWatermark  dropped 0') lines.push(`${name} covers ${about}`);
+    const isUntouched = about === ' gcWatermark  dropped 0';
+    if (!isUntouched) lines.push(`${name} covers ${about}`);
     for (const cell of listCells(name)) lines.push(`${name} ${formatCell(cell)}`);
   }
   return lines.join('\n');

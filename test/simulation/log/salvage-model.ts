@@ -19,7 +19,7 @@ export class SalvageModel {
   readonly #lostStates: readonly ModelStore[];
   #corruption: Corruption;
   /** Index of the first history state in which the current store contains all the salvaged data. */
-  restoredAt: number | undefined;
+  recoveredAt: number | undefined;
 
   /** @param lostStates states that were never flushed. Salvage may still find parts of them. */
   constructor(states: readonly ModelStore[], lostStates: readonly ModelStore[], corruption: Corruption) {
@@ -43,9 +43,10 @@ export class SalvageModel {
     const found = new Map<string, { bucket: BucketName; cell: Cell }>();
     for (const { bucket, entries } of salvage.listParts()) {
       for (const entry of entries) {
-        const known = found.get(`${bucket}/${entry.key}`)?.cell ?? [];
+        const before = found.get(`${bucket}/${entry.key}`)?.cell ?? [];
         // Several quarantined stores may hold the same write.
-        const cell = findByDot(known, entry) ? known : (getBucketPolicy(bucket).admit(known, entry) ?? known);
+        if (findByDot(before, entry)) continue;
+        const cell = getBucketPolicy(bucket).admit(before, entry) ?? before;
         found.set(`${bucket}/${entry.key}`, { bucket, cell });
       }
     }
@@ -56,9 +57,8 @@ export class SalvageModel {
   #check(found: ReadonlyMap<string, SalvagedCell>): void {
     const { touched } = this.#corruption;
     if (touched === undefined) return;
-    const keys = this.#states.flatMap((state) =>
-      [...state.buckets].flatMap(([bucket, { cells }]) => [...cells.keys()].map((key) => ({ bucket, key }))),
-    );
+    const buckets = this.#states.flatMap((state) => [...state.buckets]);
+    const keys = buckets.flatMap(([bucket, { cells }]) => [...cells.keys()].map((key) => ({ bucket, key })));
     for (const [name, { bucket, cell }] of found) keys.push({ bucket, key: cell[0]?.key ?? name });
     for (const { bucket, key } of keys) {
       if (touched.has(`${bucket}/${key}`)) continue;
@@ -68,14 +68,17 @@ export class SalvageModel {
       const possible = new Set(cells.map(formatCell));
       // Salvage may find only part of an unflushed change. The key then holds either the old write alone, or
       // both the old write and the new write that was meant to replace it.
-      const applied = this.#states.flatMap((state) => state.applied.filter((one) => one.bucket === bucket));
-      const known = new Set(
-        [...cells.flat(), ...applied.map(({ entry }) => entry)].map((one) => formatCell([one])),
+      const applied = this.#states.flatMap((state) =>
+        state.applied.filter((write) => write.bucket === bucket),
       );
-      const isMixed =
-        possible.size > 1 && cell.length > 0 && cell.every((entry) => known.has(formatCell([entry])));
+      const written = [...cells.flat(), ...applied.map(({ entry }) => entry)];
+      const writtenTexts = new Set(written.map((entry) => formatCell([entry])));
+      const wereAllWritten = cell.every((entry) => writtenTexts.has(formatCell([entry])));
+      const isMixed = possible.size > 1 && cell.length > 0 && wereAllWritten;
       if (possible.has(actual) || isMixed) continue;
-      if (this.#lostStates.some((state) => !possible.has(formatCell(state.get(bucket, key))))) continue;
+      // Salvage may also find a change of this key that an earlier restart lost.
+      const lostTexts = this.#lostStates.map((state) => formatCell(state.get(bucket, key)));
+      if (lostTexts.some((text) => !possible.has(text))) continue;
       throw new Violation(
         'salvage',
         `${bucket}/${key} was\n${[...possible].join('\nor ')}\nbut is salvaged as\n${actual}`,

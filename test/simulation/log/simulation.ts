@@ -65,24 +65,26 @@ export class LogSimulation {
       } catch (error) {
         if (!(error instanceof LogFailedError || error instanceof SystemError)) throw error;
       }
-      if (this.#ended) this.#restart(this.#ended.isUnreliable);
+      if (this.#ended) this.#restart(this.#ended);
     }
   }
 
   #step(): void {
     const world = this.#world;
-    const driver = this.#driver;
-    const isCritical = !this.#isReady || driver?.isClosing === true;
-    if (this.#fs && world.drawBoolean((isCritical ? 0.06 : 0.015) * world.faultRate)) return this.#crash();
-    if (!this.#fs) return this.#start();
-    if (this.#replay) return this.#continueReplay(this.#replay);
-    if (driver?.isClosing === true) {
-      this.#fs.step();
-      return;
-    }
-    const acts = this.#isReady || (this.#bug.sendsEarly === true && !this.#mustRestartEmpty);
-    if (acts && world.drawBoolean(0.5)) driver?.act();
-    else this.#fs.step();
+    const isClosing = this.#driver?.isClosing ?? false;
+    const crashChance = !this.#isReady || isClosing ? 0.06 : 0.015;
+    if (!this.#fs) this.#start();
+    else if (world.drawBoolean(crashChance * world.faultRate)) this.#crash();
+    else if (this.#replay) this.#continueReplay(this.#replay);
+    else if (isClosing) this.#fs.step();
+    else this.#useLog(this.#fs);
+  }
+
+  #useLog(fs: FaultyFileSystem): void {
+    const actsEarly = this.#bug.sendsEarly === true && !this.#mustRestartEmpty;
+    const mayAct = this.#isReady || actsEarly;
+    if (mayAct && this.#world.drawBoolean(0.5)) this.#driver?.act();
+    else fs.step();
     // Skip the check while the peer is restarting with an empty store, because the history still describes
     // the old store.
     if (!this.#ended && !this.#mustRestartEmpty) this.#driver?.check();
@@ -91,7 +93,9 @@ export class LogSimulation {
   #start(): void {
     const { disk, random, faultRate } = this.#world;
     this.#injectOfflineFault();
-    this.#fs = new (this.#bug.fileSystem ?? FaultyFileSystem)(disk, random, 0.002 * faultRate);
+    const FileSystem = this.#bug.fileSystem ?? FaultyFileSystem;
+    const failureRate = 0.002 * faultRate;
+    this.#fs = new FileSystem(disk, random, failureRate);
     this.#replay = new Replay(this.#fs).run({ startsOver: this.#mustRestartEmpty });
   }
 
@@ -102,7 +106,8 @@ export class LogSimulation {
     const what = random.pick([undefined, undefined, 'copy', 'restore', 'corrupt', 'power'] as const);
     if (what === 'power') world.losePower();
     if (what === 'copy') {
-      world.saveBackup(new Map([...disk.names].map(([name, { copy }]) => [name, copy])), world.corruption);
+      const files = new Map([...disk.names].map(([name, { copy }]) => [name, copy]));
+      world.saveBackup(files, world.corruption);
     }
     if (this.#mustRestartEmpty) return;
     if (what === 'restore') this.#restore();
@@ -119,7 +124,7 @@ export class LogSimulation {
     if (!world.backup) return;
     const { files, history, corruption, salvage } = world.backup;
     const keepsInodes = world.drawBoolean(0.5);
-    world.disk.restore(files, keepsInodes);
+    world.disk.restore(files, { keepsInodes });
     world.history = new StateHistory(history);
     world.corruption = corruption;
     world.salvage = salvage;
@@ -136,10 +141,11 @@ export class LogSimulation {
       if (error instanceof CorruptionError) {
         if (!this.#world.corruption) throw new Violation('alarm', error.message);
         this.#world.count('corruption detected');
-        return this.#restart(true);
+        this.#restart({ isUnreliable: true });
+        return;
       }
       if (!(error instanceof SystemError)) throw error;
-      this.#restart(false);
+      this.#restart();
     }
   }
 
@@ -149,8 +155,9 @@ export class LogSimulation {
     const fs = this.#fs as FaultyFileSystem;
     const found = this.#bug.change?.(replayed) ?? replayed;
     if (!this.#mustRestartEmpty) this.#compare(found);
-    const keeps = found.isUntouched || (this.#bug.keepsWriterId === true && found.ids !== undefined);
-    const writerId = (keeps ? found.ids?.writerId : world.random.id()) as WriterId;
+    const keepsByBug = this.#bug.keepsWriterId === true && found.ids !== undefined;
+    const keepsWriterId = found.isUntouched || keepsByBug;
+    const writerId = (keepsWriterId ? found.ids?.writerId : world.random.id()) as WriterId;
     const ids = { peer: world.random.id() as PeerId, writerId };
     const last = this.#mustRestartEmpty ? 0 : world.history.last;
     // Opening the log may create a new segment, so the previous clean close no longer applies.
@@ -180,17 +187,18 @@ export class LogSimulation {
     if (this.#wasClosed && !isUntouched) {
       throw new Violation('writer-id', 'the writer id changed after a clean close');
     }
-    if (ids && !corruption && this.#isCopy !== undefined && this.#isCopy !== isCopy) {
+    const isMisreported = this.#isCopy !== undefined && this.#isCopy !== isCopy;
+    if (ids && !corruption && isMisreported) {
       throw new Violation(
         'copy',
         isCopy ? 'the original is reported as a copy' : 'a copy is reported as the original',
       );
     }
     if (!salvage) return;
-    const isRestored = salvage.restoredAt !== undefined && salvage.restoredAt <= history.last;
-    if (!isRestored) salvage.restoredAt = undefined;
+    const isRecovered = salvage.recoveredAt !== undefined && salvage.recoveredAt <= history.last;
+    if (!isRecovered) salvage.recoveredAt = undefined;
     if (quarantined.length > 0) return;
-    if (!isRestored) {
+    if (!isRecovered) {
       throw new Violation('quarantine', 'quarantined segments were dropped before their data was restored');
     }
     this.#world.salvage = undefined;
@@ -204,7 +212,8 @@ export class LogSimulation {
     const world = this.#world;
     if (this.#mustRestartEmpty) {
       const { states, flushed, lostStates } = world.history;
-      const corruption = world.salvage ? UNKNOWN_EXTENT : (world.corruption ?? NOTHING_LOST);
+      let corruption = world.corruption ?? NOTHING_LOST;
+      if (world.salvage) corruption = UNKNOWN_EXTENT;
       // Nothing is left to salvage if the old store had no segments to quarantine.
       world.salvage =
         log.quarantined.length > 0
@@ -226,13 +235,13 @@ export class LogSimulation {
   }
 
   #crash(): void {
-    this.#restart(false);
+    this.#restart();
     this.#world.count('crashes');
     if (this.#world.drawBoolean(0.5)) this.#world.losePower();
   }
 
   /** Ends the current process. The next step starts a new one. */
-  #restart(isUnreliable: boolean): void {
+  #restart({ isUnreliable = false } = {}): void {
     this.#fs?.end();
     if (isUnreliable) {
       this.#mustRestartEmpty = true;
@@ -246,7 +255,7 @@ export class LogSimulation {
   }
 
   #closed(last: number, isClean: boolean): void {
-    this.#restart(false);
+    this.#restart();
     this.#wasClosed = isClean && !this.#world.corruption;
     this.#world.confirm(last);
     this.#world.count('closed');

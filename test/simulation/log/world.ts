@@ -57,7 +57,8 @@ export class LogWorld {
     let segment = 0;
     let size = 0;
     for (const [name, file] of this.disk.names) {
-      if (name.endsWith('.log') && file.flushed > 0 && parseInt(name) > segment) {
+      const isFlushedSegment = name.endsWith('.log') && file.flushed > 0;
+      if (isFlushedSegment && parseInt(name) > segment) {
         segment = parseInt(name);
         size = file.flushed;
       }

@@ -45,6 +45,10 @@ export class Writers {
     return this.#random.pick(items) as T;
   }
 
+  #nextNumber(): number {
+    return ++this.#values;
+  }
+
   #drawBoolean(share: number): boolean {
     return this.#random.float() < share;
   }
@@ -61,7 +65,7 @@ export class Writers {
    */
   write(turn: BatchBuilder, writerId: WriterId, firstSeq: ReadonlyMap<BucketName, number>): void {
     for (let i = this.#random.integer(1, 3); i > 0; i--) {
-      const [bucket] = [this.#pick(this.buckets)];
+      const bucket = this.#pick(this.buckets);
       const key = this.drawKey(bucket);
       const content = this.#content(turn.model, bucket, key, writerId, firstSeq.get(bucket) ?? 1);
       if (content) this.#issue(turn, bucket, key, writerId, content);
@@ -81,12 +85,10 @@ export class Writers {
     const dot = `${bucket}/${writerId}.${seq}`;
     if (this.#used.has(dot)) throw new Violation('dot', `${dot} was assigned to two writes`);
     this.#used.add(dot);
-    const above =
-      content.above !== undefined && content.above > turn.model.clock ? content.above : turn.model.clock;
-    turn.apply(
-      bucket,
-      sealEntry({ key, writerId, seq, stamp: stamp ?? ((above + 1n) as Stamp), ...content }),
-    );
+    let latest = turn.model.clock;
+    if (content.above !== undefined && content.above > latest) latest = content.above;
+    const nextStamp = (latest + 1n) as Stamp;
+    turn.apply(bucket, sealEntry({ key, writerId, seq, stamp: stamp ?? nextStamp, ...content }));
   }
 
   #content(
@@ -115,7 +117,7 @@ export class Writers {
     if (bucket === 'counter') return { key, increment: this.#random.integer(-5, 9) };
     if (bucket === 'set') return { key, value: 'true' };
     const length = this.#drawBoolean(0.2) ? this.#random.integer(0, 400) : this.#random.integer(0, 20);
-    return { key, value: JSON.stringify(`${++this.#values}`.padEnd(length, '.')) };
+    return { key, value: JSON.stringify(`${this.#nextNumber()}`.padEnd(length, '.')) };
   }
 
   /**
@@ -128,21 +130,22 @@ export class Writers {
     for (let i = this.#random.integer(1, 3); i > 0; i--) {
       const key = this.drawKey(bucket);
       const seen = turn.model.clone();
-      seen.set(bucket, key, this.#some(turn.model.get(bucket, key)));
+      seen.set(bucket, key, this.#drawSubset(turn.model.get(bucket, key)));
       const content = this.#content(seen, bucket, key, writerId, 1);
       if (!content) continue;
       const seq = (this.#seqs.get(`${bucket}/${writerId}`) ?? 0) + 1;
       this.#seqs.set(`${bucket}/${writerId}`, seq);
       const drift = BigInt(this.#random.integer(-8, 6));
       const min = (content.above ?? 0n) + 1n;
-      const stamp = turn.model.clock + drift > min ? turn.model.clock + drift : min;
+      const remoteClock = turn.model.clock + drift;
+      const stamp = remoteClock > min ? remoteClock : min;
       const entry = sealEntry({ key, writerId, seq, stamp: stamp as Stamp, ...content });
       if (this.#drawBoolean(0.6)) turn.apply(bucket, entry);
       else this.#late.push({ bucket, entry });
     }
   }
 
-  #some<T>(items: readonly T[]): T[] {
+  #drawSubset<T>(items: readonly T[]): T[] {
     return items.filter(() => this.#drawBoolean(0.7));
   }
 
@@ -155,7 +158,8 @@ export class Writers {
    * they had been superseded.
    */
   deliverLate(turn: BatchBuilder): void {
-    for (const { bucket, entry } of this.#some(this.#missing(turn.model)).slice(0, 4)) {
+    const arriving = this.#drawSubset(this.#missing(turn.model));
+    for (const { bucket, entry } of arriving.slice(0, 4)) {
       // If two writes have the same version, only the first is delivered.
       if (turn.model.bucket(bucket).vector.covers(entry)) continue;
       if (this.#drawBoolean(0.7)) turn.apply(bucket, entry);
@@ -166,10 +170,10 @@ export class Writers {
   /** Garbage-collects tombstones, or occasionally purges arbitrary writes. */
   drop(turn: BatchBuilder): void {
     const isPurge = this.#drawBoolean(0.2);
+    const dropChance = isPurge ? 0.3 : 0.8;
     for (const { bucket, entry } of this.#listCurrent(turn.model)) {
-      if (isPurge ? this.#drawBoolean(0.3) : !isLive(entry) && this.#drawBoolean(0.8)) {
-        turn.drop(bucket, entry);
-      }
+      if (!isPurge && isLive(entry)) continue;
+      if (this.#drawBoolean(dropChance)) turn.drop(bucket, entry);
     }
   }
 
@@ -187,13 +191,14 @@ export class Writers {
     const bucket = this.#pick(this.buckets);
     const writerId = this.#pick(this.#others);
     const { vector, cells } = turn.model.bucket(bucket);
-    const seq = this.#random.integer(1, Math.max(1, highest(vector.get(writerId))));
+    const lastSeq = highest(vector.get(writerId));
+    const seq = this.#random.integer(1, Math.max(1, lastSeq));
     const isStored = [...cells.values()]
       .flat()
       .some((entry) => entry.writerId === writerId && entry.seq === seq);
     if (isStored || !vector.covers({ writerId, seq })) return;
     turn.uncover(bucket, writerId, [seq, seq]);
-    const value = JSON.stringify(`twin ${++this.#values}`);
+    const value = JSON.stringify(`twin ${this.#nextNumber()}`);
     const key = this.drawKey(bucket);
     this.#late.push({
       bucket,
@@ -205,10 +210,11 @@ export class Writers {
   reuseDot(turn: BatchBuilder): void {
     // Keep the timestamp and the context, so that the key's stored entries remain valid under the bucket's
     // policy.
-    const written = this.#random.pick(this.#listCurrent(turn.model).filter(({ entry }) => isLive(entry)));
+    const live = this.#listCurrent(turn.model).filter(({ entry }) => isLive(entry));
+    const written = this.#random.pick(live);
     if (!written) return;
     const { key, writerId, seq, stamp, context } = written.entry;
-    const value = JSON.stringify(`other ${++this.#values}`);
+    const value = JSON.stringify(`other ${this.#nextNumber()}`);
     turn.replace(written.bucket, written.entry, sealEntry({ key, writerId, seq, stamp, value, context }));
   }
 
@@ -227,7 +233,7 @@ export class Writers {
       if (last < first) continue;
       const writer = { writerId: former, firstSeq: first, vector, droppedUpTo };
       const own = this.#listCurrent(turn.model).filter(
-        (one) => one.bucket === bucket && one.entry.writerId === former && one.entry.seq >= first,
+        (write) => write.bucket === bucket && write.entry.writerId === former && write.entry.seq >= first,
       );
       for (const { entry } of own) {
         turn.replace(bucket, entry);
@@ -244,15 +250,19 @@ export class Writers {
   /** Changes the store's metadata: member records, peer addresses or the GC watermark. */
   changeMetadata(turn: BatchBuilder): void {
     const peer = this.#pick(this.#others) as string as PeerId;
-    if (this.#drawBoolean(0.3)) return turn.forgetMember(peer);
     if (this.#drawBoolean(0.3)) {
-      return turn.setAddresses([{ url: `http://${++this.#values}`, source: 'config' }]);
+      turn.forgetMember(peer);
+      return;
+    }
+    if (this.#drawBoolean(0.3)) {
+      turn.setAddresses([{ url: `http://${this.#nextNumber()}`, source: 'config' }]);
+      return;
     }
     turn.putMember({
       peer,
       name: 'other',
       url: null,
-      number: BigInt(++this.#values) as Stamp,
+      number: BigInt(this.#nextNumber()) as Stamp,
       writerIds: [],
       vectors: this.buckets.map((bucket) => [bucket, turn.model.bucket(bucket).vector.clone()]),
       ...NO_STATUS_STAMPS,
@@ -264,8 +274,8 @@ export class Writers {
     }
   }
 
-  /** Restores the salvaged writes that are not yet in the current store's vector. */
-  restoreSalvaged(turn: BatchBuilder, bucket: BucketName, cell: Cell): void {
+  /** Applies the salvaged writes that are not yet in the current store's vector. */
+  applySalvaged(turn: BatchBuilder, bucket: BucketName, cell: Cell): void {
     for (const entry of cell) {
       if (turn.model.bucket(bucket).vector.covers(entry)) continue;
       // Copy the entry, because its segment will be removed.

@@ -21,7 +21,8 @@ const MAX_REDUCED_PER_KIND = 3;
 export async function main(argv: readonly string[]): Promise<number> {
   const options = parseOptions(argv);
   if ('text' in options) {
-    (options.code === 0 ? process.stdout : process.stderr).write(options.text);
+    const stream = options.code === 0 ? process.stdout : process.stderr;
+    stream.write(options.text);
     return options.code;
   }
   return options.plan === undefined ? await runSeeds(options) : runPlanFile(options.plan, options.reduceMs);
@@ -45,16 +46,15 @@ async function runSeeds(options: LongOptions): Promise<number> {
     `code ${version}: running ${left} of ${options.seeds} seeds in ${options.workers} processes; log ${options.log}\n`,
   );
   const scheduler = new JobScheduler(log, version, new SeedProgress(left), jobs);
-  await Promise.all(
-    Array.from({ length: Math.min(options.workers, jobs.length) }, () => scheduler.runWorkers()),
-  );
+  const workerCount = Math.min(options.workers, jobs.length);
+  await Promise.all(Array.from({ length: workerCount }, () => scheduler.runWorkers()));
   return scheduler.end();
 }
 
 function buildJobs({ from, seeds, reduceMs }: LongOptions): Job[] {
   const jobs: Job[] = [];
   for (let first = from; first < from + seeds; first += JOB_SEEDS) {
-    jobs.push({ from: first, to: Math.min(first + JOB_SEEDS, from + seeds) - 1, reduceMs, known: [] });
+    jobs.push({ from: first, to: Math.min(first + JOB_SEEDS, from + seeds) - 1, reduceMs, reducedKinds: [] });
   }
   return jobs;
 }
@@ -80,8 +80,10 @@ class JobScheduler {
     while (this.#jobs.length > 0) {
       const worker = new WorkerProcess();
       for (let job = this.#jobs.shift(); job; job = this.#jobs.shift()) {
-        const known = [...this.#kinds].filter(([, n]) => n >= MAX_REDUCED_PER_KIND).map(([kind]) => kind);
-        const result = await worker.run({ ...job, known });
+        const reducedKinds = [...this.#kinds]
+          .filter(([, n]) => n >= MAX_REDUCED_PER_KIND)
+          .map(([kind]) => kind);
+        const result = await worker.run({ ...job, reducedKinds });
         if ('died' in result) {
           this.#recordCrash(job, result.died, result.why);
           break;
@@ -96,14 +98,14 @@ class JobScheduler {
     this.#recordFailure({ seed, kind: 'died', message: why, plan: drawPlan(seed), tries: 0 });
     if (seed < job.to) this.#jobs.unshift({ ...job, from: seed + 1 });
     if (seed > job.from) this.#jobs.unshift({ ...job, to: seed - 1 });
-    this.#progress.add(1, 1, 0, 0);
+    this.#progress.add({ failures: 1 });
   }
 
   #recordReport({ from, to, seconds, virtualSeconds, findings }: Report): void {
     for (const finding of findings) this.#recordFailure(finding);
     const failures = findings.length;
     this.#log.add({ kind: 'range', version: this.#version, from, to, seconds, virtualSeconds, failures });
-    this.#progress.add(to - from + 1, failures, seconds, virtualSeconds);
+    this.#progress.add({ seeds: to - from + 1, failures, seconds, virtualSeconds });
   }
 
   #recordFailure(finding: SeedFailure): void {

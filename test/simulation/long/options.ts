@@ -18,7 +18,9 @@ export interface LongOptions {
  */
 export function parseOptions(argv: readonly string[]): LongOptions | { text: string; code: number } {
   let text = '';
-  const write = (part: string): void => void (text += part);
+  const write = (part: string): void => {
+    text += part;
+  };
   const command = new Command('npm run simulate --')
     .description(
       'Runs simulated clusters for a range of seeds in several processes, and resumes an interrupted run.',
@@ -46,6 +48,6 @@ export function parseOptions(argv: readonly string[]): LongOptions | { text: str
 }
 
 export function parseWholeNumber(text: string): number {
-  if (/^\d{1,12}$/.test(text) && Number(text) >= 0) return Number(text);
+  if (/^\d{1,12}$/.test(text)) return Number(text);
   throw new CommanderError(2, 'rumeur.number', `error: ${JSON.stringify(text)} is not a whole number\n`);
 }

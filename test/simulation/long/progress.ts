@@ -1,5 +1,6 @@
 /** Interval between progress lines when stderr is not a terminal, in milliseconds. */
 const PAUSE_MS = 10_000;
+const CLEAR_LINE = '\r\u001b[K';
 
 /** Reports progress: one updating line on a terminal, otherwise a new line at intervals. */
 export class SeedProgress {
@@ -15,7 +16,8 @@ export class SeedProgress {
     this.#all = all;
   }
 
-  add(seeds: number, failures: number, seconds: number, virtualSeconds: number): void {
+  /** Counts completed seeds, by default one that has passed. */
+  add({ seeds = 1, failures = 0, seconds = 0, virtualSeconds = 0 }): void {
     this.#done += seeds;
     this.#failures += failures;
     this.#workSeconds += seconds;
@@ -41,9 +43,10 @@ export class SeedProgress {
   #print(): void {
     const { isTTY } = process.stderr;
     const now = performance.now();
-    if (!isTTY && now - this.#printedAt < PAUSE_MS && this.#done < this.#all) return;
+    const isDue = now - this.#printedAt >= PAUSE_MS || this.#done >= this.#all;
+    if (!isTTY && !isDue) return;
     this.#printedAt = now;
-    process.stderr.write(isTTY ? `\r\u001b[K${this.text()}` : `${this.text()}\n`);
+    process.stderr.write(isTTY ? `${CLEAR_LINE}${this.text()}` : `${this.text()}\n`);
   }
 
   end(): void {

@@ -31,7 +31,8 @@ export class WorkerProcess {
         resolve(result);
       };
       const onExit = (code: number | null, signal: string | null): void => {
-        const why = `the worker exited with ${signal ?? `code ${String(code)}`}`;
+        const cause = signal ?? `code ${String(code)}`;
+        const why = `the worker exited with ${cause}`;
         if (seed === undefined) reject(new Error(`no seed was run: ${why}`));
         else end({ died: seed, why });
       };
@@ -43,7 +44,10 @@ export class WorkerProcess {
         }, MAX_SEED_MS + job.reduceMs);
       };
       const onMessage = (message: SeedStarted | Report): void => {
-        if (!('began' in message)) return end(message);
+        if (!('began' in message)) {
+          end(message);
+          return;
+        }
         seed = message.began;
         watch();
       };

@@ -9,7 +9,7 @@ export interface Job {
    * The kinds of violation for which enough plans have been reduced. Further failures of these kinds are not
    * reduced.
    */
-  readonly known: readonly string[];
+  readonly reducedKinds: readonly string[];
 }
 
 /** Sent before each seed, so that the parent knows which seed hung or killed the worker. */
@@ -47,14 +47,17 @@ export function runJob(job: Job, onSeedStarted: (began: SeedStarted) => void): R
   return { from, to, seconds, virtualSeconds: virtualMs / 1000, findings, tally: [...tally] };
 }
 
-function reduceFailure(finding: SeedFailure, { known, reduceMs }: Job): SeedFailure {
-  if (known.includes(finding.kind)) return finding;
+function reduceFailure(finding: SeedFailure, { reducedKinds, reduceMs }: Job): SeedFailure {
+  if (reducedKinds.includes(finding.kind)) return finding;
   const again = tryPlan(finding.plan, reduceMs);
   return again.ok ? finding : again.finding;
 }
 
 // When forked as a worker, run one job per message.
 if (process.send) {
-  process.on('message', (job: Job) => process.send?.(runJob(job, (began) => process.send?.(began))));
+  process.on('message', (job: Job) => {
+    const report = runJob(job, (started) => process.send?.(started));
+    process.send?.(report);
+  });
   process.on('disconnect', () => process.exit(0));
 }

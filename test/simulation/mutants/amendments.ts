@@ -30,7 +30,8 @@ const asPlainWrite = (kind: 'touch' | 'invalidates'): ((world: World) => void) =
   withPolicy((policy) => ({
     prepare(cell, op, ...rest) {
       const content = policy.prepare(cell, op, ...rest);
-      return content && kind in op ? { ...content, meta: buildMeta(content.meta?.expiresAt) } : content;
+      if (!content || !(kind in op)) return content;
+      return { ...content, meta: buildMeta(content.meta?.expiresAt) };
     },
   }));
 
@@ -175,7 +176,8 @@ export const AMENDMENT_MUTANTS: readonly Mutant[] = [
     inject: withPolicy((policy) => ({
       prepare(cell, op, ...rest) {
         const content = policy.prepare(cell, op, ...rest);
-        return content && 'increment' in op ? { ...content, meta: buildMeta(op.expiresAt) } : content;
+        if (!content || !('increment' in op)) return content;
+        return { ...content, meta: buildMeta(op.expiresAt) };
       },
     })),
     expected: /^window: /,

@@ -48,12 +48,11 @@ function pretendComplete(frame: Frame): Frame {
  * batch.
  */
 function claimFromLowestSeq(chunk: Chunk): VersionVector {
-  return new VersionVector(
-    [...findLowestSeqs(chunk)].map(([writerId, lowest]) => [
-      writerId,
-      atLeast(chunk.claims.get(writerId), lowest),
-    ]),
-  );
+  const claims = new VersionVector();
+  for (const [writerId, lowest] of findLowestSeqs(chunk)) {
+    claims.addAll(writerId, atLeast(chunk.claims.get(writerId), lowest));
+  }
+  return claims;
 }
 
 /**
@@ -62,7 +61,8 @@ function claimFromLowestSeq(chunk: Chunk): VersionVector {
  */
 function cutInsideBatch(chunk: Chunk, from: SimPeer): Chunk {
   const [last, ...rest] = collectEntries(chunk.frames);
-  if (chunk.frames.length !== 1 || !last?.batch || rest.length === 0) return chunk;
+  if (chunk.frames.length !== 1 || rest.length === 0) return chunk;
+  if (!last?.batch) return chunk;
   const shorter = { ...chunk, frames: buildFrames(getOnlyBucket(from).name, rest) };
   return { ...shorter, claims: claimFromLowestSeq(shorter) };
 }
@@ -80,20 +80,27 @@ const separateWrites = injectBugs(() => ({
       },
       step: (step, input) => {
         if (input.kind !== 'writes') return step;
-        const results = (step.writeOutcomes ?? []).map((one) => (one instanceof Error ? [] : one));
-        return { ...step, writeOutcomes: sizes.map((size) => results.splice(0, size).flat()) };
+        const outcomes = step.writeOutcomes ?? [];
+        const results = outcomes.map((outcome) => (outcome instanceof Error ? [] : outcome));
+        // Regroup the results by the original writes.
+        const writeOutcomes = sizes.map((size) => results.splice(0, size).flat());
+        return { ...step, writeOutcomes };
       },
     });
   },
 }));
 
-const cutSalvage = (input: ReplicaInput): ReplicaInput =>
-  input.kind === 'salvage'
-    ? { ...input, entries: input.entries.filter(({ seq, batch }) => seq !== batch?.first) }
-    : input;
+/** Removes the first write of each batch from the salvaged writes. */
+function cutSalvage(input: ReplicaInput): ReplicaInput {
+  if (input.kind !== 'salvage') return input;
+  return { ...input, entries: input.entries.filter(({ seq, batch }) => seq !== batch?.first) };
+}
 
 const batch = (at: number, peer: number, ...keys: string[]): PlanAction => ({
-  ...{ at, peer, bucket: 'a', do: 'batch' },
+  at,
+  peer,
+  bucket: 'a',
+  do: 'batch',
   writes: keys.map((key) => ({ do: 'set', key, n: 1 })),
 });
 
@@ -102,7 +109,7 @@ const batch = (at: number, peer: number, ...keys: string[]): PlanAction => ({
  * batch. Peer 2 defers that overwrite because its timestamp is in the future.
  */
 const OVERWRITTEN_FROM_THE_FUTURE: readonly PlanAction[] = [
-  { ...isolate(1000, 0) },
+  isolate(1000, 0),
   batch(1100, 0, 'k0', 'k1', 'k2'),
   { at: 30_000, peer: 0, do: 'skew', ms: 3_600_000 },
   { at: 30_100, peer: 0, bucket: 'a', do: 'set', key: 'k0', n: 2 },
@@ -147,11 +154,11 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
   {
     name: 'batches: a partly overwritten batch is accepted from a graft response',
     draw: { ...draw, setup: { lostPushes: 0.2 } },
-    inject: rewriteMessages((message) =>
-      message.type === 'push' && message.hops === 0 && !message.moreFrames
-        ? { ...message, frame: pretendComplete(message.frame) }
-        : message,
-    ),
+    inject: rewriteMessages((message) => {
+      if (message.type !== 'push') return message;
+      if (message.hops !== 0 || message.moreFrames) return message;
+      return { ...message, frame: pretendComplete(message.frame) };
+    }),
     expected: TORN,
   },
   {

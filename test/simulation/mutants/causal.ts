@@ -24,8 +24,10 @@ function mergedContext(cell: Cell): VersionVector {
  */
 function oneContextPerKey(world: World): void {
   const contexts = new Map<string, VersionVector>();
-  const isSeen = (next: Entry, former: Entry): boolean =>
-    contexts.get(dotToText(next))?.covers(former) === true;
+  const isSeen = (next: Entry, former: Entry): boolean => {
+    const context = contexts.get(dotToText(next));
+    return context?.covers(former) ?? false;
+  };
   patchBuckets((bucket) => {
     const { policy: own } = bucket;
     const policy: Policy = {
@@ -54,16 +56,18 @@ function oneContextPerKey(world: World): void {
 function withoutTransitivePart(policy: Policy): Policy {
   return {
     ...policy,
-    admit: createAdmit(
-      (later, earlier) => later.context?.covers(earlier) === true && compareWrites(later, earlier) > 0,
-    ),
+    admit: createAdmit((later, earlier) => {
+      if (!later.context?.covers(earlier)) return false;
+      return compareWrites(later, earlier) > 0;
+    }),
     prepare: (cell, op, writer) => {
       const content = policy.prepare(cell, op, writer);
+      if (!content?.context) return content;
       const context = VersionVector.fromDots([]);
       for (const { writerId, seq } of cell) {
-        if (content?.context?.covers({ writerId, seq })) context.add(writerId, seq, seq);
+        if (content.context.covers({ writerId, seq })) context.add(writerId, seq, seq);
       }
-      return content?.context && context.size > 0 ? { ...content, context } : content;
+      return context.size > 0 ? { ...content, context } : content;
     },
   };
 }

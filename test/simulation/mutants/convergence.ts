@@ -16,10 +16,11 @@ function withoutLateWrites(bucket: BucketState): Policy {
   const { policy } = bucket;
   return {
     ...policy,
-    admit: (cell, entry) =>
-      cell.length === 0 && isLive(entry) && entry.stamp <= bucket.droppedUpTo
-        ? undefined
-        : policy.admit(cell, entry),
+    admit: (cell, entry) => {
+      const isLateValue = isLive(entry) && entry.stamp <= bucket.droppedUpTo;
+      if (cell.length === 0 && isLateValue) return undefined;
+      return policy.admit(cell, entry);
+    },
   };
 }
 
@@ -36,7 +37,12 @@ export const CONVERGENCE_MUTANTS: readonly Mutant[] = [
         at: 3000,
         do: 'cut',
         how: 'drop',
-        directions: [0, 1].flatMap((n) => [[n, 2] as const, [2, n] as const]),
+        directions: [
+          [0, 2],
+          [2, 0],
+          [1, 2],
+          [2, 1],
+        ],
       },
       { at: 4000, peer: 0, do: 'evict', other: 2 },
       // No cluster member has received this write by the time the tombstone is garbage-collected.
@@ -71,7 +77,8 @@ export const CONVERGENCE_MUTANTS: readonly Mutant[] = [
       const firstVectors = new WeakMap<Link, Vectors['buckets']>();
       rewriteMessages((message, from, to) => {
         if (message.type !== 'vectors' || message.buckets.length === 0) return message;
-        const link = from.running && to.running && linkFrom(to, from);
+        if (!from.running || !to.running) return message;
+        const link = linkFrom(to, from);
         if (!link) return message;
         const buckets = getOrCreate(firstVectors, link, () => message.buckets);
         return { type: 'vectors', reply: message.reply, buckets };

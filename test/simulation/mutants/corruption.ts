@@ -24,14 +24,19 @@ const onEmptyRestart = (change: (stored: StoredState) => StoredState): Mutant['i
 function keepsVector(): InjectedBugs {
   const former = new Map<PeerId, ReadonlyMap<BucketName, BucketState>>();
   const emptied = ({ vector, gcWatermark, droppedUpTo }: BucketState): StoredBucket => ({
-    ...{ keys: 0, tombstones: 0, hashTree: new RangeHashTree(), droppedUpTo },
-    ...{ vector, gcWatermark },
+    keys: 0,
+    tombstones: 0,
+    hashTree: new RangeHashTree(),
+    droppedUpTo,
+    vector,
+    gcWatermark,
   });
   return {
     opened: (stored) => {
       const buckets = stored.isPartial ? former.get(stored.peerId) : undefined;
       if (!buckets) return stored;
-      return { ...stored, buckets: new Map([...buckets].map(([name, bucket]) => [name, emptied(bucket)])) };
+      const emptyBuckets = new Map([...buckets].map(([name, bucket]) => [name, emptied(bucket)]));
+      return { ...stored, buckets: emptyBuckets };
     },
     replica: ({ peerId, core }) => former.set(peerId, core.buckets),
   };

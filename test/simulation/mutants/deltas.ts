@@ -27,9 +27,10 @@ import {
 function downToNextUnsent(chunk: Chunk, from: SimPeer): VersionVector {
   const result = new VersionVector();
   for (const [writerId, lowest] of findLowestSeqs(chunk)) {
-    const next =
-      [...from.view.dots(getOnlyBucket(from).name, writerId, 1, lowest - 1, 'falling')][0]?.seq ?? 0;
-    result.addAll(writerId, atLeast(getOnlyBucket(from).vector.get(writerId), next + 1));
+    const { name, vector } = getOnlyBucket(from);
+    const [nextUnsent] = from.view.dots(name, writerId, 1, lowest - 1, 'falling');
+    const firstClaimed = (nextUnsent?.seq ?? 0) + 1;
+    result.addAll(writerId, atLeast(vector.get(writerId), firstClaimed));
   }
   return result;
 }
@@ -90,7 +91,8 @@ function lateClaims(world: World): void {
         const message = decodeMessage(bytes);
         const id = replica.core.links.get(link)?.hello?.peer;
         const from = world.running.find((peer) => peer.replica.peerId === id);
-        if (message.type !== 'chunk' || !message.last || message.exact || !from) return { link, bytes };
+        const isFinalClaim = message.type === 'chunk' && message.last && !message.exact;
+        if (!isFinalClaim || !from) return { link, bytes };
         const changed = { ...message, claims: getOnlyBucket(from).vector.clone() };
         return { link, bytes: encodeMessage(changed) };
       };
@@ -121,9 +123,9 @@ export const DELTA_MUTANTS: readonly Mutant[] = [
     name: 'bounded claims: a chunk claims all writes of its writer ids',
     faults: LINK_FAULTS,
     inject: rewriteClaims((chunk, from) => {
-      const whole = [...findLowestSeqs(chunk).keys()].map(
-        (o) => [o, getOnlyBucket(from).vector.get(o)] as const,
-      );
+      const { vector } = getOnlyBucket(from);
+      const writerIds = [...findLowestSeqs(chunk).keys()];
+      const whole = writerIds.map((writerId) => [writerId, vector.get(writerId)] as const);
       return new VersionVector(whole);
     }),
     expected: LOST_WRITE,

@@ -93,6 +93,7 @@ const LATE_RETRIES = scriptPlan(
 const FLOOD = scriptPlan(
   [
     isolate(1_000, 2),
+    // The writes alternate between peers 0 and 2.
     ...Array.from({ length: 60 }, (_, n) => setOnce(2_000 + 20 * n, 2 * (n % 2), n)),
     { at: 4_000, do: 'heal' },
     setOnce(40_000, 0, 0),

@@ -111,8 +111,8 @@ export const patchBuckets = (
  * Replaces properties and methods of a production object, including read-only properties and getters.
  * @throws Error if a property does not exist, so that a rename cannot silently disable a mutant
  */
-export function override<T extends object>(target: T, members: NoInfer<Partial<T>>): void {
-  for (const [name, value] of Object.entries(members)) {
+export function override<T extends object>(target: T, properties: NoInfer<Partial<T>>): void {
+  for (const [name, value] of Object.entries(properties)) {
     if (!(name in target)) throw new Error(`mutant cannot replace '${name}': the member does not exist`);
     Object.defineProperty(target, name, { value, configurable: true, writable: true });
   }
@@ -132,9 +132,9 @@ export function intercept(
   const handle = replica.handle.bind(replica);
   override(replica, {
     handle: (input: ReplicaInput, now: Now): Effects => {
-      const given = changeInput?.(input) ?? input;
-      const step = handle(given, now);
-      return changeStep?.(step, given) ?? step;
+      const changedInput = changeInput?.(input) ?? input;
+      const step = handle(changedInput, now);
+      return changeStep?.(step, changedInput) ?? step;
     },
   });
 }

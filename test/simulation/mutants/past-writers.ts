@@ -33,8 +33,10 @@ function keepRemovedRows(message: PeerMessage, from: SimPeer): PeerMessage {
   if (message.type !== 'members' || !message.patches) return message;
   const { vector: own } = from.getBucket(BUCKET);
   const records = message.records.map((record, index) => {
-    const whole = from.replica.members.get(record.peer)?.vectors[0]?.[1].clone() ?? new VersionVector();
-    const patch = message.patches?.find((one) => one.index === index);
+    const [firstRow] = from.replica.members.get(record.peer)?.vectors ?? [];
+    const [, announced = new VersionVector()] = firstRow ?? [];
+    const whole = announced.clone();
+    const patch = message.patches?.find((candidate) => candidate.index === index);
     for (const writerId of patch?.removed ?? []) whole.addAll(writerId, own.get(writerId));
     return { ...record, vectors: [[BUCKET, whole] as const] };
   });

@@ -38,7 +38,8 @@ function purgeTooMuch(mayDrop: (responder: SimPeer, item: ListedEntry) => boolea
       const drop = [...missing].filter(
         (i) => i < message.answered && mayDrop(from, listing.items[i] as ListedEntry),
       );
-      return { ...message, drop: [...new Set([...message.drop, ...drop])].sort((a, b) => a - b) };
+      const allDropped = new Set([...message.drop, ...drop]);
+      return { ...message, drop: [...allDropped].sort((a, b) => a - b) };
     })(world);
   };
 }
@@ -51,12 +52,11 @@ function purgeTooMuch(mayDrop: (responder: SimPeer, item: ListedEntry) => boolea
 function skipSecondPass(world: World): void {
   const passes = new Map<string, number>();
   const inFlight: { from: SimPeer; bytes: Uint8Array }[] = [];
-  const late = (to: SimPeer): void => {
+  const deliverDelayed = (to: SimPeer): void => {
     for (const { from, bytes } of inFlight.splice(0)) {
-      const id = [...to.replica.core.links.values()].find(
-        ({ hello }) => hello?.peer === from.replica.peerId,
-      )?.id;
-      if (id !== undefined) to.take({ kind: 'received', messages: [{ link: id, bytes }] });
+      const links = [...to.replica.core.links.values()];
+      const link = links.find(({ hello }) => hello?.peer === from.replica.peerId);
+      if (link) to.take({ kind: 'received', messages: [{ link: link.id, bytes }] });
     }
   };
   rewriteMessages((message, from, to) => {
@@ -74,8 +74,9 @@ function skipSecondPass(world: World): void {
       passes.set(asks, begun + 1);
     }
     if (message.type !== 'differ' || message.n > 0) return message;
-    if (to === world.peers[2]) late(to);
-    return (passes.get(answers) ?? 0) < 2 ? message : { ...message, blocks: [] };
+    if (to === world.peers[2]) deliverDelayed(to);
+    const pass = passes.get(answers) ?? 0;
+    return pass < 2 ? message : { ...message, blocks: [] };
   })(world);
 }
 

@@ -25,11 +25,11 @@ function forwardsEverything(replica: Replica): void {
   intercept(replica, {
     step: (step, input) => {
       const received = input.kind === 'received' ? input.messages : [];
-      const again = received
-        .filter(({ bytes }) => getMessageType(bytes) === 'push')
-        .flatMap(({ link: from, bytes }) =>
-          [...replica.core.links.keys()].filter((link) => link !== from).map((link) => ({ link, bytes })),
-        );
+      const pushes = received.filter(({ bytes }) => getMessageType(bytes) === 'push');
+      const again = pushes.flatMap(({ link: from, bytes }) => {
+        const otherLinks = [...replica.core.links.keys()].filter((link) => link !== from);
+        return otherLinks.map((link) => ({ link, bytes }));
+      });
       return { ...step, sends: [...step.sends, ...again] };
     },
   });

@@ -87,9 +87,8 @@ const STRAGGLER = [
 function reportUnlinkedAsDown(message: PeerMessage, { replica }: SimPeer): PeerMessage {
   if (message.type !== 'members' || message.records.length !== 1) return message;
   const linked = new Set([...replica.core.links.values()].map(({ hello }) => hello?.peer));
-  const absent = [...replica.members.all()].filter(
-    ({ peer }) => peer !== replica.peerId && !linked.has(peer) && peer !== message.records[0]?.peer,
-  );
+  const exempt = new Set([replica.peerId, message.records[0]?.peer, ...linked]);
+  const absent = [...replica.members.all()].filter(({ peer }) => !exempt.has(peer));
   const down = absent.map((record) => ({ ...record, downUpTo: record.number }));
   return { ...message, records: [...message.records, ...down] };
 }
@@ -142,9 +141,12 @@ function prune(world: World, replica: Replica, forgotten: Set<string>): void {
     world.running.some((peer) => peer.replica.core.writerId === writerId);
   for (const [writerId, set] of [...vector.entries()]) {
     if (forgotten.has(writerId) || isOpen(writerId) || members.length < 2) continue;
-    const isSettled = (peer: SimPeer): boolean =>
-      getOnlyBucket(peer).vector.get(writerId).join() === set.join() &&
-      [...peer.view.dots(name, writerId, 1, Number.MAX_SAFE_INTEGER, 'rising')].length === 0;
+    const isSettled = (peer: SimPeer): boolean => {
+      const covered = getOnlyBucket(peer).vector.get(writerId);
+      if (covered.join() !== set.join()) return false;
+      const stored = [...peer.view.dots(name, writerId, 1, Number.MAX_SAFE_INTEGER, 'rising')];
+      return stored.length === 0;
+    };
     if (!members.every(isSettled)) continue;
     for (const { replica: other } of members) other.core.buckets.get(name)?.vector.removeAll(writerId, set);
     forgotten.add(writerId);
@@ -156,11 +158,12 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
   {
     name: 'watermark check: the watermark is not checked',
     plan: scriptPlan(STRAGGLER),
-    inject: rewriteMessages((message, _, to) =>
-      message.type === 'deltaRequest' && getOnlyBucket(to).gcWatermark.size > 0
-        ? { ...message, gcWatermark: union(message.gcWatermark, getOnlyBucket(to).gcWatermark) }
-        : message,
-    ),
+    inject: rewriteMessages((message, _, to) => {
+      if (message.type !== 'deltaRequest') return message;
+      const { gcWatermark } = getOnlyBucket(to);
+      if (gcWatermark.size === 0) return message;
+      return { ...message, gcWatermark: union(message.gcWatermark, gcWatermark) };
+    }),
     expected: LOST_WRITE,
   },
   {
@@ -216,11 +219,11 @@ export const TOMBSTONE_MUTANTS: readonly Mutant[] = [
       ...STRAGGLER,
       { at: 12_000, do: 'join', as: { ...planPeers(1)[0], seeds: [0] } },
     ] as Parameters<typeof scriptPlan>[0]),
-    inject: rewriteMessages((message) =>
-      message.type === 'differ' && message.start && message.blocks.length === 0
-        ? { ...message, start: { ...message.start, gcWatermark: new VersionVector() } }
-        : message,
-    ),
+    inject: rewriteMessages((message) => {
+      if (message.type !== 'differ' || !message.start) return message;
+      if (message.blocks.length > 0) return message;
+      return { ...message, start: { ...message.start, gcWatermark: new VersionVector() } };
+    }),
     expected: /^(unequal|storm): /,
   },
   {

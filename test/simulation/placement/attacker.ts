@@ -57,8 +57,10 @@ export class Attacker {
       ban: () => this.#buildBans(),
       sign: () => this.#buildStatements(victim, bucket),
     };
-    const [name, build] = this.#random.pick(Object.entries(attacks)) ?? [];
-    for (const message of build?.() ?? []) {
+    const attack = this.#random.pick(Object.entries(attacks));
+    if (!attack) return;
+    const [name, build] = attack;
+    for (const message of build()) {
       this.#cluster.note('forged messages', victim, `${name}: ${message.type}`);
       this.#cluster.world.network.send(this.#peer, link.id, encodeMessage(message));
     }
@@ -114,6 +116,7 @@ export class Attacker {
     ];
     // A separate store signs it, so that the attacker's own replica keeps its links.
     const store = new TrustStore(getTrustStore(this.#peer).signer);
-    return [{ type: 'trust', records: [store.declare(this.#random.pick(statements) as TrustStatement)] }];
+    const statement = this.#random.pick(statements) as TrustStatement;
+    return [{ type: 'trust', records: [store.declare(statement)] }];
   }
 }

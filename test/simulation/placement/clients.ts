@@ -29,30 +29,40 @@ export class Clients {
     const random = this.#random;
     const history = random.pick(this.#model.listHeld(peer));
     if (this.#model.getPeer(peer).stage === 'retiring') return;
-    if (!history || (getCopyState(peer, history.name) !== 'serving' && random.float() < 0.5)) return;
-    for (let i = random.pick([1, 1, 2, 3]) ?? 1; i > 0; i--) {
+    if (!history) return;
+    const isServing = getCopyState(peer, history.name) === 'serving';
+    if (!isServing && random.float() < 0.5) return;
+    const writeCount = random.pick([1, 1, 2, 3]) ?? 1;
+    for (let i = 0; i < writeCount; i++) {
       const draw = random.float();
       const key = `${history.marker}k${random.integer(1, SHARED_KEYS)}`;
       if (draw < 0.3) this.#write(peer, history, { key, value: null });
-      else this.set(peer, history, draw < 0.7 ? key : undefined);
+      else if (draw < 0.7) this.set(peer, history, key);
+      else this.set(peer, history);
     }
   }
 
   /** @param key by default, a key that is written only once, so that no later write hides its loss */
   set(peer: SimPeer, history: BucketHistory, key = `${history.marker}u${this.#writes}`): void {
-    this.#write(peer, history, { key, value: `"${history.marker}${this.#writes++}"` });
+    const value = `"${history.marker}${this.#writes}"`;
+    this.#writes++;
+    this.#write(peer, history, { key, value });
   }
 
   #write(peer: SimPeer, history: BucketHistory, op: { key: string; value: string | null }): void {
     const bucket = history.name;
     if (!getCopyState(peer, bucket)) return;
-    if (!isLeaderBucket(peer, bucket)) return peer.write(bucket, op);
+    if (!isLeaderBucket(peer, bucket)) {
+      peer.write(bucket, op);
+      return;
+    }
     const command = { do: 'write', ops: [op], leaderOnlyAck: false, forward: true } as const;
     this.#cluster.request(
       peer,
       (request) => ({ kind: 'commands', commands: [{ request, bucket, command, withinMs: 800 }] }),
       (outcome) => {
-        const version = outcome.kind === 'commandResult' ? outcome.result.rows?.[0]?.version : undefined;
+        if (outcome.kind !== 'commandResult') return;
+        const version = outcome.result.rows?.[0]?.version;
         if (version === undefined) return;
         // The leader may commit the write and a later write of the same key in one turn.
         const write = history.get(version);

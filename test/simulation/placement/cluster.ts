@@ -68,7 +68,10 @@ export class PlacementCluster {
   }
 
   trace(peer: SimPeer | undefined, text: string): void {
-    this.#trace?.(`${this.world.now.toFixed(0).padStart(6)} ${peer ? formatPeer(peer) : '      '} ${text}`);
+    if (!this.#trace) return;
+    const time = this.world.now.toFixed(0).padStart(6);
+    const actor = peer ? formatPeer(peer) : '      ';
+    this.#trace(`${time} ${actor} ${text}`);
   }
 
   /** Submits a request. Calls `then` in the turn in which the request succeeds, if it does. */
@@ -77,7 +80,8 @@ export class PlacementCluster {
     buildInput: (request: number) => ReplicaInput,
     then: (outcome: RequestOutcome) => void,
   ): void {
-    this.#callbacks.set(++this.#lastRequest, then);
+    this.#lastRequest++;
+    this.#callbacks.set(this.#lastRequest, then);
     peer.take(buildInput(this.#lastRequest));
   }
 

@@ -34,7 +34,9 @@ export class Faults {
   }
 
   inject(victim: SimPeer): void {
-    if (!this.#isOver && victim.running) this.#random.pick(this.#kinds)?.(victim);
+    if (this.#isOver || !victim.running) return;
+    const fault = this.#random.pick(this.#kinds);
+    fault?.(victim);
   }
 
   /** Heals the network, and starts every stopped peer. */
@@ -53,8 +55,10 @@ export class Faults {
     const { world } = this.#cluster;
     const until = world.now + forMs;
     this.#cluster.note('gossip losses', undefined, `${forMs} ms`);
-    world.network.tamper = (_from, _to, bytes) =>
-      world.now < until && !this.#isOver && GOSSIP.has(getMessageType(bytes)) ? undefined : bytes;
+    world.network.tamper = (_from, _to, bytes) => {
+      if (world.now >= until || this.#isOver) return bytes;
+      return GOSSIP.has(getMessageType(bytes)) ? undefined : bytes;
+    };
   }
 
   #pause(peer: SimPeer): void {
@@ -69,9 +73,8 @@ export class Faults {
     this.#cluster.note(isClean ? 'stops' : 'crashes', peer);
     if (isClean) peer.leave();
     else peer.crash({ kept: random.pick([0, 0, 0.5, 1]) ?? 0, silent: random.float() < 0.1 });
-    this.#cluster.world.after(random.integer(1, random.float() < 0.5 ? 50 : 1_200), () =>
-      this.#members.start(peer),
-    );
+    const maxDownMs = random.float() < 0.5 ? 50 : 1_200;
+    this.#cluster.world.after(random.integer(1, maxDownMs), () => this.#members.start(peer));
   }
 
   /** Ends the current partition, and separates the victim and possibly others from the rest. */
@@ -83,9 +86,9 @@ export class Faults {
     const side = world.peers.filter((peer) => peer === victim || random.float() < share);
     world.network.heal();
     this.#cluster.note('partitions', victim, `${mode} ${side.map(formatPeer).join(' ')}`);
-    for (const one of side) {
-      for (const other of world.peers) {
-        if (!side.includes(other) && random.float() < 0.9) world.network.partition(one, other, mode);
+    for (const inside of side) {
+      for (const peer of world.peers) {
+        if (!side.includes(peer) && random.float() < 0.9) world.network.partition(inside, peer, mode);
       }
     }
     world.after(random.integer(200, 2_000), () => {

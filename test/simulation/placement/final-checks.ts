@@ -23,13 +23,14 @@ export function listExpectedHolders(
   const { shard } = parseStoredName(history.name);
   const matching = peers.filter((peer) => model.isMatch(peer, definition));
   if (matching.some((peer) => model.getPeer(peer).stage === 'member')) {
-    return shard === undefined ? matching : (readLayout(cluster, definition)[shard] ?? []);
+    if (shard === undefined) return matching;
+    return readLayout(cluster, definition)[shard] ?? [];
   }
   // If no member matches, the copies stay where they are. The bucket must have at least one.
-  const holders = peers.filter(
-    (peer) =>
-      getCopyState(peer, history.name) !== undefined || (shard === undefined && matching.includes(peer)),
-  );
+  const holders = peers.filter((peer) => {
+    if (getCopyState(peer, history.name) !== undefined) return true;
+    return shard === undefined && matching.includes(peer);
+  });
   return holders.length > 0 ? holders : peers;
 }
 
@@ -37,18 +38,19 @@ export function listExpectedHolders(
 function formatCatalog({ replica: { core } }: SimPeer): string {
   const { trustStore } = core.options;
   const version = trustStore ? '' : core.buckets.get(CATALOG_BUCKET)?.vector.toText();
-  return `${version} ${core.placement.catalog.list().map(toCanonicalText).sort().join()}`;
+  const definitions = core.placement.catalog.list().map(toCanonicalText);
+  return `${version} ${definitions.sort().join()}`;
 }
 
 function findDifference(name: BucketName, [first, ...others]: readonly SimPeer[]): string | undefined {
   if (!first) return undefined;
   const { vector, stateHash } = first.getBucket(name);
-  const other = others.find((peer) => {
+  const differing = others.find((peer) => {
     const bucket = peer.getBucket(name);
     return !bucket.vector.equals(vector) || bucket.stateHash.toText() !== stateHash.toText();
   });
   const describe = (peer: SimPeer): string => `${formatPeer(peer)} ${peer.getBucket(name).vector.toText()}`;
-  return other && `${name} differs: ${describe(first)}, ${describe(other)}`;
+  return differing && `${name} differs: ${describe(first)}, ${describe(differing)}`;
 }
 
 /** Describes what keeps the cluster from being converged, or returns `undefined`. */
@@ -58,12 +60,12 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
   if (catalogs.size > 1) return `the catalogs differ: ${[...catalogs].join(' and ')}`;
   const members = peers.filter((peer) => model.getPeer(peer).stage === 'member');
   for (const peer of peers) {
-    const known = peer.replica.members
-      .listActive()
-      .flatMap(({ url }) => (url === cluster.attacker?.url ? [] : url))
-      .sort()
-      .join();
-    if (known !== members.map(({ url }) => url).join()) return `${formatPeer(peer)} has the members ${known}`;
+    const urls = peer.replica.members.listActive().map(({ url }) => url);
+    const honestUrls = urls.filter((url) => url !== cluster.attacker?.url);
+    const listed = honestUrls.sort().join();
+    if (listed !== members.map(({ url }) => url).join()) {
+      return `${formatPeer(peer)} has the members ${listed}`;
+    }
   }
   for (const definition of peers[0]?.replica.core.placement.catalog.list() ?? []) {
     const fault = findLayoutFault(cluster, model, definition);
@@ -79,11 +81,11 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
         return `${name} is ${state ?? 'absent'} at ${formatPeer(peer)}, but should be ${expected ?? 'absent'}`;
       }
     }
-    const stale = holders.find(({ replica }) =>
-      [...replica.core.links.values()].some(
-        ({ hello, shared }) => shared.has(name) && !holders.some((one) => one.replica.peerId === hello?.peer),
-      ),
-    );
+    const holderIds = new Set<string | undefined>(holders.map(({ replica }) => replica.peerId));
+    const stale = holders.find(({ replica }) => {
+      const sharingLinks = [...replica.core.links.values()].filter(({ shared }) => shared.has(name));
+      return sharingLinks.some(({ hello }) => !holderIds.has(hello?.peer));
+    });
     if (stale) return `${formatPeer(stale)} shares ${name} with a peer that does not hold it`;
     const difference = findDifference(name, holders);
     if (difference !== undefined) return difference;
@@ -112,10 +114,8 @@ export function checkOutcome(cluster: PlacementCluster, model: ClusterModel): vo
         if (!copy) {
           checkWiped(peer, history);
         } else {
-          cluster.count(
-            'final reads',
-            history.checkReads(peer, (one) => one.isAcknowledged, 'lost'),
-          );
+          const checked = history.checkReads(peer, (write) => write.isAcknowledged, 'lost');
+          cluster.count('final reads', checked);
         }
       }
     }
@@ -156,7 +156,10 @@ export function checkQuorums(cluster: PlacementCluster, model: ClusterModel): vo
 function watchAnnouncements({ running }: PlacementCluster, peer: SimPeer): () => boolean {
   const announced = running.flatMap(({ replica }) => replica.members.own ?? []);
   return () =>
-    announced.every(({ peer: id, number }) => (peer.replica.members.get(id)?.number ?? STAMP_ZERO) >= number);
+    announced.every((record) => {
+      const received = peer.replica.members.get(record.peer)?.number ?? STAMP_ZERO;
+      return received >= record.number;
+    });
 }
 
 /** Asks all holders to confirm the peer's writes. Returns a text such as `2 of 3`. */
@@ -166,7 +169,9 @@ function countQuorum(cluster: PlacementCluster, peer: SimPeer, bucket: BucketNam
   cluster.request(
     peer,
     (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 'all', withinMs: 10_000 }),
-    (outcome) => (result = 'isReached' in outcome ? `${outcome.holders.length} of ${outcome.members}` : ''),
+    (outcome) => {
+      result = 'isReached' in outcome ? `${outcome.holders.length} of ${outcome.members}` : '';
+    },
   );
   cluster.world.run(cluster.world.now + 11_000, () => result !== undefined);
   return result;

@@ -46,7 +46,8 @@ export class BucketHistory {
     const dot = dotToText({ writerId, seq });
     if (this.#byDot.has(dot)) throw new Violation('reused version', `${this.name} has two writes ${dot}`);
     const earlier = this.#byKey.get(key) ?? [];
-    const removes = value === null ? earlier.filter((one) => seen.covers(one) && one.stamp < stamp) : [];
+    const wasSeen = (former: RecordedWrite): boolean => seen.covers(former) && former.stamp < stamp;
+    const removes = value === null ? earlier.filter(wasSeen) : [];
     const write = {
       key,
       writerId,
@@ -94,12 +95,10 @@ export class BucketHistory {
         throw new Violation(violation, `${formatPeer(peer)} returns ${found} for ${key}, ${text}`);
       };
       for (const write of deletes) {
-        if (
-          (isRequired(write) || vector.covers(write)) &&
-          write.removes.some((one) => values.includes(one))
-        ) {
-          fail(vector.covers(write) ? 'resurrected' : kind, `despite ${formatWrite(write)}`);
-        }
+        const isUndone = write.removes.some((removed) => values.includes(removed));
+        if (!isUndone) continue;
+        if (vector.covers(write)) fail('resurrected', `despite ${formatWrite(write)}`);
+        if (isRequired(write)) fail(kind, `despite ${formatWrite(write)}`);
       }
       for (const write of writes) {
         if (!isRequired(write)) continue;

@@ -25,9 +25,19 @@ export function findLayoutFault(
   if (definition.shards === undefined || eligible.length === 0) return undefined;
   const layout = readLayout(cluster, definition);
   const size = Math.min(definition.replicas ?? 0, eligible.length);
-  const getZone = (peer: SimPeer): unknown => model.getPeer(peer).labels.at(-1)?.['zone'] ?? peer;
-  const countZonePairs = (peers: readonly SimPeer[]): number =>
-    peers.flatMap((a) => peers.filter((b) => a.index < b.index && getZone(a) === getZone(b))).length;
+  const getZone = (peer: SimPeer): unknown => {
+    const labels = model.getPeer(peer).labels.at(-1);
+    // A peer without the label is a zone of its own.
+    return labels?.['zone'] ?? peer;
+  };
+  const countZonePairs = (peers: readonly SimPeer[]): number => {
+    let pairs = 0;
+    for (const peer of peers) {
+      const laterPeers = peers.filter(({ index }) => index > peer.index);
+      pairs += laterPeers.filter((later) => getZone(later) === getZone(peer)).length;
+    }
+    return pairs;
+  };
   const countShards = (peer: SimPeer): number => layout.filter((peers) => peers.includes(peer)).length;
   for (const [shard, peers] of layout.entries()) {
     const text = `shard ${shard} of ${definition.name}@${definition.id} is on [${peers.map(formatPeer).join()}]`;
@@ -37,7 +47,8 @@ export function findLayoutFault(
     // No single move may improve the spread over the zones, or the load at an equal spread.
     for (const from of peers) {
       for (const to of eligible.filter((peer) => !peers.includes(peer))) {
-        const gain = countZonePairs(peers) - countZonePairs(peers.map((peer) => (peer === from ? to : peer)));
+        const afterMove = peers.map((peer) => (peer === from ? to : peer));
+        const gain = countZonePairs(peers) - countZonePairs(afterMove);
         if (gain > 0) return `${text}, although ${formatPeer(to)} is in another zone`;
         if (gain === 0 && countShards(from) > countShards(to) + 1) {
           return `${text}, although ${formatPeer(to)} has fewer shards`;

@@ -39,16 +39,20 @@ function runSeeds(): void {
     const result = runPlacementSeed(seed, trace ? print : undefined);
     summary.add(result);
     if ('tally' in result) {
-      progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
+      const seconds = (performance.now() - begin) / 1000;
+      const virtualMs = result.tally.get('virtual ms') ?? 0;
+      progress.add({ seconds, virtualSeconds: virtualMs / 1000 });
     } else {
       if (!json) print(`seed ${seed}: ${result.kind}, ${result.message}`);
-      progress.add(1, 1, 0, 0);
+      progress.add({ failures: 1 });
     }
   }
   progress.end();
   const { failures, counts } = summary;
   const idle = summary.listIdle();
-  const cpuSeconds = Math.round((process.cpuUsage().user + process.cpuUsage().system) / 1e5) / 10;
+  const { user, system } = process.cpuUsage();
+  const cpuMicroseconds = user + system;
+  const cpuSeconds = Number((cpuMicroseconds / 1e6).toFixed(1));
   if (json) {
     print(JSON.stringify({ from, seeds: summary.seeds, cpuSeconds, failures, idle, counts }));
   } else {
@@ -66,9 +70,13 @@ async function runMutant({ name, patches, expected, seed: recorded }: PlacementM
     'test/simulation/placement/run-seed.ts',
     patches,
   );
-  for (const seed of [recorded, ...Array.from({ length: seeds }, (_, i) => from + i)]) {
+  const range = Array.from({ length: seeds }, (_, i) => from + i);
+  for (const seed of [recorded, ...range]) {
     const result = patched.runPlacementSeed(seed);
-    if ('kind' in result && expected.test(result.kind) && 'tally' in runPlacementSeed(seed)) {
+    const isDetected = 'kind' in result && expected.test(result.kind);
+    if (!isDetected) continue;
+    const passesUnpatched = 'tally' in runPlacementSeed(seed);
+    if (passesUnpatched) {
       print(`| ${name} | ${result.kind} | ${seed} |`);
       return;
     }
@@ -80,9 +88,9 @@ async function runMutant({ name, patches, expected, seed: recorded }: PlacementM
 if (mutants === undefined) {
   runSeeds();
 } else {
+  // Without an argument, the option selects every mutant.
+  const prefixes = mutants === true ? [''] : mutants.split(',');
   for (const mutant of MUTANTS) {
-    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix))) {
-      await runMutant(mutant);
-    }
+    if (prefixes.some((prefix) => mutant.name.startsWith(prefix))) await runMutant(mutant);
   }
 }

@@ -36,11 +36,14 @@ export class Members {
     const index = this.#cluster.world.peers.length;
     if (index >= MAX_PEERS && !options) return;
     const { settings, ...links } = this.#shape.drawLinkOptions(index);
-    const { isSecure, hubs } = this.#shape;
-    const temporary = index > 1 && !options && !isSecure && this.#random.float() < 0.08;
-    const isRestricted = isSecure && index >= Math.max(1, hubs) && this.#random.float() < 0.75;
+    const { isSecure } = this.#shape;
+    const mayBeTemporary = index > 1 && !options && !isSecure;
+    const temporary = mayBeTemporary && this.#random.float() < 0.08;
+    const mayBeRestricted = isSecure && !this.#isSeed(index);
+    const isRestricted = mayBeRestricted && this.#random.float() < 0.75;
     const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
-    const trustStore = isSecure ? this.#admit(links.peers, isRestricted ? labels : undefined) : undefined;
+    const signedLabels = isRestricted ? labels : undefined;
+    const trustStore = isSecure ? this.#admit(links.peers, signedLabels) : undefined;
     // The labels in the config of a member must have no effect.
     const own = { labels: isRestricted ? this.#shape.drawLabels(index) : labels, temporary, trustStore };
     this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', isRestricted });
@@ -59,7 +62,8 @@ export class Members {
     const { settings, ...links } = this.#shape.drawLinkOptions(index);
     const own = { labels: this.#shape.drawLabels(0), trustStore: this.#admit(links.peers, ATTACKER_LABELS) };
     this.#model.peers.push({ labels: [ATTACKER_LABELS], stage: 'attacker', isRestricted: true });
-    return (cluster.attacker = cluster.add({ ...links, settings: { ...settings, ...own } }));
+    cluster.attacker = cluster.add({ ...links, settings: { ...settings, ...own } });
+    return cluster.attacker;
   }
 
   /** Creates the key of the next peer, which its seed then invites. Without `labels`, the peer is an admin. */
@@ -102,11 +106,14 @@ export class Members {
    * changes, and a secure cluster would need the eviction of a key.
    */
   #isRemovable(peer: SimPeer): boolean {
-    const { hubs, policies, isSecure } = this.#shape;
-    const isSeed = peer.index < Math.max(1, hubs);
-    return (
-      !isSeed && !isSecure && !policies.includes('leader') && this.#model.getPeer(peer).stage === 'member'
-    );
+    const { policies, isSecure } = this.#shape;
+    if (this.#isSeed(peer.index)) return false;
+    if (isSecure || policies.includes('leader')) return false;
+    return this.#model.getPeer(peer).stage === 'member';
+  }
+
+  #isSeed(index: number): boolean {
+    return index === 0 || index < this.#shape.hubs;
   }
 
   /** Follows the steps of src/services/decommission. */
@@ -127,7 +134,8 @@ export class Members {
     const isBusy = shards.some((name) => buckets.has(name) || placement.wantsCopy(name));
     if (isBusy) peer.take({ kind: 'vacate' });
     if (isBusy || !peer.isAwake || !this.#hasOtherHolders(peer)) {
-      return this.#cluster.world.after(150, () => this.#vacate(peer));
+      this.#cluster.world.after(150, () => this.#vacate(peer));
+      return;
     }
     record.stage = 'retiring';
     peer.take({ kind: 'retire' });
@@ -165,7 +173,8 @@ export class Members {
         (request) => ({ kind: 'confirm', request, bucket, dots, wanted: 1, withinMs: 240 }),
         (outcome) => {
           if (!('isReached' in outcome) || !outcome.isReached) return;
-          if (pending.delete(bucket) && pending.size === 0) world.after(0, finish);
+          const wasPending = pending.delete(bucket);
+          if (wasPending && pending.size === 0) world.after(0, finish);
         },
       );
     }
@@ -185,8 +194,10 @@ export class Members {
 
   /** Evicts a member by mistake. `repair` readmits it, so its writes must survive. */
   evictOther(peer: SimPeer): void {
-    const victim = this.#random.pick(this.#cluster.world.peers.filter((other) => this.#isRemovable(other)));
-    if (!victim || victim === peer || !peer.replica.members.get(victim.replica.peerId)) return;
+    const removable = this.#cluster.world.peers.filter((candidate) => this.#isRemovable(candidate));
+    const victim = this.#random.pick(removable);
+    if (!victim || victim === peer) return;
+    if (!peer.replica.members.get(victim.replica.peerId)) return;
     this.#cluster.note('evictions', peer, formatPeer(victim));
     this.#model.getPeer(victim).wasEvicted = true;
     peer.request({ kind: 'evict', target: victim.replica.peerId });
@@ -199,15 +210,23 @@ export class Members {
       for (const other of peers) {
         const { members } = peer.replica;
         const { peerId } = other.replica;
-        if (other === peer || !members.get(peerId) || members.isBanned(peerId) !== other.running) continue;
+        if (other === peer || !members.get(peerId)) continue;
+        const shouldBeBanned = !other.running;
+        if (members.isBanned(peerId) === shouldBeBanned) continue;
         if (other === this.#cluster.attacker) continue;
         if (other.running && !this.#model.getPeer(other).wasEvicted) {
           throw new Violation('forgery', `${formatPeer(peer)} bans ${formatPeer(other)}`);
         }
         // Without discovery, a new link between two leaves would change the topology.
-        if (this.#shape.hubs > 0 && peer.index >= this.#shape.hubs && other.running) continue;
-        this.#cluster.trace(peer, `${other.running ? 'readmits' : 'evicts'} ${formatPeer(other)}`);
-        peer.request(other.running ? { kind: 'addPeer', url: other.url } : { kind: 'evict', target: peerId });
+        const isLeaf = this.#shape.hubs > 0 && peer.index >= this.#shape.hubs;
+        if (isLeaf && other.running) continue;
+        if (other.running) {
+          this.#cluster.trace(peer, `readmits ${formatPeer(other)}`);
+          peer.request({ kind: 'addPeer', url: other.url });
+        } else {
+          this.#cluster.trace(peer, `evicts ${formatPeer(other)}`);
+          peer.request({ kind: 'evict', target: peerId });
+        }
       }
     }
   }

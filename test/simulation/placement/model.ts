@@ -35,11 +35,11 @@ export interface ModelledPeer {
 export const isShard = (stored: BucketName): boolean => stored.includes('.');
 
 /** The simulation's own implementation of selectors. */
-const matches = (on: readonly string[], labels: Labels = {}): boolean =>
-  on.length === 0 ||
-  on.some((selector) =>
-    selector.split(',').every((term) => Object.entries(labels).some((label) => label.join('=') === term)),
-  );
+function matches(on: readonly string[], labels: Labels = {}): boolean {
+  if (on.length === 0) return true;
+  const trueTerms = Object.entries(labels).map((label) => label.join('='));
+  return on.some((selector) => selector.split(',').every((term) => trueTerms.includes(term)));
+}
 
 /** The true state of the cluster, which no single peer knows. */
 export class ClusterModel {
@@ -99,7 +99,8 @@ export class ClusterModel {
     const { peerId } = peer.replica;
     if (initialHolders.has(peerId)) return true;
     if (isShard(history.name) && !history.layoutPeers.has(peerId)) return false;
-    return [...selectorLists].some((on) => labels.some((one) => matches(JSON.parse(on) as string[], one)));
+    const placements = [...selectorLists].map((json) => JSON.parse(json) as string[]);
+    return placements.some((on) => labels.some((labelSet) => matches(on, labelSet)));
   }
 
   /** Lists the histories of which a peer has a copy, in any state. */

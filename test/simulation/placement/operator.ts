@@ -56,7 +56,8 @@ export class Operator {
     if (!definition) return;
     const { name, id, on } = definition;
     const { selectorLists } = this.#model.addDefinition(definition);
-    const earlier = this.#random.pick([...selectorLists].filter((list) => list !== JSON.stringify(on)));
+    const otherLists = [...selectorLists].filter((list) => list !== JSON.stringify(on));
+    const earlier = this.#random.pick(otherLists);
     if (earlier) this.change(peer, { do: 'update', name, id, on: JSON.parse(earlier) as string[] });
   }
 
@@ -65,9 +66,11 @@ export class Operator {
     const { running } = this.#cluster;
     for (const definition of peer.replica.core.placement.catalog.list()) {
       const { name, id, initialHolder } = definition;
-      const isUnstarted = ({ name: stored, writes }: BucketHistory): boolean =>
-        !writes.some(({ isAcknowledged }) => isAcknowledged) &&
-        running.every((other) => (getCopyState(other, stored) ?? 'joining') === 'joining');
+      const isUnstarted = ({ name: stored, writes }: BucketHistory): boolean => {
+        if (writes.some(({ isAcknowledged }) => isAcknowledged)) return false;
+        const states = running.map((holder) => getCopyState(holder, stored));
+        return states.every((state) => state === undefined || state === 'joining');
+      };
       if (running.some(({ replica }) => replica.peerId === initialHolder)) continue;
       if (this.#model.addDefinition(definition).histories.some(isUnstarted)) {
         this.change(peer, { do: 'update', name, id, recover: true });
@@ -83,12 +86,13 @@ export class Operator {
     const model = this.#model;
     for (const definition of admin.replica.core.placement.catalog.list()) {
       const { name, id, on, formerOn = on } = definition;
-      const stranded = this.#cluster.running.find(
-        (peer) =>
-          model.getPeer(peer).isRestricted &&
-          model.addDefinition(definition).histories.some((history) => getCopyState(peer, history.name)) &&
-          ![on, formerOn].some((selectors) => model.isMatch(peer, { on: selectors })),
-      );
+      const stranded = this.#cluster.running.find((peer) => {
+        if (!model.getPeer(peer).isRestricted) return false;
+        const { histories } = model.addDefinition(definition);
+        const hasCopy = histories.some((history) => getCopyState(peer, history.name));
+        const mayHold = model.isMatch(peer, { on }) || model.isMatch(peer, { on: formerOn });
+        return hasCopy && !mayHold;
+      });
       if (!stranded) continue;
       this.#cluster.note('stranded copies', stranded, name);
       const shop = model.getPeer(stranded).labels.at(-1)?.['shop'];

@@ -61,9 +61,10 @@ class PlacementRun {
   constructor(cluster: PlacementCluster) {
     this.#cluster = cluster;
     const { seed } = cluster.world;
-    this.#scenario =
-      seed % SCENARIO_EVERY === 1 ? SCENARIOS[((seed - 1) / SCENARIO_EVERY) % SCENARIOS.length] : undefined;
-    const shape = new Shape(cluster.world.stream('shape'), this.#scenario !== undefined);
+    const isScripted = seed % SCENARIO_EVERY === 1;
+    const scenarioIndex = Math.floor(seed / SCENARIO_EVERY) % SCENARIOS.length;
+    this.#scenario = isScripted ? SCENARIOS[scenarioIndex] : undefined;
+    const shape = new Shape(cluster.world.stream('shape'), isScripted);
     this.#shape = shape;
     cluster.note(`${shape.topology} clusters`);
     this.#members = new Members(cluster, this.#model, shape);
@@ -74,9 +75,15 @@ class PlacementRun {
     const checks = new SafetyChecks(cluster, this.#model);
     const isHonest = (peer: SimPeer): boolean => this.#model.getPeer(peer).stage !== 'attacker';
     cluster.world.observer = {
-      started: (peer) => isHonest(peer) && checks.started(peer),
-      delivered: (from, to, kind, bytes) => isHonest(from) && this.#traffic.check(from, to, kind, bytes),
-      acknowledged: (peer, writes) => isHonest(peer) && checks.acknowledged(peer, writes),
+      started: (peer) => {
+        if (isHonest(peer)) checks.started(peer);
+      },
+      delivered: (from, to, kind, bytes) => {
+        if (isHonest(from)) this.#traffic.check(from, to, kind, bytes);
+      },
+      acknowledged: (peer, writes) => {
+        if (isHonest(peer)) checks.acknowledged(peer, writes);
+      },
       handled: (peer, input, effects) => {
         if (!isHonest(peer)) return;
         checks.handled(peer, input, effects);
@@ -106,24 +113,26 @@ class PlacementRun {
   #runRandomFaults(): void {
     const { world } = this.#cluster;
     const { random } = world;
-    for (let i = random.pick([2, 2, 3, 3, 3]) ?? 3; i > 0; i--) this.#members.add();
+    const peerCount = random.pick([2, 2, 3, 3, 3]) ?? 3;
+    for (let i = 0; i < peerCount; i++) this.#members.add();
     if (this.#shape.hasAttacker) {
       const attacker = new Attacker(this.#cluster, this.#model, this.#members.addAttacker());
-      this.#repeat(150, 120, (peer) => attacker.attack(peer));
+      this.#repeat({ firstAt: 150, maxGapMs: 120 }, (peer) => attacker.attack(peer));
     }
-    this.#repeat(random.integer(0, 150), Infinity, (peer) =>
+    this.#repeat({ firstAt: random.integer(0, 150), maxGapMs: Infinity }, (peer) =>
       this.#operator.createBucket(this.#findAdmin(peer)),
     );
-    this.#repeat(random.integer(150, 350), 320, (peer) => this.#operate(peer));
-    this.#repeat(random.integer(0, 500), 600, (peer) => this.#faults.inject(peer));
-    this.#repeat(100, 140, (peer) => this.#clients.act(peer));
+    this.#repeat({ firstAt: random.integer(150, 350), maxGapMs: 320 }, (peer) => this.#operate(peer));
+    this.#repeat({ firstAt: random.integer(0, 500), maxGapMs: 600 }, (peer) => this.#faults.inject(peer));
+    this.#repeat({ firstAt: 100, maxGapMs: 140 }, (peer) => this.#clients.act(peer));
     world.run(FAULTS_MS);
   }
 
   /** Runs an action at a random running peer, at random intervals of up to `maxGapMs`. */
-  #repeat(firstAt: number, maxGapMs: number, act: (peer: SimPeer) => void): void {
+  #repeat({ firstAt, maxGapMs }: { firstAt: number; maxGapMs: number }, act: (peer: SimPeer) => void): void {
     const { world } = this.#cluster;
-    for (let at = firstAt; at < FAULTS_MS; at += (0.01 + world.random.float()) * maxGapMs) {
+    const drawGapMs = (): number => (0.01 + world.random.float()) * maxGapMs;
+    for (let at = firstAt; at < FAULTS_MS; at += drawGapMs()) {
       world.at(at, () => {
         const peer = world.random.pick(this.#cluster.running);
         if (peer) act(peer);
@@ -145,7 +154,8 @@ class PlacementRun {
   /** Usually replaces a peer with the role `member`, which must refuse to change a bucket. */
   #findAdmin(peer: SimPeer): SimPeer {
     const { peers, random } = this.#cluster.world;
-    return this.#model.getPeer(peer).isRestricted && random.float() < 0.9 ? (peers[0] as SimPeer) : peer;
+    if (!this.#model.getPeer(peer).isRestricted) return peer;
+    return random.float() < 0.9 ? (peers[0] as SimPeer) : peer;
   }
 
   /** Writes and injects faults just after a copy has changed its state, which random timing rarely does. */
@@ -154,7 +164,9 @@ class PlacementRun {
     if (this.#scenario || world.now > FAULTS_MS - 50) return;
     const maybe = (probability: number, withinMs: number, act: () => void): void => {
       if (world.random.float() < probability) {
-        world.after(world.random.integer(0, withinMs), () => peer.running && act());
+        world.after(world.random.integer(0, withinMs), () => {
+          if (peer.running) act();
+        });
       }
     };
     maybe(0.3, 0, () => this.#clients.act(peer));
@@ -188,13 +200,15 @@ class PlacementRun {
       if (!holder) continue;
       const key = `${history.marker}last`;
       const isAcknowledged = (): boolean =>
-        history.writes.some((one) => one.key === key && one.isAcknowledged);
+        history.writes.some((write) => write.key === key && write.isAcknowledged);
       this.#traffic.restrict(key, holders);
       for (let attempt = 1; !isAcknowledged(); attempt++) {
         if (attempt > 20) throw new Violation('unavailable', `${history.name} does not accept a write`);
         // If no member matches, a shard may still be moving to the peers of its last layout.
         const current = listExpectedHolders(this.#cluster, this.#model, history);
-        this.#clients.set(current.includes(holder) ? holder : (current[0] ?? holder), history, key);
+        const [replacement = holder] = current;
+        const writer = current.includes(holder) ? holder : replacement;
+        this.#clients.set(writer, history, key);
         world.run(world.now + 1_000, isAcknowledged);
       }
     }

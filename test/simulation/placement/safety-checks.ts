@@ -44,17 +44,17 @@ export class SafetyChecks implements SimObserver {
   }
 
   started(peer: SimPeer): void {
-    const { copies = new Map<BucketHistory, CopyRecord>() } = this.#records.get(peer) ?? {};
+    const copies = this.#records.get(peer)?.copies ?? new Map<BucketHistory, CopyRecord>();
     this.#records.set(peer, { copies, deleted: new Set(), catalogVersion: -1 });
     for (const copy of copies.values()) copy.served = [];
     // A crash loses unflushed writes. A write is no longer settled if it was counted at such a copy.
     for (const history of this.#model.listHeld(peer)) {
       const { vector, copy } = peer.getBucket(history.name);
+      if (copy === 'joining') continue;
       const since = copies.get(history)?.since ?? 0;
       for (const write of history.writes) {
-        if (copy !== 'joining' && since <= (write.settledAt ?? -1) && !vector.covers(write)) {
-          write.settledAt = undefined;
-        }
+        const wasCounted = write.settledAt !== undefined && since <= write.settledAt;
+        if (wasCounted && !vector.covers(write)) write.settledAt = undefined;
       }
     }
     for (const history of this.#model.histories.values()) this.#settle(history);
@@ -90,10 +90,16 @@ export class SafetyChecks implements SimObserver {
 
   acknowledged(peer: SimPeer, writes: readonly AcknowledgedWrite[]): void {
     for (const { bucket, entry } of writes) {
-      if (this.#model.getOwner(this.#getHistory(bucket)).deletion && !getCopyState(peer, bucket)) continue;
-      this.#getHistory(bucket).find(peer, entry).isAcknowledged = true;
+      if (this.#isDeletedAt(peer, bucket)) continue;
+      const write = this.#getHistory(bucket).find(peer, entry);
+      write.isAcknowledged = true;
       this.#cluster.count('acknowledged writes');
     }
+  }
+
+  #isDeletedAt(peer: SimPeer, bucket: BucketName): boolean {
+    const { deletion } = this.#model.getOwner(this.#getHistory(bucket));
+    return deletion !== undefined && !getCopyState(peer, bucket);
   }
 
   #getHistory(bucket: BucketName): BucketHistory {
@@ -124,20 +130,24 @@ export class SafetyChecks implements SimObserver {
   #recordWrites(peer: SimPeer, { writes }: ReplicaInput & { kind: 'writes' }, effects: Effects): void {
     writes.forEach(({ bucket }, index) => {
       const outcome = effects.writeOutcomes?.[index] ?? [];
-      const before = this.#records.get(peer)?.copies.get(this.#getHistory(bucket))?.state;
-      if (outcome instanceof Error !== (before !== 'serving')) {
+      const history = this.#getHistory(bucket);
+      const { copies } = this.#records.get(peer) as PeerRecord;
+      const before = copies.get(history)?.state;
+      const wasRefused = outcome instanceof Error;
+      const mustRefuse = before !== 'serving';
+      if (wasRefused !== mustRefuse) {
         const result = outcome instanceof Error ? `refuses a write: ${outcome.message}` : 'accepts a write';
         throw new Violation('admission', `${bucket} is ${before} at ${formatPeer(peer)}, which ${result}`);
       }
-      if (outcome instanceof Error) return this.#cluster.note('refused writes', peer, outcome.message);
+      if (outcome instanceof Error) {
+        this.#cluster.note('refused writes', peer, outcome.message);
+        return;
+      }
       // A signed deletion can take effect at the end of the same turn.
-      if (!getCopyState(peer, bucket) && this.#model.getOwner(this.#getHistory(bucket)).deletion) return;
+      if (this.#isDeletedAt(peer, bucket)) return;
       for (const { entry } of outcome) {
         if (!entry) continue;
-        const { key, value, writerId, seq } = this.#getHistory(bucket).add(
-          entry,
-          peer.getBucket(bucket).vector,
-        );
+        const { key, value, writerId, seq } = history.add(entry, peer.getBucket(bucket).vector);
         this.#cluster.note(value === null ? 'deletes' : 'sets', peer, `${key} ${value} ${writerId}.${seq}`);
       }
     });
@@ -188,7 +198,10 @@ export class SafetyChecks implements SimObserver {
 
   #checkCopy(peer: SimPeer, { copies, deleted }: PeerRecord, history: BucketHistory): void {
     const state = getCopyState(peer, history.name);
-    if (!state) return checkWiped(peer, history);
+    if (!state) {
+      checkWiped(peer, history);
+      return;
+    }
     const owner = this.#model.getOwner(history);
     if (deleted.has(owner)) {
       throw new Violation('deleted bucket', `${formatPeer(peer)} uses ${history.name} after its deletion`);

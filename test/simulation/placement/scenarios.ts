@@ -100,8 +100,10 @@ function findEachOther({ cluster, model, members, operator }: Actors): void {
 function rebalance({ cluster, model, members, operator, clients }: Actors): void {
   const { world } = cluster;
   const waitUntil = (what: string, holds: () => boolean): void => {
-    for (const end = world.now + 40_000; !holds(); world.run(world.now + 100)) {
+    const end = world.now + 40_000;
+    while (!holds()) {
       if (world.now > end) throw new Violation('not converged', `${what}: ${findDivergence(cluster, model)}`);
+      world.run(world.now + 100);
     }
   };
   const isConverged = (): boolean => findDivergence(cluster, model) === undefined;
@@ -119,9 +121,9 @@ function rebalance({ cluster, model, members, operator, clients }: Actors): void
   }
   world.run(world.now + 200);
   const [definition] = first.replica.core.placement.catalog.list() as [BucketDefinition];
-  const before = readLayout(cluster, definition);
-  const countMoved = (): number =>
-    readLayout(cluster, definition).filter(([peer], i) => peer !== before[i]?.[0]).length;
+  const listHolders = () => readLayout(cluster, definition).map(([holder]) => holder);
+  const before = listHolders();
+  const countMoved = (): number => listHolders().filter((holder, shard) => holder !== before[shard]).length;
   const third = addPeer();
   world.run(world.now + 40_000, () => {
     const joining = model.listHeld(third).filter(({ name }) => getCopyState(third, name) === 'joining');
@@ -193,6 +195,7 @@ function startVoterChange({ cluster: { world }, model, members, operator, client
   return { x, y, history, move };
 }
 
+/** Whether `x` has proposed `y` as a voter, and therefore no longer lets it drop its copy. */
 const isProposed = ({ x, y, history }: Pair): boolean =>
   x.getBucket(history.name).mayRelease?.(y.replica.peerId) === false;
 
@@ -201,8 +204,10 @@ function stallVoterChange(actors: Actors): void {
   const { world } = actors.cluster;
   const pair = startVoterChange(actors);
   const { x, y, history, move } = pair;
-  world.network.tamper = (from, _to, bytes) =>
-    from === x && isProposed(pair) && LOG_MESSAGES.has(getMessageType(bytes)) ? undefined : bytes;
+  world.network.tamper = (from, _to, bytes) => {
+    if (from !== x || !isProposed(pair)) return bytes;
+    return LOG_MESSAGES.has(getMessageType(bytes)) ? undefined : bytes;
+  };
   world.run(world.now + 5_000, () => isProposed(pair));
   const hasLeft = (): boolean =>
     x.getBucket(history.name).isVoter && getCopyState(x, history.name) !== 'serving';
@@ -270,19 +275,20 @@ function continueFromOutdated(actors: Actors, isLost: (type: string) => boolean)
 function interruptAfterFirstChunk(actors: Actors): void {
   const { world } = actors.cluster;
   let chunks = 0;
-  continueFromOutdated(
-    actors,
-    (type) => type === 'chunk' && hasAdoptedWatermark(world.peers) && ++chunks > 1,
-  );
+  continueFromOutdated(actors, (type) => {
+    if (type !== 'chunk' || !hasAdoptedWatermark(world.peers)) return false;
+    chunks++;
+    return chunks > 1;
+  });
 }
 
 /** The new holder has only the watermark, and does not know that its source is a member. */
 function interruptBeforeFirstChunk(actors: Actors): void {
   const { world } = actors.cluster;
-  continueFromOutdated(
-    actors,
-    (type) => type === 'members' || (type === 'chunk' && hasAdoptedWatermark(world.peers)),
-  );
+  continueFromOutdated(actors, (type) => {
+    if (type === 'chunk') return hasAdoptedWatermark(world.peers);
+    return type === 'members';
+  });
 }
 
 const hasAdoptedWatermark = (peers: readonly SimPeer[]): boolean =>

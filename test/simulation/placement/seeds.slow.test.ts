@@ -9,13 +9,14 @@ import { runPlacementSeed } from './run-seed.js';
 import { SeedSummary } from './summary.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const SEEDS = isLong ? 1_000 : 100;
 const MINUTES = 60_000;
 
 test(
   'placement keeps its invariants under random faults',
   () => {
     const summary = new SeedSummary();
-    for (let seed = 1; seed <= (isLong ? 1_000 : 100); seed++) summary.add(runPlacementSeed(seed));
+    for (let seed = 1; seed <= SEEDS; seed++) summary.add(runPlacementSeed(seed));
     expect(summary.failures).toEqual([]);
     expect(summary.listIdle()).toEqual([]);
   },

@@ -11,6 +11,7 @@ import type { PolicyName } from '../../../src/model/policies/policy.js';
  * - `cascade`: like `star`, with two linked hubs.
  */
 const TOPOLOGIES = ['mesh', 'mesh', 'mesh', 'mesh', 'partial view', 'star', 'cascade'] as const;
+const HUB_COUNTS = { mesh: 0, 'partial view': 0, star: 1, cascade: 2 };
 const SHOPS = ['x', 'y', 'z'];
 
 /** The topology and the kinds of bucket of one run. */
@@ -32,7 +33,7 @@ export class Shape {
   constructor(random: Random, isScripted: boolean) {
     this.#random = random;
     this.topology = isScripted ? 'mesh' : (random.pick(TOPOLOGIES) ?? 'mesh');
-    this.hubs = ['star', 'cascade'].indexOf(this.topology) + 1;
+    this.hubs = HUB_COUNTS[this.topology];
     const hasLeaders = !isScripted && this.hubs === 0 && random.float() < 0.15;
     this.isSecure = !isScripted && random.float() < 0.2;
     this.hasAttacker = this.isSecure && random.float() < 0.5;
@@ -45,15 +46,20 @@ export class Shape {
   drawLabels(index: number): Labels {
     const name = this.#random.pick(this.#zones);
     const zone = name === undefined ? {} : { zone: name };
-    return index < this.hubs ? { role: 'hub', ...zone } : { shop: this.#random.pick(SHOPS) ?? 'x', ...zone };
+    if (index < this.hubs) return { role: 'hub', ...zone };
+    return { shop: this.#random.pick(SHOPS) ?? 'x', ...zone };
   }
 
   /** A selector may match no peer. */
   drawSelectors(): string[] {
     const random = this.#random;
-    if (random.float() < (this.#hasShards ? 0.5 : 0.15) && !this.hasAttacker) return [];
-    const shops = new Set(Array.from({ length: random.pick([1, 1, 2]) ?? 1 }, () => random.pick(SHOPS)));
-    return [...[...shops].map((shop) => `shop=${shop}`), ...(this.hubs > 0 ? ['role=hub'] : [])];
+    const everywhereChance = this.#hasShards ? 0.5 : 0.15;
+    if (random.float() < everywhereChance && !this.hasAttacker) return [];
+    const draws = random.pick([1, 1, 2]) ?? 1;
+    const shops = new Set(Array.from({ length: draws }, () => random.pick(SHOPS)));
+    const selectors = [...shops].map((shop) => `shop=${shop}`);
+    if (this.hubs > 0) selectors.push('role=hub');
+    return selectors;
   }
 
   drawSharding(): { shards?: number; replicas?: number } {

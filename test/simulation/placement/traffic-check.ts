@@ -22,6 +22,7 @@ export class TrafficCheck {
 
   check(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+    // Every marker starts with these characters.
     if (!buffer.includes('<<')) return;
     const fail = (what: string): never => {
       throw new Violation('leak', `${formatPeer(to)} receives ${what} from ${formatPeer(from)} in '${kind}'`);

@@ -44,7 +44,8 @@ export class ZonedCluster {
     this.#setup = setup;
     world.network.getDistanceMs = (from, to) => {
       if (!this.#isCrossing(from, to)) return 0;
-      return ZONE_DISTANCE_MS + (this.#slow.has(from) || this.#slow.has(to) ? SLOW_LINK_MS : 0);
+      const isSlow = this.#slow.has(from) || this.#slow.has(to);
+      return isSlow ? ZONE_DISTANCE_MS + SLOW_LINK_MS : ZONE_DISTANCE_MS;
     };
     world.observer.delivered = (from, to, kind, bytes) => {
       if (!this.#isCrossing(from, to)) return;
@@ -89,12 +90,15 @@ export class ZonedCluster {
     world.observer.handled = (_peer, _input, { persist }) => {
       for (const { key } of persist?.puts ?? []) {
         const write = pending.get(key);
-        if (write && --write.missing === 0) delays.push(world.now - write.at);
+        if (!write) continue;
+        write.missing--;
+        if (write.missing === 0) delays.push(world.now - write.at);
       }
     };
     for (let i = 0; i < count; i++) {
       world.after(20 * i, () => {
-        const key = `k${this.#writes++}`;
+        const key = `k${this.#writes}`;
+        this.#writes++;
         pending.set(key, { at: world.now, missing: peers.length });
         world.random.pick(writers)?.set(key, 'v'.repeat(100));
       });
@@ -104,13 +108,16 @@ export class ZonedCluster {
     }
     // Count the duplicates that are still in flight.
     world.run(world.now + 3 * ZONE_DISTANCE_MS + this.#slow.size * SLOW_LINK_MS);
-    const delayMs = delays.sort((a, b) => a - b)[count >> 1] ?? 0;
+    delays.sort((a, b) => a - b);
+    const delayMs = delays[Math.floor(count / 2)] ?? 0;
     return { copies: this.#crossings / count, bytes: this.#bytes / count, delayMs };
   }
 
   /** Returns the peer that has received the most writes from other zones in the last measurement. */
   findBusiestGateway(): SimPeer {
-    return [...this.#received].sort(([, a], [, b]) => b - a)[0]?.[0] as SimPeer;
+    const busiestFirst = [...this.#received].sort(([, a], [, b]) => b - a);
+    const [busiest] = busiestFirst.map(([peer]) => peer);
+    return busiest as SimPeer;
   }
 
   /** Slows down the links from a peer to the other zones, and waits until pings have measured that. */
@@ -136,5 +143,6 @@ function countWrites(bytes: Uint8Array): number {
   const message = decodeMessage(bytes);
   const pulled = 'frames' in message ? message.frames : [];
   const frames = message.type === 'push' ? listFrames(message) : pulled;
-  return frames.reduce((sum, frame) => sum + (frame.bucket === BUCKET ? frame.count : 0), 0);
+  const dataFrames = frames.filter((frame) => frame.bucket === BUCKET);
+  return dataFrames.reduce((sum, frame) => sum + frame.count, 0);
 }

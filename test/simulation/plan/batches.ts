@@ -41,18 +41,22 @@ export function addBatches(
     if (!isBatchable(action) || setup.policies[action.bucket] === 'leader') return action;
     if (random.float() >= probability) return action;
     const { at, peer, bucket } = action;
-    const extra = workloads.get(bucket)?.drawFor(at, peer, random.integer(1, MAX_EXTRA_WRITES)) ?? [];
-    const writes = [action, ...extra.filter(isBatchable).map(renumber)].map(stripAddress);
+    const workload = workloads.get(bucket);
+    const drawn = workload?.drawFor(at, peer, random.integer(1, MAX_EXTRA_WRITES)) ?? [];
+    const extra = drawn.filter(isBatchable).map(renumber);
+    const writes = [action, ...extra].map(stripAddress);
+    const batch = { at, peer, bucket, do: 'batch', writes } as const;
     const padding = random.float() < LARGE_SHARE ? random.pick(PADDINGS) : undefined;
-    return { at, peer, bucket, do: 'batch', writes, ...(padding && { padding }) };
+    return padding ? { ...batch, padding } : batch;
   });
 }
 
 /** Makes the value of a `set` larger by `padding` bytes. */
-export const pad = (op: LocalOp, write: BatchedWrite, padding = 0): LocalOp =>
-  write.do === 'set' && padding > 0
-    ? { ...op, value: JSON.stringify(`v${write.n}${'.'.repeat(padding)}`) }
-    : op;
+export function pad(op: LocalOp, write: BatchedWrite, padding = 0): LocalOp {
+  if (write.do !== 'set' || padding === 0) return op;
+  const filler = '.'.repeat(padding);
+  return { ...op, value: JSON.stringify(`v${write.n}${filler}`) };
+}
 
 type Batchable = PlanAction & { readonly peer: number; readonly bucket: string } & BatchedWrite;
 

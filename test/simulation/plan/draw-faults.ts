@@ -43,33 +43,40 @@ const FAULTS: Readonly<Record<string, readonly [weight: number, draw: Draw]>> = 
     2,
     onRunning((random, peer) => ({ peer, do: 'diskFull', how: random.float() < 0.5 ? 'refuses' : 'fails' })),
   ],
-  wipe: [1, onRunning((_, peer) => ({ peer, do: 'wipe' }), 2)],
+  wipe: [1, onRunning((_, peer) => ({ peer, do: 'wipe' }), { minRunning: 3 })],
   corrupt: [
     2,
     onRunning(
       (random, peer) => ({ peer, do: 'corrupt', position: random.float(), length: random.integer(1, 40) }),
-      0,
+      { minRunning: 1 },
     ),
   ],
-  backUp: [3, onRunning((_, peer) => ({ peer, do: 'backUp' }), 0)],
-  restore: [2, onRunning((_, peer) => ({ peer, do: 'restore', unnoticed: false }), 2)],
+  backUp: [3, onRunning((_, peer) => ({ peer, do: 'backUp' }), { minRunning: 1 })],
+  restore: [2, onRunning((_, peer) => ({ peer, do: 'restore', unnoticed: false }), { minRunning: 3 })],
   /** The only fault that can give two different writes the same version. */
-  restoreUnnoticed: [2, onRunning((_, peer) => ({ peer, do: 'restore', unnoticed: true }), 2)],
+  restoreUnnoticed: [
+    2,
+    onRunning((_, peer) => ({ peer, do: 'restore', unnoticed: true }), { minRunning: 3 }),
+  ],
   join: [2, join],
   skew: [2, skew],
   resetClocks: [2, resetClocks],
   stop: [
     3,
-    onRunning((random, peer) => ({ peer, do: 'stop', forMs: random.pick([500, 4000, 20_000]) ?? 500 }), 0),
+    onRunning((random, peer) => ({ peer, do: 'stop', forMs: random.pick([500, 4000, 20_000]) ?? 500 }), {
+      minRunning: 1,
+    }),
   ],
   slow: [
     3,
-    onRunning((random, peer) => ({ peer, do: 'slow', everyMs: random.integer(50, 800), forMs: 5000 }), 0),
+    onRunning((random, peer) => ({ peer, do: 'slow', everyMs: random.integer(50, 800), forMs: 5000 }), {
+      minRunning: 1,
+    }),
   ],
   evict: [2, (random, state) => withOther(random, state, 'evict')],
   dialTwice: [3, (random, state) => withOther(random, state, 'dialTwice')],
   addPeer: [2, (random, state) => withOther(random, state, 'addPeer')],
-  compare: [2, onRunning((_, peer) => ({ peer, do: 'compare' }), 0)],
+  compare: [2, onRunning((_, peer) => ({ peer, do: 'compare' }), { minRunning: 1 })],
 };
 
 /** Faults that change the setup instead of adding actions. */
@@ -77,6 +84,7 @@ const TRAITS = ['otherPolicy', 'nonDurable'] as const;
 
 export const FAULT_NAMES = [...Object.keys(FAULTS), ...TRAITS];
 
+/** The probability that a run uses a fault, where it is less than one half. */
 const RARE: ReadonlyMap<string, number> = new Map([
   ['restoreUnnoticed', 0.08],
   ['wipe', 0.3],
@@ -105,26 +113,25 @@ export function drawFault(
   names: readonly string[],
   state: PlanState,
 ): PlannedFault | undefined {
-  const total = names.reduce((sum, name) => sum + (FAULTS[name]?.[0] ?? 0), 0);
-  let dice = random.float() * total;
-  for (const name of names) {
-    const fault = FAULTS[name];
-    if (!fault) continue;
-    dice -= fault[0];
-    if (dice < 0) return fault[1](random, state);
+  const faults = names.map((name) => FAULTS[name]).filter((fault) => fault !== undefined);
+  const total = faults.reduce((sum, [weight]) => sum + weight, 0);
+  let remaining = random.float() * total;
+  for (const [weight, draw] of faults) {
+    remaining -= weight;
+    if (remaining < 0) return draw(random, state);
   }
   return undefined;
 }
 
-/** Applies a fault to a random running peer, but only if the number of running peers exceeds `besides`. */
+/** Applies a fault to a random running peer, but only if at least `minRunning` peers are running. */
 function onRunning(
   make: (random: Random, peer: number, state: PlanState) => PlannedFault,
-  besides = 1,
+  { minRunning = 2 } = {},
 ): Draw {
   return (random, state) => {
     const up = listIndexes(state).filter((index) => !state.down.has(index));
     const peer = random.pick(up);
-    if (peer === undefined || up.length <= besides) return undefined;
+    if (peer === undefined || up.length < minRunning) return undefined;
     const fault = make(random, peer, state);
     if (fault.do === 'crash' || fault.do === 'leave' || fault.do === 'diskFull') state.down.add(peer);
     return fault;
@@ -154,12 +161,16 @@ function drawPair(random: Random, { peers }: PlanState): readonly [number, numbe
 function cutPair(random: Random, state: PlanState): PlannedFault | undefined {
   const pair = drawPair(random, state);
   const how = random.pick(PARTITION_MODES) ?? 'drop';
-  return pair && { do: 'cut', how, directions: [pair, [pair[1], pair[0]]] };
+  if (!pair) return undefined;
+  const [from, to] = pair;
+  return { do: 'cut', how, directions: [pair, [to, from]] };
 }
 
 function oneWay(random: Random, state: PlanState): PlannedFault | undefined {
   const pair = drawPair(random, state);
-  return pair && { do: 'cut', how: random.float() < 0.6 ? 'lose' : 'hold', directions: [pair] };
+  if (!pair) return undefined;
+  const how = random.float() < 0.6 ? 'lose' : 'hold';
+  return { do: 'cut', how, directions: [pair] };
 }
 
 /** Partitions the peers into two groups, or cuts each direction independently at random. */
@@ -167,11 +178,14 @@ function partition(random: Random, state: PlanState): PlannedFault {
   const indexes = listIndexes(state);
   const side = indexes.map(() => random.integer(0, 1));
   const isShapeless = random.float() < 0.3;
-  const directions = indexes.flatMap((a) =>
-    indexes
-      .filter((b) => a !== b && (isShapeless ? random.float() < 0.4 : side[a] !== side[b]))
-      .map((b) => [a, b] as const),
-  );
+  const directions: [from: number, to: number][] = [];
+  for (const from of indexes) {
+    for (const to of indexes) {
+      if (from === to) continue;
+      const isCut = isShapeless ? random.float() < 0.4 : side[from] !== side[to];
+      if (isCut) directions.push([from, to]);
+    }
+  }
   return { do: 'cut', how: random.pick(PARTITION_MODES) ?? 'drop', directions };
 }
 
@@ -210,5 +224,7 @@ function withOther(
   what: 'evict' | 'dialTwice' | 'addPeer',
 ): PlannedFault | undefined {
   const pair = drawPair(random, state);
-  return pair && { peer: pair[0], do: what, other: pair[1] };
+  if (!pair) return undefined;
+  const [peer, other] = pair;
+  return { peer, do: what, other };
 }

@@ -10,7 +10,7 @@ import type { PlanAction, Plan, PlannedPeer, Setup } from './plan.js';
 const ACTIONS = 150;
 /** Pairs each policy with the name of the bucket that uses it. */
 const BUCKETS: readonly (readonly [string, PolicyName])[] = POLICIES.map((policy, i) => [
-  String.fromCharCode(97 + i),
+  String.fromCharCode('a'.charCodeAt(0) + i),
   policy,
 ]);
 /** Faults that remove cluster members, or that cause writes by peers that are not members. */
@@ -61,17 +61,18 @@ function drawSetup(
   const flushMs = random.float() < 0.3 ? ([0, 1500] as const) : ([0, 20] as const);
   const busyMs = random.float() < 0.3 ? 20 : 0.01;
   const hasOutsiders = faults.some((name) => OUTSIDERS.has(name));
-  const peers = Array.from({ length: random.integer(2, 5) }, (_, i): PlannedPeer => ({
-    seeds: i === 0 ? [] : [random.integer(0, i - 1)],
+  const drawPeer = (index: number): PlannedPeer => {
+    const seeds = index === 0 ? [] : [random.integer(0, index - 1)];
     // If peers have different policies for a bucket, enable discovery. Otherwise, two peers with the same
     // policy might be connected only through peers that use a different one.
-    discovery: random.float() < 0.7 || faults.includes('otherPolicy'),
-    durable: i === 0 || !faults.includes('nonDurable') || random.float() < 0.7,
-    flushMs,
-    busyMs,
-    policies:
-      faults.includes('otherPolicy') && i > 0 && random.float() < 0.3 ? otherPolicy(random, policies) : {},
-  }));
+    const discovery = random.float() < 0.7 || faults.includes('otherPolicy');
+    const mayLackDisk = index > 0 && faults.includes('nonDurable');
+    const durable = !mayLackDisk || random.float() < 0.7;
+    const mayDiffer = index > 0 && faults.includes('otherPolicy');
+    const overrides = mayDiffer && random.float() < 0.3 ? otherPolicy(random, policies) : {};
+    return { seeds, discovery, durable, flushMs, busyMs, policies: overrides };
+  };
+  const peers = Array.from({ length: random.integer(2, 5) }, (_, index) => drawPeer(index));
   return {
     delayMs: random.float() < 0.2 ? [50, 400] : [1, 40],
     duplicates: 0.05,
@@ -97,8 +98,9 @@ function drawEviction(random: Random, faults: readonly string[]): number {
 function drawPolicies(random: Random, only: readonly PolicyName[] | undefined): Record<string, PolicyName> {
   const allowed = BUCKETS.filter(([, policy]) => !only || only.includes(policy));
   const drawn = allowed.filter(() => random.float() < 0.4);
-  const first = random.pick(allowed);
-  return Object.fromEntries(drawn.length > 0 || !first ? drawn : [first]);
+  const fallback = random.pick(allowed);
+  if (drawn.length === 0 && fallback) drawn.push(fallback);
+  return Object.fromEntries(drawn);
 }
 
 function otherPolicy(
@@ -119,12 +121,14 @@ function drawActions(
 ): PlanAction[] {
   const state = { peers: setup.peers.length, down: new Set<number>(), skewed: false, workload, setup };
   const actions: PlanAction[] = [];
-  const writes = 0.4 + random.float() * 0.5;
+  const writeShare = 0.4 + random.float() * 0.5;
   const pauseMs = random.pick([60, 200, 200, 500]) ?? 200;
   let at = 0;
   while (actions.length < count) {
-    at = Math.round((at + random.float() * pauseMs) * 1000) / 1000;
-    if (random.float() < writes || faults.length === 0) {
+    at += random.float() * pauseMs;
+    // Round to microseconds.
+    at = Math.round(at * 1000) / 1000;
+    if (random.float() < writeShare || faults.length === 0) {
       actions.push(...workload.draw(at, state.peers));
     } else {
       const fault = drawFault(random, faults, state);

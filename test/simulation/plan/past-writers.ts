@@ -13,7 +13,8 @@ const SETTLE_MS = 1000;
  * more writer ids is treated as large.
  */
 export function withPastWriters(plan: Plan, count = 20): Plan {
-  const [[bucket, policy] = ['a', 'lww']] = Object.entries(plan.setup.policies);
+  const [bucket = 'a'] = Object.keys(plan.setup.policies);
+  const policy = plan.setup.policies[bucket];
   const buildWrite = (n: number): Write => {
     const key = `past${n}`;
     if (policy === 'counter') return { do: 'incr', key, by: 1 };

@@ -134,10 +134,12 @@ export interface Plan {
 }
 
 /** Formats an action as one line. */
-const formatAction = ({ at, do: what, ...rest }: PlanAction): string =>
-  `${String(Math.round(at)).padStart(7)} ms  ${what} ${JSON.stringify(rest)}`;
+function formatAction({ at, do: what, ...rest }: PlanAction): string {
+  const time = String(Math.round(at)).padStart(7);
+  return `${time} ms  ${what} ${JSON.stringify(rest)}`;
+}
 
-export const describePlan = ({ seed, setup, actions }: Plan): string =>
-  [`seed ${seed}, ${setup.peers.length} peers: ${JSON.stringify(setup)}`, ...actions.map(formatAction)].join(
-    '\n',
-  );
+export function describePlan({ seed, setup, actions }: Plan): string {
+  const header = `seed ${seed}, ${setup.peers.length} peers: ${JSON.stringify(setup)}`;
+  return [header, ...actions.map(formatAction)].join('\n');
+}

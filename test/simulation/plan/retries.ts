@@ -24,8 +24,10 @@ const REPEATABLE: readonly string[] = ['set', 'delete', 'touch', 'incr', 'sadd',
 
 type WriteAction = Extract<PlanAction, { readonly bucket: string }>;
 
-const isRepeatable = (action: PlanAction): action is WriteAction =>
-  (action.do === 'batch' ? action.writes : [action]).every((write) => REPEATABLE.includes(write.do));
+function isRepeatable(action: PlanAction): action is WriteAction {
+  const writes = action.do === 'batch' ? action.writes : [action];
+  return writes.every((write) => REPEATABLE.includes(write.do));
+}
 
 /**
  * Returns whether any peer treats the bucket as a leader bucket. Such buckets get no retries, because these
@@ -53,16 +55,14 @@ export function addRetries(plan: Plan, share?: number): Plan {
     // used.
     const idempotencyKey =
       i === keyed.length - 1 ? scopeToCaller(QUIET_CALLER, '0') : scopeToCaller(BUSY_CALLER, `${i}`);
-    const first = {
-      ...write,
-      idempotencyKey,
-      ...(write.do === 'set' && random.float() < 0.4 && { ifAbsent: true }),
-    };
-    const retries = Array.from({ length: random.integer(1, MAX_RETRIES) }, () => ({
-      ...first,
-      at: write.at + random.integer(0, random.pick([50, 2_000, 15_000]) ?? 0),
-      peer: random.float() < 0.3 ? write.peer : random.integer(0, plan.setup.peers.length - 1),
-    }));
+    const first = { ...write, idempotencyKey };
+    if (write.do === 'set' && random.float() < 0.4) first.ifAbsent = true;
+    const retries = Array.from({ length: random.integer(1, MAX_RETRIES) }, () => {
+      const maxDelayMs = random.pick([50, 2_000, 15_000]) ?? 0;
+      const at = write.at + random.integer(0, maxDelayMs);
+      const peer = random.float() < 0.3 ? write.peer : random.integer(0, plan.setup.peers.length - 1);
+      return { ...first, at, peer };
+    });
     attempts.set(write, [first, ...retries]);
   }
   // Do not schedule retries after the plan's last original action, because they would extend the period in
@@ -72,9 +72,6 @@ export function addRetries(plan: Plan, share?: number): Plan {
     .flatMap((action) => attempts.get(action) ?? action)
     .map((action) => ({ ...action, at: Math.min(action.at, endAt) }))
     .sort((a, b) => a.at - b.at);
-  return {
-    ...plan,
-    actions,
-    setup: { ...(isTight && { idempotencyBytes: SMALL_LIMIT_BYTES }), ...plan.setup },
-  };
+  const setup = isTight ? { idempotencyBytes: SMALL_LIMIT_BYTES, ...plan.setup } : plan.setup;
+  return { ...plan, actions, setup };
 }

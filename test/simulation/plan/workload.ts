@@ -4,6 +4,7 @@ import type { PlanAction, Setup, Ttl, Write } from './plan.js';
 
 /** Number of slots for saved causal contexts. */
 const SLOTS = 4;
+const BURST_WRITES = 25;
 
 /** The TTLs of renewals and increments, used in rotation. */
 const TTLS: readonly (Ttl | undefined)[] = ['long', undefined, 'expired', 'long', 'short', undefined, 'long'];
@@ -46,8 +47,8 @@ export class WorkloadGenerator {
   draw(at: number, peers: number): PlanAction[] {
     const random = this.#random;
     if (random.float() >= this.#sticky) this.#peer = random.integer(0, peers - 1);
-    const peer = this.#peer;
-    return this.drawFor(at, peer, random.float() < this.#bursts ? 25 : 1);
+    const count = random.float() < this.#bursts ? BURST_WRITES : 1;
+    return this.drawFor(at, this.#peer, count);
   }
 
   /** Generates `count` simultaneous writes at one peer. */

@@ -6,12 +6,8 @@ import { fuzzHandshakes, fuzzLinks } from './fuzz.js';
 const FRAMES = isLong ? 200_000 : 3_000;
 
 test('no mutated handshake line admits an unknown peer or leaks information to it', () => {
-  expect(Object.keys(fuzzHandshakes(1, FRAMES)).sort()).toEqual([
-    'malformed',
-    'stranger',
-    'uninvited',
-    'unproven',
-  ]);
+  const refusals = Object.keys(fuzzHandshakes(1, FRAMES));
+  expect(refusals.sort()).toEqual(['malformed', 'stranger', 'uninvited', 'unproven']);
 }, 120_000);
 
 test('no mutated message from a member adds a value, adds a member or causes a component error', () => {

@@ -14,6 +14,8 @@ import { REDEEMER, buildHandshakeContext } from './handshake.js';
 /** Counts by outcome. */
 type OutcomeCounts = Record<string, number>;
 
+const MUTATIONS = ['flip', 'flip', 'remove', 'insert', 'splice'] as const;
+
 const UNUSUAL_TOKENS = [
   'null',
   '[]',
@@ -36,13 +38,19 @@ function mutate(random: Random, valid: Uint8Array, other: Uint8Array): Buffer {
   const at = random.integer(0, valid.length - 1);
   const splice = (piece: Uint8Array, gone: number): Buffer =>
     Buffer.concat([valid.subarray(0, at), piece, valid.subarray(at + gone)]);
-  const how = random.integer(0, 4);
-  if (how < 2) return splice(Uint8Array.of((valid[at] ?? 0) ^ (1 << random.integer(0, 7))), 1);
-  if (how === 2) return splice(new Uint8Array(), random.integer(1, 40));
-  if (how === 3) {
-    return splice(Buffer.from(random.pick(UNUSUAL_TOKENS) ?? '', 'latin1'), random.integer(0, 8));
+  const mutation = MUTATIONS[random.integer(0, MUTATIONS.length - 1)];
+  if (mutation === 'flip') {
+    const bit = 1 << random.integer(0, 7);
+    const flipped = (valid[at] ?? 0) ^ bit;
+    return splice(Uint8Array.of(flipped), 1);
   }
-  return splice(other.subarray(random.integer(0, other.length)), valid.length);
+  if (mutation === 'remove') return splice(new Uint8Array(), random.integer(1, 40));
+  if (mutation === 'insert') {
+    const token = random.pick(UNUSUAL_TOKENS) ?? '';
+    return splice(Buffer.from(token, 'latin1'), random.integer(0, 8));
+  }
+  const tail = other.subarray(random.integer(0, other.length));
+  return splice(tail, valid.length);
 }
 
 /** A real key pair that caches its signatures and verifications. */
@@ -90,8 +98,10 @@ export function fuzzHandshakes(seed: number, lines: number): OutcomeCounts {
   for (let i = 0; i < lines; i++) {
     const script = [proofs[i % 2] ?? '', random.pick(claims) ?? ''];
     const which = random.integer(0, 1);
-    script[which] = mutate(random, Buffer.from(script[which] ?? ''), Buffer.from(forged)).toString();
-    const refused = runUntilRefused(i % 2 === 0 ? listen(side, REDEEMER) : dial(side), script);
+    const line = Buffer.from(script[which] ?? '');
+    script[which] = mutate(random, line, Buffer.from(forged)).toString();
+    const handshake = i % 2 === 0 ? listen(side, REDEEMER) : dial(side);
+    const refused = runUntilRefused(handshake, script);
     tally[refused] = (tally[refused] ?? 0) + 1;
   }
   assert(member.records.length === 0, 'an unknown peer must not leave a trust record');
@@ -100,12 +110,17 @@ export function fuzzHandshakes(seed: number, lines: number): OutcomeCounts {
 
 function runUntilRefused(handshake: HandshakeSteps, script: string[]): string {
   try {
-    for (let step = handshake.next(); !step.done; step = handshake.next(step.value ?? script.shift() ?? '')) {
-      assert(
-        step.value !== undefined || script.length > 0,
-        'an unknown peer must not be asked for its details',
-      );
-      assert(step.value?.includes('canary') !== true, 'an unknown peer must not receive any name');
+    let step = handshake.next();
+    while (!step.done) {
+      const sentLine = step.value;
+      if (sentLine === undefined) {
+        const reply = script.shift();
+        assert(reply !== undefined, 'an unknown peer must not be asked for its details');
+        step = handshake.next(reply);
+      } else {
+        assert(!sentLine.includes('canary'), 'an unknown peer must not receive any name');
+        step = handshake.next(sentLine);
+      }
     }
   } catch (error) {
     if (error instanceof RumeurError && error.details) return String(error.details['refused']);
@@ -136,7 +151,9 @@ function fuzzWorld(world: SecureWorld): number {
   world.advance(1000);
   member.set('late', 'sound');
   world.advance(6000);
-  const { buckets = [] } = [...victim.replica.core.links.values()][0]?.hello ?? {};
+  const [memberLink] = victim.replica.core.links.values();
+  const buckets = memberLink?.hello?.buckets ?? [];
+  const pickCaptured = (): Uint8Array => random.pick(captured) ?? new Uint8Array();
   const { state } = getTrustStore(victim);
   let ended = 0;
   for (let i = 0; i < MESSAGES_PER_WORLD; i++) {
@@ -152,14 +169,11 @@ function fuzzWorld(world: SecureWorld): number {
         remote: `host${link}`,
         identity: { key: getKey(member), url: null },
       });
-      send(
-        encodeMessage(RawPeer.buildHello({ cluster: 'simulated', clock: Math.floor(world.time), buckets })),
-      );
+      const hello = RawPeer.buildHello({ cluster: 'simulated', clock: Math.floor(world.time), buckets });
+      send(encodeMessage(hello));
       assert(isOpen(), 'the link must be open for each message');
     }
-    send(
-      mutate(random, random.pick(captured) ?? new Uint8Array(), random.pick(captured) ?? new Uint8Array()),
-    );
+    send(mutate(random, pickCaptured(), pickCaptured()));
     if (isOpen()) continue;
     victim.take({ kind: 'linkClosed', link, reason: 'ended' });
     ended++;

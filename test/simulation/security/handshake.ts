@@ -45,16 +45,24 @@ export function runHandshake(
   listener: HandshakeSteps,
   transcript: readonly [string[], string[]] = [[], []],
 ): void {
+  const [dialerLines, listenerLines] = transcript;
   const sides = [
-    { steps: dialer, step: dialer.next(), sent: transcript[0], inbox: transcript[1], read: 0 },
-    { steps: listener, step: listener.next(), sent: transcript[1], inbox: transcript[0], read: 0 },
+    { steps: dialer, step: dialer.next(), sent: dialerLines, inbox: listenerLines, read: 0 },
+    { steps: listener, step: listener.next(), sent: listenerLines, inbox: dialerLines, read: 0 },
   ];
   while (sides.some(({ step }) => !step.done)) {
     for (const side of sides) {
       const { done, value } = side.step;
-      if (done || (value === undefined && side.read === side.inbox.length)) continue;
-      if (value !== undefined) side.sent.push(value);
-      side.step = side.steps.next(value ?? side.inbox[side.read++] ?? '');
+      if (done) continue;
+      // A side yields a line to send it, and `undefined` to wait for one.
+      if (value !== undefined) {
+        side.sent.push(value);
+        side.step = side.steps.next(value);
+      } else if (side.read < side.inbox.length) {
+        const line = side.inbox[side.read] ?? '';
+        side.read++;
+        side.step = side.steps.next(line);
+      }
     }
   }
 }

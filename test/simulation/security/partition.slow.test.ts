@@ -6,7 +6,8 @@ import { isLong } from '../../tools/long.js';
 import { SecureWorld, getKey, getTrustStore } from './secure-world.js';
 
 const FIRST = Number(process.env['RUMEUR_SEED'] ?? 1);
-const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? (isLong ? 500 : 6));
+const DEFAULT_SEEDS = isLong ? 500 : 6;
+const SEEDS = Number(process.env['RUMEUR_SEEDS'] ?? DEFAULT_SEEDS);
 
 /**
  * Partitions the cluster and performs random actions on both sides. It predicts the result with its own
@@ -31,21 +32,28 @@ class PartitionModel {
 
   act(): void {
     const { random } = this.#world;
-    const [at, old, other] = [this.#all, this.#old, this.#all].map((peers) => random.pick(peers));
-    if (!at || !old || !other || !getTrustStore(at).state.isMember(getKey(at))) return;
-    const restart = (end: () => void) => () => {
-      end();
-      at.start();
+    const actor = random.pick(this.#all);
+    const evictor = random.pick(this.#old);
+    const target = random.pick(this.#all);
+    if (!actor || !evictor || !target) return;
+    if (!getTrustStore(actor).state.isMember(getKey(actor))) return;
+    const rotateKey = (): void => {
+      const wasEvicted = this.#evict(evictor, target);
+      if (wasEvicted) this.#admit(evictor);
     };
-    random.pick<() => unknown>([
-      () => this.#admit(at),
-      () => this.#token(at),
-      () => this.#evict(old, other),
-      // Rotate a peer's key pair.
-      () => this.#evict(old, other) && this.#admit(old),
-      restart(() => at.crash()),
-      restart(() => at.wipe()),
-    ])?.();
+    const restart = (how: 'crash' | 'wipe'): void => {
+      actor[how]();
+      actor.start();
+    };
+    const action = random.pick<() => unknown>([
+      () => this.#admit(actor),
+      () => this.#token(actor),
+      () => this.#evict(evictor, target),
+      rotateKey,
+      () => restart('crash'),
+      () => restart('wipe'),
+    ]);
+    action?.();
     this.#world.advance(random.integer(0, 400));
   }
 
@@ -76,10 +84,9 @@ class PartitionModel {
    * loses its membership if it was invited during the partition and its inviter is no longer a valid member.
    */
   #isValidMember(peer: SimPeer): boolean {
+    if (this.#evictions.some(([, target]) => target === peer)) return false;
     const inviter = this.#granted.get(getKey(peer));
-    return (
-      this.#evictions.every(([, target]) => target !== peer) && (!inviter || this.#isValidMember(inviter))
-    );
+    return !inviter || this.#isValidMember(inviter);
   }
 
   /**
@@ -90,11 +97,9 @@ class PartitionModel {
     const by = this.#granted.get(subject);
     if (!by) return false;
     const isAcross = (other: SimPeer): boolean => this.#half.has(other) !== this.#half.has(by);
-    return (
-      this.#evictions.some(
-        ([other, target]) => target === by && isAcross(other) && this.#isValidMember(other),
-      ) || this.#isVoid(getKey(by))
-    );
+    const evictions = this.#evictions.filter(([, target]) => target === by);
+    if (evictions.some(([evictor]) => isAcross(evictor) && this.#isValidMember(evictor))) return true;
+    return this.#isVoid(getKey(by));
   }
 
   /** Heals the partition, checks the result, and returns the remaining members. */
@@ -112,9 +117,8 @@ class PartitionModel {
     );
     expect(trusted.filter((subject) => evicted.includes(subject) || this.#isVoid(subject))).toEqual([]);
     for (const [subject, by] of this.#granted) {
-      if (this.#isValidMember(by) && !this.#evictions.some(([, target]) => getKey(target) === subject)) {
-        expect(trusted).toContain(subject);
-      }
+      const wasEvicted = this.#evictions.some(([, target]) => getKey(target) === subject);
+      if (this.#isValidMember(by) && !wasEvicted) expect(trusted).toContain(subject);
     }
     const key = `after ${world.now}`;
     first.set(key, '1');

@@ -17,10 +17,9 @@ export const getKey = (peer: SimPeer): string => getTrustStore(peer).self;
 /** Runs the handshake of a link. See `SimNetwork.authenticate`. */
 export function authenticate(from: SimPeer, to: SimPeer): ((peer: SimPeer) => PeerIdentity) | undefined {
   try {
-    runHandshake(
-      dial(buildHandshakeContext(getTrustStore(from))),
-      listen(buildHandshakeContext(getTrustStore(to)), REDEEMER),
-    );
+    const dialer = buildHandshakeContext(getTrustStore(from));
+    const listener = buildHandshakeContext(getTrustStore(to));
+    runHandshake(dial(dialer), listen(listener, REDEEMER));
     return (peer) => ({ key: getKey(peer), url: null });
   } catch (error) {
     if (error instanceof RumeurError && error.code === 'PEER_REFUSED') return undefined;
@@ -48,10 +47,9 @@ export class SecureWorld extends World {
     this.network.authenticate = authenticate;
     this.observer.handled = (peer) => {
       for (const { identity, closing } of peer.replica.core.links.values()) {
-        assert(
-          closing || getTrustStore(peer).state.isMember(identity?.key ?? ''),
-          'every link must go to a member',
-        );
+        if (closing) continue;
+        const { state } = getTrustStore(peer);
+        assert(state.isMember(identity?.key ?? ''), 'every link must go to a member');
       }
     };
   }

@@ -31,21 +31,27 @@ export function audit(cluster: TransactionCluster, history: TransactionHistory):
     if (!leader || indexes.has(bucket)) return;
     const record = history.begin({ checks: [], ops: OPS.map((op) => ({ ...op, bucket })) });
     cluster.propose(leader, bucket, { do: 'write', ops: OPS, leaderOnlyAck: false }, (reply) => {
-      if (reply instanceof Error) return record(reply);
+      if (reply instanceof Error) {
+        record(reply);
+        return;
+      }
       const { rows = [] } = reply;
       record({ rows });
       for (const [i, { key }] of OPS.entries()) values[formatKey({ bucket, key })] = rows[i]?.sum ?? null;
       indexes.set(bucket, getGroup(leader, bucket).context.log.commitIndex);
     });
   };
-  for (const deadline = world.now + DEADLINE_MS; ; world.run(world.now + 10)) {
-    if (world.run(deadline, () => cluster.isIdle) && buckets.flatMap(listPending).length === 0) {
+  const deadline = world.now + DEADLINE_MS;
+  for (;;) {
+    const isIdle = world.run(deadline, () => cluster.isIdle);
+    if (isIdle && buckets.flatMap(listPending).length === 0) {
       if (indexes.size === buckets.length) break;
       buckets.forEach(writeAll);
     }
     if (world.now >= deadline) {
       throw new Violation('locked', `pending: ${JSON.stringify(buckets.flatMap(listPending))}`);
     }
+    world.run(world.now + 10);
   }
   const total = Object.values(values).reduce((sum: number, value) => sum + (value ?? 0), 0);
   if (total !== 0) throw new Violation('total', `the balances add up to ${total}: ${JSON.stringify(values)}`);

@@ -40,9 +40,8 @@ export class TransactionClients {
         return;
       }
       cluster.count('rows' in outcome ? 'commits' : 'failed checks');
-      const text = JSON.stringify(
-        'rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome,
-      );
+      const comparable = 'rows' in outcome ? outcome.rows.map((row) => [row.found, row.sum]) : outcome;
+      const text = JSON.stringify(comparable);
       if (first !== undefined) cluster.count('replays');
       else if ('rows' in outcome) this.#onCommitted(request, onCommit);
       first ??= text;
@@ -64,7 +63,7 @@ export class TransactionClients {
         );
       }
     };
-    const retry = (isPrepared: boolean): void => {
+    const retry = ({ isPrepared }: { isPrepared: boolean }): void => {
       if (seen.hasRetried) return;
       seen.hasRetried = true;
       this.#drive(this.#coordinate(request, idempotencyKey), request, (outcome) => {
@@ -73,13 +72,17 @@ export class TransactionClients {
         checkRetry();
       });
     };
-    const onDecide = this.#random.float() < 0.5 ? () => retry(true) : () => undefined;
-    this.#drive(watchDecision(this.#coordinate(request, idempotencyKey), onDecide), request, (outcome) => {
+    const retriesAtDecision = this.#random.float() < 0.5;
+    const firstAttempt = watchDecision(this.#coordinate(request, idempotencyKey), () => {
+      if (retriesAtDecision) retry({ isPrepared: true });
+    });
+    this.#drive(firstAttempt, request, (outcome) => {
       onOutcome(outcome);
       seen.hasCommitted = 'rows' in outcome;
       checkRetry();
     });
-    this.#cluster.after(this.#random.integer(0, this.#random.pick([30, 150]) ?? 0), () => retry(false));
+    const maxDelayMs = this.#random.pick([30, 150]) ?? 0;
+    this.#cluster.after(this.#random.integer(0, maxDelayMs), () => retry({ isPrepared: false }));
   }
 
   #coordinate({ checks, ops }: ClientRequest, idempotencyKey: string | undefined): StepMachine {
@@ -96,7 +99,8 @@ export class TransactionClients {
 
   #drive(machine: StepMachine, { late }: ClientRequest, then: OutcomeCallback): void {
     const { running, peers } = this.#cluster.world;
-    this.#router.drive(this.#random.pick(running) ?? (peers[0] as SimPeer), machine, then, late);
+    const coordinator = this.#random.pick(running) ?? (peers[0] as SimPeer);
+    this.#router.drive(coordinator, machine, then, late);
   }
 
   #onCommitted({ checks, ops }: ClientRequest, onCommit: (() => void) | undefined): void {
@@ -112,8 +116,13 @@ export class TransactionClients {
     const record = this.#history.begin({ checks: [], ops: [{ bucket, key, value }] });
     const command = { do: 'write', ops: [{ key, value }], leaderOnlyAck: false, forward: true } as const;
     this.#cluster.propose(this.#pickVoter(bucket), bucket, command, (reply) => {
-      this.#cluster.count(reply instanceof Error ? `plain ${reply.code}` : 'plain writes');
-      record(reply instanceof Error ? reply : { rows: reply.rows ?? [] });
+      if (reply instanceof Error) {
+        this.#cluster.count(`plain ${reply.code}`);
+        record(reply);
+      } else {
+        this.#cluster.count('plain writes');
+        record({ rows: reply.rows ?? [] });
+      }
     });
   }
 
@@ -126,11 +135,12 @@ export class TransactionClients {
     const onReply = (reply: unknown): void => {
       if (reply instanceof Error || peer.incarnation !== incarnation) return;
       if (!getGroup(peer, bucket).readBarrier.isReady) {
-        return cluster.request(
+        cluster.request(
           peer,
           (request) => ({ kind: 'catchUp', request, bucket, withinMs: WITHIN_MS }),
           onReply,
         );
+        return;
       }
       cluster.count('reads');
       this.#history.addRead(begin, this.#readStore(peer, { bucket, key }));
@@ -170,7 +180,11 @@ export class TransactionClients {
 
 /** Calls `onDecide` when the coordinator sends its decision. */
 function* watchDecision(machine: StepMachine, onDecide: () => void): StepMachine {
-  for (let next = machine.next(); next.done !== true; next = machine.next(yield next.value)) {
-    if (next.value.steps[0]?.command.do === 'decide') onDecide();
+  let next = machine.next();
+  while (!next.done) {
+    const [step] = next.value.steps;
+    if (step?.command.do === 'decide') onDecide();
+    const replies = yield next.value;
+    next = machine.next(replies);
   }
 }

@@ -38,9 +38,10 @@ export class TransactionCluster {
     const { random } = world;
     this.world = world;
     world.observer = { handled: (peer, _input, effects) => this.#onHandled(peer, effects) };
-    const sizes = [3, random.integer(1, 3), ...(random.float() < 0.5 ? [random.integer(1, 2)] : [])];
-    random.shuffle(sizes);
-    this.buckets = sizes.map((size, i) => {
+    const voterCounts = [3, random.integer(1, 3)];
+    if (random.float() < 0.5) voterCounts.push(random.integer(1, 2));
+    random.shuffle(voterCounts);
+    this.buckets = voterCounts.map((size, i) => {
       const bucket = `bucket${i}` as BucketName;
       this.#voters.set(
         bucket,

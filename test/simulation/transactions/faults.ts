@@ -75,7 +75,8 @@ export class TransactionFaults {
   }
 
   canReach(from: SimPeer, to: SimPeer): boolean {
-    return from === to || (from !== this.#isolated && to !== this.#isolated);
+    if (from === to) return true;
+    return from !== this.#isolated && to !== this.#isolated;
   }
 
   restartDeadPeer(): void {

@@ -155,7 +155,11 @@ function toModel({
 
 function listAccesses(op: ClientRequest['ops'][number], row: OpResultRow | undefined): ModelAccess[] {
   const key = formatKey(op);
-  const found = row ? [row.found ? { key, isNot: null } : { key, is: null }] : [];
-  if ('increment' in op) return [...found, { key, add: op.increment, sum: row?.sum }];
-  return [...found, { key, set: op.value === null ? null : Number(op.value) }];
+  const accesses: ModelAccess[] = [];
+  if (row?.found) accesses.push({ key, isNot: null });
+  else if (row) accesses.push({ key, is: null });
+  if ('increment' in op) accesses.push({ key, add: op.increment, sum: row?.sum });
+  else if (op.value === null) accesses.push({ key, set: null });
+  else accesses.push({ key, set: Number(op.value) });
+  return accesses;
 }

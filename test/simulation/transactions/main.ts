@@ -34,13 +34,16 @@ function runSeeds(): void {
   const progress = new SeedProgress(seeds);
   const summary = new TransactionSummary();
   let begin = performance.now();
-  for (const result of runTransactionSeeds(from, seeds, trace ? print : undefined)) {
+  const results = runTransactionSeeds(from, seeds, trace ? print : undefined);
+  for (const result of results) {
     summary.add(result);
     if ('tally' in result) {
-      progress.add(1, 0, (performance.now() - begin) / 1000, (result.tally.get('virtual ms') ?? 0) / 1000);
+      const seconds = (performance.now() - begin) / 1000;
+      const virtualMs = result.tally.get('virtual ms') ?? 0;
+      progress.add({ seconds, virtualSeconds: virtualMs / 1000 });
     } else {
       print(`seed ${result.seed}: ${result.kind}, ${result.message}`);
-      progress.add(1, 1, 0, 0);
+      progress.add({ failures: 1 });
     }
     if (summary.failures.length >= MAX_FAILURES) break;
     begin = performance.now();
@@ -48,12 +51,14 @@ function runSeeds(): void {
   progress.end();
   const idle = summary.listIdle();
   const { user, system } = process.cpuUsage();
-  print(`${summary.format()}\n${((user + system) / 1e6).toFixed(1)} s of CPU`);
+  const cpuSeconds = (user + system) / 1e6;
+  print(`${summary.format()}\n${cpuSeconds.toFixed(1)} s of CPU`);
   if (idle.length > 0) print(`too little activity: ${idle.join(', ')}`);
   if (summary.failures.length + idle.length > 0) process.exitCode = 1;
 }
 
-const passes = (seed: number): boolean => [...runTransactionSeeds(seed, 1)].every((one) => 'tally' in one);
+const passes = (seed: number): boolean =>
+  [...runTransactionSeeds(seed, 1)].every((result) => 'tally' in result);
 
 async function runMutant({ name, patches, expected }: TransactionMutant): Promise<void> {
   const patched = await importPatched<{ runTransactionSeeds: typeof runTransactionSeeds }>(
@@ -74,9 +79,9 @@ async function runMutant({ name, patches, expected }: TransactionMutant): Promis
 if (mutants === undefined) {
   runSeeds();
 } else {
+  // Without an argument, the option selects every mutant.
+  const prefixes = mutants === true ? [''] : mutants.split(',');
   for (const mutant of MUTANTS) {
-    if (mutants === true || mutants.split(',').some((prefix) => mutant.name.startsWith(prefix))) {
-      await runMutant(mutant);
-    }
+    if (prefixes.some((prefix) => mutant.name.startsWith(prefix))) await runMutant(mutant);
   }
 }

@@ -54,22 +54,27 @@ export class StepRouter {
     const { incarnation } = peer;
     let callback: typeof then | undefined = then;
     const advance = (replies: readonly StepReply[]): void => {
-      if (peer.running && !peer.isAwake) return this.#cluster.after(10, () => advance(replies));
-      const next = peer.running && peer.incarnation === incarnation ? machine.next(replies) : undefined;
-      if (!next || next.done === true) return callback?.(createUnknownError());
+      if (peer.running && !peer.isAwake) {
+        this.#cluster.after(10, () => advance(replies));
+        return;
+      }
+      const isSameProcess = peer.running && peer.incarnation === incarnation;
+      const next = isSameProcess ? machine.next(replies) : undefined;
+      if (!next || next.done) {
+        callback?.(createUnknownError());
+        return;
+      }
       const { steps, outcome } = next.value;
       const received: StepReply[] = [];
       let missing = steps.length;
       for (const [i, step] of steps.entries()) {
-        this.#send(
-          peer,
-          step,
-          step.command.do === 'prepare' && step.bucket === late?.bucket ? late.ms : 0,
-          (reply) => {
-            received[i] = reply;
-            if (--missing === 0) advance(received);
-          },
-        );
+        const isLate = step.command.do === 'prepare' && step.bucket === late?.bucket;
+        const extraMs = isLate ? late.ms : 0;
+        this.#send(peer, step, extraMs, (reply) => {
+          received[i] = reply;
+          missing--;
+          if (missing === 0) advance(received);
+        });
       }
       if (outcome && peer.incarnation === incarnation) {
         callback?.(outcome);
@@ -89,37 +94,48 @@ export class StepRouter {
     };
     injectAt('before');
     const isLost = fault?.kind === 'loss';
-    if (!sender.running || (isLost && fault.moment === 'before')) {
-      return cluster.after(1, () => then(createUnknownError()));
+    const isRequestLost = isLost && fault.moment === 'before';
+    if (!sender.running || isRequestLost) {
+      cluster.after(1, () => then(createUnknownError()));
+      return;
     }
     const lateMs = fault?.kind === 'delay' ? random.integer(ELECTION_MS / 2, 3.5 * ELECTION_MS) : 0;
-    const [requestMs, replyMs] =
-      fault?.moment === 'after' ? [extraMs, lateMs] : [Math.max(extraMs, lateMs), 0];
+    const delaysReply = fault?.moment === 'after';
+    const requestMs = delaysReply ? extraMs : Math.max(extraMs, lateMs);
+    const replyMs = delaysReply ? lateMs : 0;
     if (requestMs > 2.5 * ELECTION_MS) this.#overflowFence(step, requestMs - 25);
     // The sender times out while its step is still on the way.
-    const givesUp = fault?.moment === 'during' && (isLost || lateMs > 0);
+    const isLostOrLate = isLost || lateMs > 0;
+    const givesUp = isLostOrLate && fault?.moment === 'during';
     if (givesUp) cluster.after(1, () => then(createUnknownError()));
     const reply = givesUp ? () => undefined : then;
     cluster.after(requestMs + this.#drawDelay(), () => {
       const voters = cluster.listVoters(step.bucket);
       const leader = random.float() < 0.85 ? cluster.findLeader(step.bucket) : undefined;
       const target = (leader ?? random.pick(voters)) as SimPeer;
-      if (!this.#faults.canReach(sender, target)) return reply(new RumeurError('NOT_LEADER', 'unreachable'));
+      if (!this.#faults.canReach(sender, target)) {
+        reply(new RumeurError('NOT_LEADER', 'unreachable'));
+        return;
+      }
       if (fault) cluster.after(random.float() * 10, () => injectAt('during'));
       cluster.propose(target, step.bucket, step.command, (result) => {
         injectAt('after');
-        const arrives = !isLost && this.#faults.canReach(target, sender);
+        if (!isLost && this.#faults.canReach(target, sender)) {
+          cluster.after(replyMs + this.#drawDelay(), () => reply(result));
+          return;
+        }
         // The sender notices a lost reply when its link closes, or only when it times out.
-        const timesOut = !arrives && (step.command.do === 'decide' || random.float() < 0.3);
-        cluster.after((timesOut ? WITHIN_MS : replyMs) + this.#drawDelay(), () =>
-          reply(arrives ? result : createUnknownError()),
-        );
+        const timesOut = step.command.do === 'decide' || random.float() < 0.3;
+        const noticeMs = timesOut ? WITHIN_MS : replyMs;
+        cluster.after(noticeMs + this.#drawDelay(), () => reply(createUnknownError()));
       });
     });
   }
 
   #drawDelay(): number {
-    return this.#random.float() * (this.#random.float() < 0.05 ? 60 : 3);
+    const fraction = this.#random.float();
+    const maxDelayMs = this.#random.float() < 0.05 ? 60 : 3;
+    return fraction * maxDelayMs;
   }
 
   /** Aborts many transactions just before a late prepare arrives, so the decider forgets its id. */

@@ -24,7 +24,8 @@ export function* runTransactionSeeds(
   trace?: (line: string) => void,
 ): Generator<TransactionRunResult, void> {
   const end = from + count;
-  for (let first = from - ((from - 1) % SEEDS_PER_CLUSTER); first < end; first += SEEDS_PER_CLUSTER) {
+  const earlierSeeds = (from - 1) % SEEDS_PER_CLUSTER;
+  for (let first = from - earlierSeeds; first < end; first += SEEDS_PER_CLUSTER) {
     const cluster = new TransactionCluster(first);
     const { world } = cluster;
     let seed = first;
@@ -54,6 +55,7 @@ function runSeed(cluster: TransactionCluster, seed: number, start: AuditedState)
   const state = audit(cluster, history);
   history.check();
   faults.restartDeadPeer();
-  cluster.tally.set('virtual ms', Math.round(world.now - now)).set('replica inputs', world.steps - steps);
+  cluster.tally.set('virtual ms', Math.round(world.now - now));
+  cluster.tally.set('replica inputs', world.steps - steps);
   return state;
 }

@@ -9,13 +9,14 @@ import { runTransactionSeeds } from './run-seeds.js';
 import { TransactionSummary } from './summary.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const SEEDS = isLong ? 2_000 : 200;
 const MINUTES = 60_000;
 
 test(
   'transactions are strictly serializable and release their keys under faults',
   () => {
     const summary = new TransactionSummary();
-    for (const result of runTransactionSeeds(1, isLong ? 2_000 : 200)) summary.add(result);
+    for (const result of runTransactionSeeds(1, SEEDS)) summary.add(result);
     expect(summary.failures).toEqual([]);
     expect(summary.listIdle()).toEqual([]);
   },
@@ -23,7 +24,9 @@ test(
 );
 
 test('a seed produces the same run in any range of seeds', () => {
-  expect([...runTransactionSeeds(3, 1)]).toEqual([...runTransactionSeeds(1, 3)].slice(2));
+  const thirdAlone = [...runTransactionSeeds(3, 1)];
+  const firstThree = [...runTransactionSeeds(1, 3)];
+  expect(thirdAlone).toEqual(firstThree.slice(2));
 });
 
 test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {

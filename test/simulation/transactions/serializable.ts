@@ -34,7 +34,9 @@ export function isStrictlySerializable(initial: ModelState, history: readonly Mo
     if (tried.has(node)) return false;
     tried.add(node);
     return left.some(({ begin, accesses }, i) => {
-      const next = begin <= firstEnd && apply(state, accesses);
+      // A transaction cannot precede one that ended before it began.
+      if (begin > firstEnd) return false;
+      const next = apply(state, accesses);
       return next && search(left.toSpliced(i, 1), next);
     });
   }
@@ -55,7 +57,7 @@ function apply(before: ModelState, accesses: readonly ModelAccess[]): ModelState
     if ('set' in access) state[access.key] = access.set;
     if (!('add' in access)) continue;
     const sum = (value ?? 0) + access.add;
-    if (sum !== (access.sum ?? sum)) return false;
+    if (access.sum !== undefined && access.sum !== sum) return false;
     state[access.key] = sum;
   }
   return state;

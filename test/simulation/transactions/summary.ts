@@ -52,10 +52,12 @@ export class TransactionSummary {
   format(): string {
     const events = [...this.#counts.keys()].filter((name) => !FAULT_POINTS.includes(name)).sort();
     const hits = FAULT_POINTS.map((point) => this.#get(point));
+    const faults = hits.reduce((sum, count) => sum + count);
+    const pointsHit = hits.filter((count) => count > 0).length;
     return [
       `${this.passed} seeds passed, ${this.failures.length} failed`,
       events.map((name) => `${name}: ${this.#get(name).toLocaleString('en-US')}`).join(', '),
-      `${hits.reduce((sum, count) => sum + count)} faults at ${hits.filter(Boolean).length} ` +
+      `${faults} faults at ${pointsHit} ` +
         `of ${hits.length} combinations of fault, moment and step, at least ${Math.min(...hits)} at each`,
     ].join('\n');
   }

@@ -42,7 +42,9 @@ export class TransactionWorkload {
 
   /** Returns a new power of two. No balance can then repeat, and a balance shows which transfers applied. */
   #nextAmount(): number {
-    return 2 ** this.#amounts++;
+    const amount = 2 ** this.#amounts;
+    this.#amounts++;
+    return amount;
   }
 
   #shuffleBuckets(): [BucketName, BucketName, ...BucketName[]] {
@@ -51,27 +53,31 @@ export class TransactionWorkload {
     return buckets as [BucketName, BucketName];
   }
 
+  /** Usually picks one account in each of several buckets, and sometimes all accounts of one bucket. */
+  #drawAccounts(buckets: readonly [BucketName, ...BucketName[]]): TransactionKey[] {
+    const random = this.#random;
+    if (random.float() < 0.15) return ACCOUNTS.map((key) => ({ bucket: buckets[0], key }));
+    const involved = buckets.slice(0, random.integer(2, 3));
+    return involved.map((bucket) => ({ bucket, key: random.pick(ACCOUNTS) ?? '' }));
+  }
+
   /** Pays from one account to the others, with increments or with checked writes. */
   #transfer(): void {
     const random = this.#random;
     const buckets = this.#shuffleBuckets();
-    const accounts =
-      random.float() < 0.15
-        ? ACCOUNTS.map((key) => ({ bucket: buckets[0], key }))
-        : buckets
-            .slice(0, random.integer(2, 3))
-            .map((bucket) => ({ bucket, key: random.pick(ACCOUNTS) ?? '' }));
+    const accounts = this.#drawAccounts(buckets);
     const amount = this.#nextAmount();
     // The payer's amount may be doubled, so the next power of two is taken as well.
     this.#nextAmount();
-    const getChange = (i: number): number => (i > 0 ? amount : -amount * (accounts.length - 1));
+    const paid = amount * (accounts.length - 1);
+    const getChange = (i: number): number => (i === 0 ? -paid : amount);
     const checks = random.float() < 0.5 ? this.#clients.readLocally(accounts) : undefined;
-    const ops =
-      checks?.map(({ bucket, key, value }, i) => ({
-        bucket,
-        key,
-        value: String((value ?? 0) + getChange(i)),
-      })) ?? accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
+    const checkedWrites = checks?.map(({ bucket, key, value }, i) => {
+      const balance = (value ?? 0) + getChange(i);
+      return { bucket, key, value: String(balance) };
+    });
+    const increments = accounts.map((account, i) => ({ ...account, increment: getChange(i) }));
+    const ops = checkedWrites ?? increments;
     // Recovery aborts the transaction before its prepare reaches the decider.
     const [decider = buckets[0]] = accounts.map(({ bucket }) => bucket).sort();
     const late = random.float() < 0.03 ? { bucket: decider, ms: 3 * ELECTION_MS } : undefined;
@@ -82,18 +88,20 @@ export class TransactionWorkload {
   #skewWrites(): void {
     const random = this.#random;
     const [first, second] = this.#shuffleBuckets();
-    const one = { bucket: first, key: 'flag' };
-    const other = { bucket: second, key: 'flag' };
+    const firstFlag = { bucket: first, key: 'flag' };
+    const secondFlag = { bucket: second, key: 'flag' };
     const claim = (own: TransactionKey, checked: TransactionKey): void =>
       this.#clients.commit({
         checks: [absent(checked)],
         ops: [{ ...own, value: String(this.#nextAmount()) }],
         late: random.float() < 0.3 ? { bucket: own.bucket, ms: ELECTION_MS / 2 } : undefined,
       });
-    claim(one, other);
-    this.#cluster.after(random.integer(0, 25), () => claim(other, one));
+    claim(firstFlag, secondFlag);
+    this.#cluster.after(random.integer(0, 25), () => claim(secondFlag, firstFlag));
     if (random.float() < 0.5) {
-      this.#cluster.after(random.integer(0, 30), () => this.#clients.write(one, String(this.#nextAmount())));
+      this.#cluster.after(random.integer(0, 30), () =>
+        this.#clients.write(firstFlag, String(this.#nextAmount())),
+      );
     }
   }
 

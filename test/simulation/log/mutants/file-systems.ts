@@ -77,9 +77,10 @@ export class FailedFlushAsFullDisk extends FaultyFileSystem {
   override appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     const file = this.file(name);
     const start = file.size;
-    super.appendAndFlush(name, parts, (error) =>
-      done(error === undefined ? undefined : new ShortWriteError(file.size - start, Infinity)),
-    );
+    super.appendAndFlush(name, parts, (error) => {
+      if (error === undefined) done();
+      else done(new ShortWriteError(file.size - start, Infinity));
+    });
   }
 }
 
@@ -99,7 +100,10 @@ export class ShortWritesIgnored extends FaultyFileSystem {
 /** Retries a failed flush and reports success. */
 export class RetriedFlush extends FaultyFileSystem {
   override flush(name: string, done: IoCallback): void {
-    super.flush(name, (error) => (error === null ? done() : this.flush(name, done)));
+    super.flush(name, (error) => {
+      if (error === null) done();
+      else this.flush(name, done);
+    });
   }
 }
 

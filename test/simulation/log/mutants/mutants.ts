@@ -12,7 +12,10 @@ export interface LogMutant extends LogBug {
   readonly expected: RegExp;
 }
 
-const getLastSegment = ({ segments }: ReplayResult): number => segments.at(-1)?.[0] ?? 0;
+function getLastSegment({ segments }: ReplayResult): number {
+  const [number = 0] = segments.at(-1) ?? [];
+  return number;
+}
 
 const WRONG_STATE = /state|salvage|memory|alarm|quarantine|removed/;
 

@@ -10,7 +10,8 @@ import { StoreMetadata } from '../../../../src/storage/metadata/store-metadata.j
 /** Patches the production code and returns a function that undoes the patch. */
 export type Patch = () => () => void;
 
-type Method = (this: never, ...args: never[]) => unknown;
+type Steps = Generator<undefined, unknown, undefined>;
+type GeneratorMethod = (this: unknown, ...args: unknown[]) => Steps;
 
 /** Replaces a method of a class. */
 function patch<T extends object, K extends keyof T & string>(
@@ -30,33 +31,29 @@ function patch<T extends object, K extends keyof T & string>(
  * Applies a patch only while a generator function of the production code is running, so that the simulation's
  * own reads are unaffected.
  */
-const within =
-  <T extends object>(prototype: T, name: keyof T & string, change: Patch): Patch =>
-  () =>
-    patch(prototype, name, (original) => {
-      const wrapped = function* (
-        this: unknown,
-        ...args: unknown[]
-      ): Generator<undefined, unknown, undefined> {
-        const work = (original as Method).apply(this as never, args as never[]) as Generator<
-          undefined,
-          unknown,
-          undefined
-        >;
-        for (;;) {
-          const undo = change();
-          let step: IteratorResult<undefined, unknown>;
-          try {
-            step = work.next();
-          } finally {
-            undo();
-          }
-          if (step.done === true) return step.value;
-          yield;
-        }
-      };
-      return wrapped as T[typeof name];
-    });
+function within<T extends object>(prototype: T, name: keyof T & string, change: Patch): Patch {
+  const wrap = (original: T[typeof name]): T[typeof name] => {
+    const wrapped: GeneratorMethod = function (...args) {
+      const steps = (original as GeneratorMethod).apply(this, args);
+      return patchEachStep(steps, change);
+    };
+    return wrapped as T[typeof name];
+  };
+  return () => patch(prototype, name, wrap);
+}
+
+function* patchEachStep(steps: Steps, change: Patch): Steps {
+  for (;;) {
+    const undo = change();
+    try {
+      const step = steps.next();
+      if (step.done) return step.value;
+    } finally {
+      undo();
+    }
+    yield;
+  }
+}
 
 function without(metadata: ChangeMetadata, name: keyof ChangeMetadata): ChangeMetadata {
   return Object.fromEntries(Object.entries(metadata).filter(([other]) => other !== name));
@@ -64,15 +61,15 @@ function without(metadata: ChangeMetadata, name: keyof ChangeMetadata): ChangeMe
 
 type Read = RecordReader['read'];
 
+type PatchedRead = (
+  reader: RecordReader,
+  read: Read,
+  at: number,
+  verification: Verification,
+) => LogRecord | undefined;
+
 const patchReads =
-  (
-    change: (
-      reader: RecordReader,
-      read: Read,
-      at: number,
-      verification: Verification,
-    ) => LogRecord | undefined,
-  ): Patch =>
+  (change: PatchedRead): Patch =>
   () =>
     patch(RecordReader.prototype, 'read', (original) => {
       return function (this: RecordReader, at: number, verification: Verification) {
@@ -117,8 +114,9 @@ export const omitQuarantineList = patchCheckpoints((record) => ({
 export const allSegmentsRead = (others: () => readonly (readonly [number, number])[]): Patch =>
   patchCheckpoints((record) => {
     const { segments } = record.metadata;
-    const last = segments.at(-1)?.[0] ?? 0;
-    const more = others().filter(([number]) => number < last && !segments.some(([one]) => one === number));
+    const listed = segments.map(([number]) => number);
+    const last = listed.at(-1) ?? 0;
+    const more = others().filter(([number]) => number < last && !listed.includes(number));
     return { ...record, metadata: { ...record.metadata, segments: [...more, ...segments] } };
   });
 
@@ -154,9 +152,10 @@ export const omitRemovals = patchChanges((write, frames, metadata) =>
   write(frames, without(metadata, 'removed')),
 );
 
-export const omitWipes = patchChanges((write, frames, metadata) =>
-  write(frames, { ...metadata, copyStates: metadata.copyStates?.filter((row) => !wipesBucket(row)) ?? [] }),
-);
+export const omitWipes = patchChanges((write, frames, metadata) => {
+  const copyStates = metadata.copyStates?.filter((row) => !wipesBucket(row)) ?? [];
+  return write(frames, { ...metadata, copyStates });
+});
 
 /** Makes salvage skip the wipes that checkpoints show, as it does for the checkpoints of a quarantine. */
 export const ignoreCheckpointsInSalvage = within(
@@ -175,7 +174,8 @@ export const omitCopyFlag = patchChanges((write, frames, metadata) =>
 
 export const inTwoRecords = patchChanges((write, frames, { siblingFrames, ...metadata }) => {
   const bytes = write(frames, siblingFrames === undefined ? {} : { siblingFrames });
-  return Object.keys(metadata).length === 0 ? bytes : bytes + write([], metadata);
+  if (Object.keys(metadata).length === 0) return bytes;
+  return bytes + write([], metadata);
 });
 
 export const removeSegmentEarly: Patch = () =>
@@ -230,7 +230,9 @@ export const copyStaleWrites: Patch = () => {
       const former = ready.get(this);
       const found = next.call(this, segment);
       ready.set(this, found);
-      return former ?? (found && []);
+      if (former) return former;
+      // The first step copies nothing, but must not report that the segment is finished.
+      return found ? [] : undefined;
     };
   });
 };
