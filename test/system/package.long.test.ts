@@ -123,14 +123,16 @@ describe('the package', () => {
     const inDist = packed
       .filter((path) => path.startsWith('dist/'))
       .map((path) => path.slice('dist/'.length));
-    const commonJs = [...(JSON.stringify(MANIFEST.exports).match(/[\w-]+\.cjs/g) ?? []), 'errors.cjs'];
+    const exportedCommonJs = JSON.stringify(MANIFEST.exports).match(/[\w-]+\.cjs/g) ?? [];
+    const commonJs = [...exportedCommonJs, 'errors.cjs'];
     expect(top(inDist)).toEqual(['LICENSES.txt', 'bin', 'console', 'lib', 'types', ...commonJs].sort());
     expect(inDist).toEqual(
       expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
     );
-    expect(
-      packed.filter((path) => /test(?!ing\.md)|\.tsbuildinfo|bench\/|\.vitepress|\.rumeur/.test(path)),
-    ).toEqual([]);
+    const developmentFiles = packed.filter((path) =>
+      /test(?!ing\.md)|\.tsbuildinfo|bench\/|\.vitepress|\.rumeur/.test(path),
+    );
+    expect(developmentFiles).toEqual([]);
   });
 
   test('stays within the limits for file count and size', () => {

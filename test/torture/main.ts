@@ -10,7 +10,8 @@ import { type SuiteResult, Runner } from './run/runner.js';
 export async function main(argv: readonly string[]): Promise<number> {
   const options = parseOptions(argv, SUITES);
   if ('text' in options) {
-    (options.code === 0 ? process.stdout : process.stderr).write(options.text);
+    const output = options.code === 0 ? process.stdout : process.stderr;
+    output.write(options.text);
     return options.code;
   }
   try {
@@ -32,7 +33,8 @@ export async function main(argv: readonly string[]): Promise<number> {
   process.off('SIGINT', interrupted);
   if (options.report !== undefined) writeReport(options.report, runner.key, done);
   if (done.some((result) => countProblems(result).unexpected > 0)) return 1;
-  return done.some(({ skipped }) => skipped !== undefined) && !options.allowSkips ? 3 : 0;
+  const hasSkips = done.some(({ skipped }) => skipped !== undefined);
+  return hasSkips && !options.allowSkips ? 3 : 0;
 }
 
 function formatJson(result: SuiteResult): string {

@@ -33,8 +33,8 @@ afterAll(async () => {
 });
 
 const toHours = (ms: number): number => Math.round(ms / HOUR_MS);
-const getHoursLeft = (session: { cookie: { expires?: Date | null | undefined } } | null): number =>
-  toHours(new Date(session?.cookie.expires ?? 0).getTime() - Date.now());
+const getHoursLeft = (webSession: { cookie: { expires?: Date | null | undefined } } | null): number =>
+  toHours(new Date(webSession?.cookie.expires ?? 0).getTime() - Date.now());
 
 function createStores(bucket = 'default', prefix = `${randomUUID()}:`) {
   return {
@@ -114,7 +114,9 @@ test.each(['default', 'leader', 'sharded'])(
       await theirs.clear();
       for (const step of steps) {
         for (const call of [CALLS[step.call], listAll]) {
-          expect(await describeOutcome(call(ours, step))).toBe(await describeOutcome(call(theirs, step)));
+          const ourOutcome = await describeOutcome(call(ours, step));
+          const theirOutcome = await describeOutcome(call(theirs, step));
+          expect(ourOutcome).toBe(theirOutcome);
         }
         expect(await listOurTtls()).toEqual(await listTheirTtls());
       }

@@ -25,18 +25,26 @@ test.each([PART_BYTES, 2 * PART_BYTES + 7])('stores %d bytes in parts and reads 
   const data = randomBytes(size);
   const target = await S3Target.open(`s3://backups/parts-${size}`);
   await target.write('a', Readable.from([data.subarray(0, 1000), data.subarray(1000)]));
-  expect((await buffer(target.read('a'))).equals(data)).toBe(true);
+  const stored = await buffer(target.read('a'));
+  expect(stored.equals(data)).toBe(true);
   expect(await target.list()).toEqual([{ name: 'a', size, storedAt: expect.any(Number) }]);
 });
 
+async function readBackup(location: string): Promise<string> {
+  const source = await openSource(location);
+  return text(source.read());
+}
+
 test('a prefix with special characters means its newest backup', async () => {
   const prefix = 's3://backups/a b+c&é';
-  const location = await (await openDestination(prefix, 'shöp')).write(streamBytes('one'));
-  await (await openDestination(`${prefix}/nested/own.backup`)).write(streamBytes('two'));
+  const destination = await openDestination(prefix, 'shöp');
+  const location = await destination.write(streamBytes('one'));
+  const nested = await openDestination(`${prefix}/nested/own.backup`);
+  await nested.write(streamBytes('two'));
   expect(await listBackups(prefix)).toMatchObject([{ location, cluster: 'shöp', size: 3 }]);
-  expect(await text((await openSource(prefix)).read())).toBe('one');
-  expect(await text((await openSource(location)).read())).toBe('one');
-  expect(await text((await openSource(`${prefix}/nested/own.backup`)).read())).toBe('two');
+  expect(await readBackup(prefix)).toBe('one');
+  expect(await readBackup(location)).toBe('one');
+  expect(await readBackup(`${prefix}/nested/own.backup`)).toBe('two');
 });
 
 test('uploads while the source still produces, and aborts the upload if the source fails', async () => {
@@ -79,7 +87,8 @@ test('lists more objects than one page holds', async () => {
       ),
     );
   }
-  const files = await (await S3Target.open('s3://backups/many')).list();
+  const target = await S3Target.open('s3://backups/many');
+  const files = await target.list();
   expect(new Set(files.map(({ name }) => name)).size).toBe(1001);
 });
 
@@ -111,7 +120,8 @@ test('the S3 commands of the guide work', async () => {
   const commands = [...guide.matchAll(/^node cli\.js (.*s3:\/\/my-bucket.*)$/gm)];
   const cluster = new Cluster();
   try {
-    const peer = cluster.configure('config1', { port: (await findFreePorts(1))[0] ?? 0 });
+    const [port = 0] = await findFreePorts(1);
+    const peer = cluster.configure('config1', { port });
     await peer.start();
     expect(commands).not.toEqual([]);
     for (const [, command = ''] of commands) {
@@ -133,11 +143,12 @@ test.each([
   ['BUCKET_UNKNOWN', 'missing', {}],
 ])('reports %s for the bucket %s and %j, without a credential', async (code, bucket, changed) => {
   Object.assign(process.env, changed);
-  const error: unknown = await (async () => {
+  const useTarget = async () => {
     const target = await S3Target.open(`s3://${bucket}/x`);
     await target.list();
     await target.write('a', streamBytes('data'));
-  })().catch((thrown: unknown) => thrown);
+  };
+  const error = await useTarget().catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code, hint: expect.any(String) });
   expect(inspect(error)).not.toMatch(/s3cr3t|-key/);
 });

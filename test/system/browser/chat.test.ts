@@ -141,14 +141,16 @@ describe('examples/chat', () => {
   });
 
   test('a login is valid at once at the other processes, and replaces the session id', async () => {
-    await eventually('a new session is valid everywhere at the first attempt', async () => {
+    const outcome = await eventually('a new session is valid everywhere at the first attempt', async () => {
       const cookie = await logIn(0, 'Ada');
       const startedAt = performance.now();
       const users = await Promise.all([getUser(1, cookie), getUser(2, cookie)]);
-      const isValid = users.every((user) => user === 'Ada');
+      if (users.every((user) => user === 'Ada')) return 'valid';
       // Only a stall that outlasts the store's `waitMs` may cause another attempt.
-      return isValid ? 'valid' : performance.now() - startedAt < 450 && 'refused';
-    }).then((outcome) => expect(outcome).toBe('valid'));
+      const hasStalled = performance.now() - startedAt >= 450;
+      return hasStalled ? undefined : 'refused';
+    });
+    expect(outcome).toBe('valid');
 
     const first = await logIn(0, 'Ada');
     const second = await logIn(0, 'Bob', first);
@@ -163,7 +165,8 @@ describe('examples/chat', () => {
         open(server, 'POST', '/session', { localAddress }).finish({ user: 'Eve', password: 'guess' }),
       );
       const codes = (await Promise.all(attempts)).map(({ statusCode }) => statusCode);
-      return !codes.includes(503) && codes.sort();
+      if (codes.includes(503)) return undefined;
+      return codes.sort();
     });
     expect(statuses).toEqual([401, 401, 401, 401, 401, 429, 429, 429]);
   });
@@ -241,8 +244,9 @@ describe('examples/chat', () => {
 
   test('after kill -9, the process and its user leave the lists, and the chat continues', async () => {
     const [ada, bob, eve] = pages;
+    const pid = Number(/chat-3 .*kill -9 (\d+)/.exec(output)?.[1]);
     const killedAt = performance.now();
-    process.kill(Number(/chat-3 .*kill -9 (\d+)/.exec(output)?.[1]), 'SIGKILL');
+    process.kill(pid, 'SIGKILL');
     for (const page of [ada, bob]) {
       await waitForList(page, '#users', ['Ada on chat-1', 'Bob on chat-2']);
       await waitForList(page, '#servers', ['chat-1', 'chat-2']);

@@ -22,14 +22,11 @@ const INSTALL_PATHS = [
  */
 export async function launchChromium(moreArguments: readonly string[] = []): Promise<Browser> {
   const named = process.env['RUMEUR_CHROMIUM'];
-  const executablePath = [...(named === undefined ? [] : [named]), ...INSTALL_PATHS].find((path) =>
-    existsSync(path),
-  );
-  if (executablePath === undefined || (named !== undefined && executablePath !== named)) {
-    throw new Error(
-      named === undefined ? NOT_FOUND_MESSAGE : `RUMEUR_CHROMIUM is set, but ${named} does not exist`,
-    );
+  if (named !== undefined && !existsSync(named)) {
+    throw new Error(`RUMEUR_CHROMIUM is set, but ${named} does not exist`);
   }
+  const executablePath = named ?? INSTALL_PATHS.find((path) => existsSync(path));
+  if (executablePath === undefined) throw new Error(NOT_FOUND_MESSAGE);
   return chromium.launch({
     executablePath,
     headless: true,

@@ -186,7 +186,8 @@ describe('a client in a browser', () => {
 });
 
 test('the cluster client loads on demand in a page, discovers a peer and fails over to it', async () => {
-  const { outputFiles } = await (createRequire(import.meta.url)('esbuild') as typeof Esbuild).build({
+  const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
+  const { outputFiles } = await esbuild.build({
     absWorkingDir: ROOT,
     entryPoints: ['src/client/connect.ts'],
     format: 'esm',
@@ -252,7 +253,8 @@ describe('a cross-origin page', () => {
     ]);
     page = await browser.newPage();
     await page.goto(`http://127.0.0.1:${(site.address() as AddressInfo).port}`);
-    const bundle = await (await fetch(`${peer.url}/socket.io/socket.io.js`)).text();
+    const bundleResponse = await fetch(`${peer.url}/socket.io/socket.io.js`);
+    const bundle = await bundleResponse.text();
     await page.addScriptTag({ content: bundle });
   }, 60_000);
   afterAll(async () => {

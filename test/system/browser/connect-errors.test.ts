@@ -16,7 +16,8 @@ let browser: Browser;
 let origin: string;
 
 beforeAll(async () => {
-  const { outputFiles } = await (createRequire(import.meta.url)('esbuild') as typeof Esbuild).build({
+  const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
+  const { outputFiles } = await esbuild.build({
     absWorkingDir: ROOT,
     entryPoints: ['src/client/connect.ts'],
     format: 'esm',
@@ -42,7 +43,11 @@ afterAll(async () => {
 
 describe.each(['single', 'cluster'])('the %s client in a browser', (kind) => {
   /** Returns `connected`, or the code and the hint of the error. */
-  async function connectFromPage(port: number, trustsCertificate: boolean, options = {}): Promise<string> {
+  async function connectFromPage(
+    port: number,
+    options = {},
+    { trustsCertificate = true } = {},
+  ): Promise<string> {
     const url = `https://127.0.0.1:${port}`;
     const args = JSON.stringify([kind === 'single' ? url : { endpoints: [url] }, options]);
     const page = await browser.newPage({ ignoreHTTPSErrors: trustsCertificate });
@@ -56,20 +61,22 @@ describe.each(['single', 'cluster'])('the %s client in a browser', (kind) => {
 
   test('names a wrong origin', async () => {
     const { port } = await peers.open(`${kind}-origin`, { allowedOrigins: ['https://shop.example'] });
-    expect(await connectFromPage(port, true)).toMatch(/^FORBIDDEN: .*allowedOrigins/);
+    expect(await connectFromPage(port)).toMatch(/^FORBIDDEN: .*allowedOrigins/);
   });
 
   test('names an untrusted certificate, and connects once it is trusted', async () => {
     const peer = await peers.open(`${kind}-certificate`, { allowedOrigins: [origin] });
     const { token } = await peer.createToken('web', { grants: ['read default:*'] });
-    expect(await connectFromPage(peer.port, false, { token })).toMatch(/^PEER_REFUSED: .*tls\.certFile/);
-    expect(await connectFromPage(peer.port, true, { token })).toBe('connected');
+    expect(await connectFromPage(peer.port, { token }, { trustsCertificate: false })).toMatch(
+      /^PEER_REFUSED: .*tls\.certFile/,
+    );
+    expect(await connectFromPage(peer.port, { token })).toBe('connected');
   });
 
   test('does not mistake a peer that is down for a refusal', async () => {
     const proxy = await Proxy.to(0);
     proxy.partition();
-    const outcome = await connectFromPage(proxy.port, true, { waitForReady: false });
+    const outcome = await connectFromPage(proxy.port, { waitForReady: false });
     await proxy.close();
     expect(outcome).toMatch(/^PEER_UNREACHABLE: open https:/);
   });

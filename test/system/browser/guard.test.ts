@@ -30,9 +30,10 @@ class ResponseRecorder {
     wire.on('Network.webSocketHandshakeResponseReceived', ({ requestId, response }) =>
       responses.#recordStatus(requestId, response.status),
     );
-    wire.on('Network.webSocketFrameError', ({ requestId, errorMessage }) =>
-      responses.#recordStatus(requestId, Number(/response code: (\d{3})/.exec(errorMessage)?.[1] ?? 0)),
-    );
+    wire.on('Network.webSocketFrameError', ({ requestId, errorMessage }) => {
+      const status = Number(/response code: (\d{3})/.exec(errorMessage)?.[1] ?? 0);
+      responses.#recordStatus(requestId, status);
+    });
     await wire.send('Network.enable');
     return responses;
   }
@@ -109,7 +110,8 @@ describe('the origin check in a real browser', () => {
     server.mount('/').on('request', (_request, response) => response.end('a page'));
     own = `http://127.0.0.1:${await server.listen('127.0.0.1', 0)}`;
 
-    const bundle = await (await fetch(`${own}/socket.io/socket.io.js`)).text();
+    const bundleResponse = await fetch(`${own}/socket.io/socket.io.js`);
+    const bundle = await bundleResponse.text();
     foreignServer = createServer((request, response) => {
       const isScript = request.url === '/io.js';
       response.writeHead(200, {
@@ -150,7 +152,8 @@ describe('the origin check in a real browser', () => {
     expect(await fetchFrom(page, '/')).toBe('answered basic');
     expect(connections).toBe(3);
     // Expect at least six responses: the page, the bundle, the WebSocket and three polling requests.
-    expect([...new Set(await statuses(6))].sort()).toEqual([101, 200]);
+    const distinctStatuses = new Set(await statuses(6));
+    expect([...distinctStatuses].sort()).toEqual([101, 200]);
   });
 
   test.each(['polling', 'websocket'])('a cross-origin client gets 403 over %s', async (transport) => {

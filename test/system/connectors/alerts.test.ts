@@ -6,15 +6,15 @@ import { join } from 'node:path';
 import { ROOT } from '../../tools/markdown.js';
 import { requireProgram } from '../../tools/programs.js';
 
-/** Each row: the alerts that fire, the state at each minute in rotation, the lag and the dead letters. */
+/** The connector moves to the next of its `states` every minute. */
 test.each([
-  [['RumeurConnectorFailing'], ['retrying', 'waiting'], 900, 0],
-  [['RumeurConnectorLagging'], ['streaming'], 301, 0],
-  [['RumeurConnectorDeadLetters'], ['streaming'], 0, 1],
-  [[], ['copying'], 900, 0],
+  { alerts: ['RumeurConnectorFailing'], states: ['retrying', 'waiting'], lag: 900, deadLetters: 0 },
+  { alerts: ['RumeurConnectorLagging'], states: ['streaming'], lag: 301, deadLetters: 0 },
+  { alerts: ['RumeurConnectorDeadLetters'], states: ['streaming'], lag: 0, deadLetters: 1 },
+  { alerts: [], states: ['copying'], lag: 900, deadLetters: 0 },
 ])(
-  '%j fire in the states %j',
-  (alerts, states, lag, deadLetters) => {
+  '$alerts fire in the states $states',
+  ({ alerts, states, lag, deadLetters }) => {
     const series = (name: string, label: string, read: (minute: number) => number): object => ({
       series: `rumeur_connector_${name}{job="rumeur",instance="a",connector="c"${label}}`,
       values: Array.from({ length: 20 }, (_, minute) => read(minute)).join(' '),
@@ -23,7 +23,7 @@ test.each([
       interval: '1m',
       input_series: [
         ...states.map((state, i) =>
-          series('state', `,state="${state}"`, (minute) => Number(minute % states.length === i)),
+          series('state', `,state="${state}"`, (minute) => (minute % states.length === i ? 1 : 0)),
         ),
         series('lag_seconds', '', () => lag),
         series('dead_letters', '', () => deadLetters),

@@ -90,9 +90,9 @@ async function waitForProgress({ name }: RecordedTarget, former?: Host): Promise
   const probe = async (): Promise<ConnectorStatus> => {
     const status = await getConnector(db, name);
     const { state, runner, delivered, updatedAt } = status;
-    if (state === 'streaming' && runner !== former?.peer.name && delivered > 0 && updatedAt > since) {
-      return status;
-    }
+    const hasNewRunner = state === 'streaming' && runner !== former?.peer.name;
+    const hasProgressed = delivered > 0 && updatedAt > since;
+    if (hasNewRunner && hasProgressed) return status;
     throw new Error(JSON.stringify(status));
   };
   return eventually(`the connector ${name} delivers changes`, probe, PATIENCE);
@@ -100,8 +100,10 @@ async function waitForProgress({ name }: RecordedTarget, former?: Host): Promise
 
 /** Runs a fault once for each peer that is a runner, so that it affects every connector at least once. */
 async function forEachRunner(fault: (host: Host, own: RecordedTarget[]) => Promise<void>): Promise<void> {
-  for (let remaining = targets; remaining.length > 0;) {
-    const runners = await Promise.all(remaining.map(async (one) => (await waitForProgress(one)).runner));
+  let remaining = targets;
+  while (remaining.length > 0) {
+    const statuses = await Promise.all(remaining.map((target) => waitForProgress(target)));
+    const runners = statuses.map(({ runner }) => runner);
     const own = remaining.filter((_, i) => runners[i] === runners[0]);
     remaining = remaining.filter((target) => !own.includes(target));
     await fault(hosts.find(({ peer }) => peer.name === runners[0]) as Host, own);
@@ -113,8 +115,11 @@ async function forEachRunner(fault: (host: Host, own: RecordedTarget[]) => Promi
 async function waitForVoters(): Promise<void> {
   for (const { db } of hosts) {
     const options = { bucket: 'connectors', consistency: 'linearizable' } as const;
-    const isReady = async (): Promise<boolean> =>
-      !(await db.has('absent', options)) && (await db.voters({ bucket: 'connectors' })).voters.length === 3;
+    const isReady = async (): Promise<boolean> => {
+      if (await db.has('absent', options)) return false;
+      const { voters } = await db.voters({ bucket: 'connectors' });
+      return voters.length === 3;
+    };
     await eventually('the state bucket has three voters', isReady, PATIENCE);
   }
 }
@@ -124,7 +129,8 @@ async function expectEqualToSource(target: RecordedTarget): Promise<void> {
     const copy = await target.read();
     for (const { db } of hosts) {
       const entries = await db.entries().toArray();
-      expect(Object.fromEntries(copy)).toEqual(Object.fromEntries(entries.map((e) => [e.key, e.value])));
+      const source = Object.fromEntries(entries.map(({ key, value }) => [key, value]));
+      expect(Object.fromEntries(copy)).toEqual(source);
       // The comparison counts only after the last value with a TTL has expired.
       expect(entries.filter(({ expiresAt }) => expiresAt !== undefined)).toEqual([]);
     }
@@ -168,7 +174,8 @@ function step(title: string, fault: () => Promise<void>): void {
     await expectNoRegressions();
     for (const target of targets) {
       await expectEqualToSource(target);
-      expect((await target.readHistory()).some(({ write = -1 }) => write >= first)).toBe(true);
+      const history = await target.readHistory();
+      expect(history.some(({ write = -1 }) => write >= first)).toBe(true);
     }
     await expectNoRegressions();
   };
@@ -232,7 +239,8 @@ step('kill -9 of a runner that has delivered writes which the other peers lack',
     await host.peer.kill('SIGKILL');
     for (const { proxy } of cut) proxy.heal();
     const [{ db }] = listOthers(host) as [Host];
-    for (const { name } of isAhead ? own : []) {
+    const targetsAhead = isAhead ? own : [];
+    for (const { name } of targetsAhead) {
       const isWaiting = async (): Promise<boolean> => {
         const { state, runner } = await getConnector(db, name);
         return state === 'waiting' && runner !== host.peer.name;

@@ -75,13 +75,18 @@ describe('in JetStream', () => {
 
   test('a record that two runners deliver is stored once, with its metadata', async () => {
     const records = [createRecord('a.b', Uint8Array.of(0, 255), { expiresAt: 1234 })];
-    for (let i = 0; i < 2; i++) await (await fixture.open()).sink.write({ checkpoint: '1', records });
-    const messages = (await readMessages()).map(({ subject, data, header }) => [
-      subject,
-      [...data],
-      ...['Rumeur-Version', 'Rumeur-Expires-At', 'Content-Type'].map((name) => header.get(name)),
-    ]);
-    expect(messages).toEqual([['shop.suite-a.a%2Eb', [0, 255], 'v1', '1234', 'application/octet-stream']]);
+    for (let i = 0; i < 2; i++) {
+      const { sink } = await fixture.open();
+      await sink.write({ checkpoint: '1', records });
+    }
+    const messages = await readMessages();
+    expect(messages).toHaveLength(1);
+    const { subject, data, header } = messages[0] as StoredMsg;
+    expect(subject).toBe('shop.suite-a.a%2Eb');
+    expect([...data]).toEqual([0, 255]);
+    expect(header.get('Rumeur-Version')).toBe('v1');
+    expect(header.get('Rumeur-Expires-At')).toBe('1234');
+    expect(header.get('Content-Type')).toBe('application/octet-stream');
   });
 
   test('a message above the limit of the server is rejected', async () => {

@@ -21,7 +21,8 @@ describeSink('postgres', {
       toWithWrongSecret: { ...to, url: server.url.replace(server.password, WRONG_SECRET) },
       rejectedValue: 'a\0b',
       async read() {
-        if ((await server.query('SELECT WHERE to_regclass($1) IS NULL', [to.table])).length > 0) {
+        const missingTables = await server.query('SELECT WHERE to_regclass($1) IS NULL', [to.table]);
+        if (missingTables.length > 0) {
           return new Map();
         }
         const text = `SELECT bucket || ':' || key AS id, value FROM ${to.table}`;
@@ -43,14 +44,14 @@ async function open(table: string, columns?: string[], url = server.url) {
   const sink = new PostgresSink({ type: 'postgres', url, table, columns });
   sinks.push(sink);
   const fence = { scope: 'cluster', token: 1 };
-  const session = {
+  const sinkSession = {
     connector: 'c',
     fence,
     isTakeover: false,
     timeoutMs: 30_000,
     signal: new AbortController().signal,
   };
-  const checkpoint = await sink.open(session as SinkSession);
+  const checkpoint = await sink.open(sinkSession as SinkSession);
   const write = (...records: SinkRecord[]) => sink.write({ records, checkpoint: 'next' });
   return { sink, checkpoint, write };
 }
@@ -81,20 +82,21 @@ describe('the default table', () => {
     expect(await sink.compare(records)).toEqual([]);
     const changed = [record('a', '"1"', 1235), record('b', 'a\0'), record('c'), record('\0', 1)];
     expect(await sink.compare([...changed, record('d')])).toEqual(
-      changed.map((one) => ({ record: one, isMissing: one.key === '\0' })),
+      changed.map((change) => ({ record: change, isMissing: change.key === '\0' })),
     );
   });
 
   test('rejects a key with NUL and a lone surrogate, and accepts the delete of such a key', async () => {
     const { write } = await open(nameTable());
     const rejected = await write(record('\0', 1), record('ok', 1), record('s', '\ud800'));
-    expect(rejected?.map((one) => one.record.key)).toEqual(['\0', 's']);
+    expect(rejected?.map((rejection) => rejection.record.key)).toEqual(['\0', 's']);
     expect(await write(record('\0'))).toBeUndefined();
   });
 
   test('stores keys and values that contain line breaks', async () => {
     const table = nameTable();
-    await (await open(table)).write(record('a\nb', 'c\r\nd'), record('e', '\n'));
+    const { write } = await open(table);
+    await write(record('a\nb', 'c\r\nd'), record('e', '\n'));
     expect(await server.query(`SELECT key, value FROM ${table} ORDER BY key`)).toEqual([
       { key: 'a\nb', value: 'c\r\nd' },
       { key: 'e', value: '\n' },
@@ -103,7 +105,8 @@ describe('the default table', () => {
 
   test('has no checkpoint after it was dropped', async () => {
     const table = nameTable();
-    await (await open(table)).write(record('a', 1));
+    const { write } = await open(table);
+    await write(record('a', 1));
     expect((await open(table)).checkpoint).toBe('next');
     await server.query(`DROP TABLE ${table}`);
     expect((await open(table)).checkpoint).toBeUndefined();
@@ -112,7 +115,8 @@ describe('the default table', () => {
   test('refuses a write from an earlier connection with the same token', async () => {
     const table = nameTable();
     const earlier = await open(table);
-    await (await open(table)).write(record('a', 2), record('b', 2));
+    const later = await open(table);
+    await later.write(record('a', 2), record('b', 2));
     await expect(earlier.write(record('a', 1), record('b'))).rejects.toMatchObject({
       code: 'CONNECTOR_FENCED',
     });
@@ -153,7 +157,12 @@ describe("a table with the user's columns", () => {
       record('null', {}),
       record('scalar', 1),
     );
-    expect(rejected?.map((one) => one.record.key)).toEqual(['oversized', 'duplicate', 'null', 'scalar']);
+    expect(rejected?.map((rejection) => rejection.record.key)).toEqual([
+      'oversized',
+      'duplicate',
+      'null',
+      'scalar',
+    ]);
     expect(rejected?.[0]?.error.message).toContain('too long');
     expect(await server.query(`SELECT * FROM ${table}`)).toEqual([]);
     expect((await open(table, ['name'])).checkpoint).toBeUndefined();

@@ -41,11 +41,14 @@ describe('in Redis', () => {
   test('a key has the expiry of its latest record', async () => {
     const { sink } = await fixture.open();
     const later = Date.now() + 3_600_000;
-    for (const [expiresAt, expected] of [
-      [later - 0.5, later],
-      [undefined, -1],
-      [-5, -2],
-    ]) {
+    const NO_EXPIRY = -1;
+    const NO_KEY = -2;
+    const cases = [
+      { expiresAt: later - 0.5, expected: later },
+      { expiresAt: undefined, expected: NO_EXPIRY },
+      { expiresAt: -5, expected: NO_KEY },
+    ];
+    for (const { expiresAt, expected } of cases) {
       await sink.write({ checkpoint: '1', records: [createRecord('a', 1, { expiresAt })] });
       await redis.command('GET', `${keyPrefix}suite-a:a`);
       expect(await redis.command('PEXPIRETIME', `${keyPrefix}suite-a:a`)).toBe(expected);

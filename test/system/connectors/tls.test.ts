@@ -63,7 +63,8 @@ class TlsNats extends NatsServer {
     const servers = `127.0.0.1:${this.port}`;
     const connection = await connectNats({ servers, user: 'rumeur', pass: this.password, tls: null });
     try {
-      return await (await jetstreamManager(connection)).streams.add({ name: 'SHOP', subjects: ['shop.>'] });
+      const { streams } = await jetstreamManager(connection);
+      return await streams.add({ name: 'SHOP', subjects: ['shop.>'] });
     } finally {
       await connection.close();
     }
@@ -115,7 +116,9 @@ async function startProxy(plain: string, protocol: string): Promise<string> {
 
 async function write(to: object, keys = ['a'], signal = new AbortController().signal): Promise<unknown> {
   const { sink } = await fixture.open({ signal }, to);
-  return (await sink.write({ checkpoint: '1', records: keys.map((key) => createRecord(key, 1)) })) ?? [];
+  const records = keys.map((key) => createRecord(key, 1));
+  const rejected = await sink.write({ checkpoint: '1', records });
+  return rejected ?? [];
 }
 
 const TARGETS = {
@@ -143,7 +146,8 @@ const TARGETS = {
 describe.each(Object.entries(TARGETS))('%s', (_, createTarget) => {
   test('accepts records with the private CA', async () => {
     const ending = new AbortController();
-    expect(await write({ ...(await createTarget()), caFile }, ['a'], ending.signal)).toEqual([]);
+    const to = await createTarget();
+    expect(await write({ ...to, caFile }, ['a'], ending.signal)).toEqual([]);
     ending.abort();
   });
 

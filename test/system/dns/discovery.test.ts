@@ -43,6 +43,11 @@ function writeSecret(): string {
   return file;
 }
 
+function hasDnsError(status: Status, text: string): boolean {
+  const error = status.dns?.[0]?.error ?? '';
+  return error.includes(text);
+}
+
 const hasLinks = ({ peers }: Status, count: number): boolean =>
   peers.length === count && peers.every(({ state }) => state === 'connected');
 
@@ -52,9 +57,7 @@ test('peers follow a name through its creation, a DNS outage and a change of all
   const before = ['127.0.1.1', '127.0.1.2', '127.0.1.3'];
   await publish([]);
   let pods = await startAt(before);
-  await waitForStatus(pods, 'the name is missing', ({ dns: [row] = [] }) =>
-    row?.error?.includes('not exist'),
-  );
+  await waitForStatus(pods, 'the name is missing', (status) => hasDnsError(status, 'not exist'));
   await publish(before);
   await waitForStatus(
     pods,
@@ -64,7 +67,7 @@ test('peers follow a name through its creation, a DNS outage and a change of all
   await pods[0]?.set('city', 'Paris');
 
   await dns.stop();
-  await waitForStatus(pods, 'DNS fails', ({ dns: [row] = [] }) => row?.error?.includes('DNS failed'));
+  await waitForStatus(pods, 'DNS fails', (status) => hasDnsError(status, 'DNS failed'));
   for (const pod of pods) expect((await pod.status()).dns?.[0]?.addresses).toHaveLength(3);
   await waitForStatus(pods, 'all are still linked', (status) => hasLinks(status, 2));
   expect((await pods[0]?.cli('status'))?.stdout).toMatch(

@@ -57,21 +57,34 @@ test('serves a valid AsyncAPI document with a reply for each event', () => {
 const listRefs = (document: object): string[] =>
   [...JSON.stringify(document).matchAll(/"\$ref":"([^"]+)"/g)].map(([, ref = '']) => ref);
 
-const resolves = (document: object, ref: string): boolean =>
-  ref
-    .split('/')
-    .slice(1)
-    .reduce<unknown>((at, step) => (at as Record<string, unknown> | undefined)?.[step], document) !==
-  undefined;
+function resolves(document: object, ref: string): boolean {
+  let target: unknown = document;
+  for (const name of ref.split('/').slice(1)) {
+    target = (target as Record<string, unknown> | undefined)?.[name];
+  }
+  return target !== undefined;
+}
+
+const UNRUNNABLE_EXAMPLES = [
+  // Needs a lost voter.
+  /recover-?[qQ]uorum/,
+  // These need the demo cluster, an invitation or a second peer.
+  /[/"](fault|join|decommission)\b/,
+  // Endless streams.
+  /\/changes/,
+  /curl .*\/topics\/orders\.\*/,
+  // These need the id of a stream.
+  /"un(watch|subscribe)"/,
+];
 
 describe('the /docs page', () => {
   test('is self-contained, and its CSP allows only its own script', () => {
     expect(page).toContain('<h1>&#60;i&#62;&#38;</h1>');
     expect(page).not.toMatch(/<link|<img|@import|url\(| src=/);
     const scripts = [...page.matchAll(/<script>([^]*?)<\/script>/g)].map(([, script = '']) => script);
-    expect(scripts.map((script) => `'sha256-${hash('sha256', script, 'base64')}'`)).toEqual([
-      expect.stringContaining(/'sha256[^']*'/.exec(policy)?.[0] ?? 'no script'),
-    ]);
+    const scriptHashes = scripts.map((script) => `'sha256-${hash('sha256', script, 'base64')}'`);
+    const allowedHash = /'sha256[^']*'/.exec(policy)?.[0] ?? 'no script';
+    expect(scriptHashes).toEqual([expect.stringContaining(allowedHash)]);
   });
 
   test('documents each operation with examples that work', async () => {
@@ -98,15 +111,7 @@ describe('the /docs page', () => {
         if (!/createBucket|POST/.test(example)) await peer.createBucket('orders');
       }
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
-      // Skip the examples that cannot run here: endless streams, and calls that require a lost voter, the
-      // demo cluster, a second peer, a watch id or an invitation.
-      if (
-        /recover-?[qQ]uorum|[/"](fault|join|decommission)\b|\/changes|curl .*\/topics\/orders\.\*|"un(watch|subscribe)"/.test(
-          example,
-        )
-      ) {
-        continue;
-      }
+      if (UNRUNNABLE_EXAMPLES.some((pattern) => pattern.test(example))) continue;
       if (event === undefined) {
         const { stdout } = await run('sh', [
           '-c',

@@ -135,7 +135,8 @@ function signal({ pid, exitCode, signalCode }: ChildProcess, name: NodeJS.Signal
 async function finish(command: string, shouldFail = false): Promise<string> {
   const { child, output } = run(clipboard.pasteInto(command));
   const [code] = (await once(child, 'close')) as [number | null];
-  if ((code !== 0) !== shouldFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
+  const hasFailed = code !== 0;
+  if (hasFailed !== shouldFail) throw new Error(`exit code ${String(code)}: ${output.stderr}`);
   clipboard.copy(command, output.stdout);
   return shouldFail ? output.stderr : output.stdout;
 }
@@ -143,12 +144,10 @@ async function finish(command: string, shouldFail = false): Promise<string> {
 async function begin(command: string, ready: string): Promise<void> {
   const { child, output } = run(command);
   terminals.set(command, child);
-  const isReady = await eventually(
-    `the command prints '${ready}'`,
-    () => matchesDocumentedOutput(output.stdout, `…${ready}`) || (child.exitCode !== null && 'ended'),
-    { withinMs: 60_000 },
-  );
-  if (isReady === 'ended') {
+  const isReady = (): boolean => matchesDocumentedOutput(output.stdout, `…${ready}`);
+  const isSettled = (): boolean => isReady() || child.exitCode !== null;
+  await eventually(`the command prints '${ready}'`, isSettled, { withinMs: 60_000 });
+  if (!isReady()) {
     throw new Error(`ended with ${String(child.exitCode)}: ${output.stdout}${output.stderr}`);
   }
 }
@@ -170,7 +169,7 @@ async function expectOutput(command: string, expected: string): Promise<void> {
 async function interruptAll(): Promise<void> {
   const open = [...terminals.values()];
   terminals.clear();
-  const alive = open.filter(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null);
+  const alive = open.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
   const ends = alive.map((child) => once(child, 'close'));
   for (const child of alive) signal(child, 'SIGINT');
   await Promise.all(ends);
@@ -231,7 +230,8 @@ describe.each(PAGES)('$path', (page) => {
   test('has no untested code block', () => {
     const blocks = parseCodeBlocks(page);
     const untested = blocks.filter(({ language, text }, i) => {
-      if ((language === 'sh' && runsCommands) || (language === 'js' && runsPrograms)) return false;
+      if (language === 'sh' && runsCommands) return false;
+      if (language === 'js' && runsPrograms) return false;
       if (language === 'text') {
         return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
       }

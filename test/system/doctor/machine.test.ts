@@ -45,10 +45,14 @@ test('reports the wrong clock and the slow disk of other peers', async () => {
 
 test('reports a small disk, and then a full disk', async () => {
   disk = SmallDisk.mount(8);
-  if (!disk) return console.warn('skipped: this process may not mount a tmpfs');
+  if (!disk) {
+    console.warn('skipped: this process may not mount a tmpfs');
+    return;
+  }
   const [one, two] = await configurePair(cluster, {}, { dataDir: join(disk.path, 'data') });
   await startAll([one, two]);
-  expect(getFinding(await waitForCodes(one, 'DISK_LOW'), 'DISK_LOW')?.message).toMatch(/^two has .* MiB/);
+  const report = await waitForCodes(one, 'DISK_LOW');
+  expect(getFinding(report, 'DISK_LOW')?.message).toMatch(/^two has .* MiB/);
   disk.fill(0);
   await eventually('a write fails', async () => !(await two.call('set', 'k', 'x'.repeat(20_000))).ok);
   await eventually('doctor reports the full disk', async () =>

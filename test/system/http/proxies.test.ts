@@ -37,7 +37,8 @@ describe.each(['nginx', 'haproxy'] as const)(
   '%s with the configuration from docs/guides/proxies.md',
   (name) => {
     const peers = new SecurePeers();
-    let [one, two] = [] as unknown as [Peer, Peer];
+    let one: Peer;
+    let two: Peer;
     let proxy: ChildProcess | undefined;
     let port = 0;
     let token = '';
@@ -51,12 +52,14 @@ describe.each(['nginx', 'haproxy'] as const)(
       ({ token } = await one.createToken('app', { grants: ['read,write default:*', 'read @cluster:*'] }));
       [port = 0] = await findFreePorts(1);
       const pem = peers.write('proxy.pem', `${peers.read(one, 'certificate')}\n${peers.read(one, 'key')}\n`);
-      const config = (
-        parseCodeBlocks(readPage('docs/guides/proxies.md')).find(({ language }) => language === name)?.text ??
-        ''
-      )
+      const blocks = parseCodeBlocks(readPage('docs/guides/proxies.md'));
+      const documented = blocks.find(({ language }) => language === name)?.text ?? '';
+      const config = documented
         .replace(/:?443 ssl/, `127.0.0.1:${port} ssl`)
-        .replace(/:300([12])\b/g, (_, n) => `:${(n === '1' ? one : two).port}`)
+        .replace(/:300([12])\b/g, (_, n) => {
+          const peer = n === '1' ? one : two;
+          return `:${peer.port}`;
+        })
         .replaceAll('/etc/ssl/rumeur.pem', pem);
       proxy = spawn(requireProgram(name), LAUNCHERS[name](peers, config), {
         stdio: ['ignore', 'ignore', 'pipe'],
@@ -64,9 +67,8 @@ describe.each(['nginx', 'haproxy'] as const)(
       proxy.stderr?.on('data', (chunk) => (log += String(chunk)));
       await eventually('both peers accept the token through the proxy', async () => {
         if (proxy?.exitCode !== null) throw new Error(log);
-        return [await send('GET', '/status'), await send('GET', '/status')].every(
-          ({ status }) => status === 200,
-        );
+        const responses = [await send('GET', '/status'), await send('GET', '/status')];
+        return responses.every(({ status }) => status === 200);
       });
     });
     afterAll(async () => {
@@ -111,9 +113,8 @@ describe.each(['nginx', 'haproxy'] as const)(
       const makeValue = (bytes: number): string => `"${'x'.repeat(bytes - 2)}"`;
       expect((await send('PUT', '/key/large', makeValue(2 ** 20))).status).toBe(200);
       for (const bytes of [2 ** 21, 20e6, 20e6, 20e6]) {
-        expect((await send('PUT', '/key/large', makeValue(bytes), { connection: 'keep-alive' })).status).toBe(
-          413,
-        );
+        const { status } = await send('PUT', '/key/large', makeValue(bytes), { connection: 'keep-alive' });
+        expect(status).toBe(413);
       }
     });
 

@@ -55,7 +55,8 @@ async function readConfig(name: string) {
       value.replace('$(RUMEUR_NAME)', `${name}-0`),
     ]),
   );
-  const file: unknown = JSON.parse((await readData(`configmaps/${name}`))['rumeur.json'] ?? '');
+  const configMap = await readData(`configmaps/${name}`);
+  const file: unknown = JSON.parse(configMap['rumeur.json'] ?? '');
   const environment = new EnvironmentOverrides(variables, false);
   expect(environment.warnings).toEqual([]);
   return { ...parseConfig(file, name, undefined, environment), variables };
@@ -72,11 +73,9 @@ test('the values schema accepts every config field that the chart does not set i
   };
   const reserved = `$schema name port advertise peers dataDir storage buckets backup restoreFrom temporary
     handoverTimeoutMs`.split(/\s+/);
-  expect(Object.keys(schema.properties.config.properties).sort()).toEqual(
-    Object.keys(configSchema.shape)
-      .filter((name) => !reserved.includes(name))
-      .sort(),
-  );
+  const accepted = Object.keys(schema.properties.config.properties);
+  const configurable = Object.keys(configSchema.shape).filter((name) => !reserved.includes(name));
+  expect(accepted.sort()).toEqual(configurable.sort());
 });
 
 test.each([

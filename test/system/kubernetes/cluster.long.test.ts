@@ -133,16 +133,13 @@ async function expectHealthy(pod: string, acknowledged = readCalls('ok')): Promi
     const voters = await rumeur(pod, 'voters seats');
     expect(voters).toContain('3 of 3 voters are linked, 1 more may fail');
     const status = JSON.parse(await rumeur(pod, 'status --json')) as Status;
-    expect(
-      status.peers
-        .map(({ name }) => name)
-        .concat(pod)
-        .sort(),
-    ).toEqual(['rumeur-0', 'rumeur-1', 'rumeur-2']);
+    const names = [pod, ...status.peers.map(({ name }) => name)];
+    expect(names.sort()).toEqual(['rumeur-0', 'rumeur-1', 'rumeur-2']);
     expect(status.replacedMembers).toBeUndefined();
     const stored = new Set<string>();
     for (const bucket of ['default', 'seats']) {
-      for (const key of (await rumeur(pod, `keys --bucket ${bucket}`)).split('\n')) {
+      const keys = await rumeur(pod, `keys --bucket ${bucket}`);
+      for (const key of keys.split('\n')) {
         stored.add(`ok ${bucket} ${key}`);
       }
     }
@@ -193,7 +190,9 @@ test('the cluster and its client recover when all pods are killed and get new ad
   const before = await listAddresses();
   await plane.run('kubectl delete pod --selector app.kubernetes.io/name=rumeur --force');
   await waitUntil('every pod has another address', async () => {
-    return (await listAddresses()).filter((address, i) => address && address !== before[i]).length === 3;
+    const addresses = await listAddresses();
+    const changed = addresses.filter((address, i) => address && address !== before[i]);
+    return changed.length === 3;
   });
   await expectHealthy('rumeur-2');
   await waitForProgress();
@@ -225,7 +224,8 @@ test.each([
   await follow(heading);
   const names = (await listPods(`app=${app}`)).map(({ metadata }) => metadata.name);
   expect(names).not.toEqual([]);
-  for (const name of app === 'shop' ? names : []) {
+  const sidecarPods = app === 'shop' ? names : [];
+  for (const name of sidecarPods) {
     await waitUntil(`${name} has written`, () => rumeur('rumeur-0', `get durable/${name}`));
     expect(kubelet.readLog(name)).toMatch(/^Lyon$/m);
   }
@@ -259,7 +259,8 @@ test('the token for Prometheus reads the metrics', async () => {
   await plane.defineServiceMonitors();
   await follow('Collect metrics');
   const { token = '' } = (await plane.get<{ data: Record<string, string> }>('secrets/rumeur-metrics')).data;
-  const url = `https://${(await listPods())[0]?.status.podIP}:3001/metrics`;
+  const [pod] = await listPods();
+  const url = `https://${pod?.status.podIP}:3001/metrics`;
   const scrape = `curl --fail --insecure --header 'Authorization: Bearer ${atob(token)}' ${url}`;
   expect((await plane.run(scrape)).stdout).toContain('rumeur_');
 });

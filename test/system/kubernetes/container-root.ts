@@ -15,10 +15,10 @@ export function createBaseRoot(root: string): void {
     ...UTILITIES.map((name) => [`/usr/bin/${name}`, findProgram(name) ?? name] as const),
   ]);
   const linked = execFileSync('ldd', [...programs.values()], { encoding: 'utf8' });
+  // ldd prints the path of each library before its address, as in `/lib/libc.so.6 (0x7f00)`.
   const libraries = new Set(linked.match(/\/\S+(?= \(0x)/g));
-  for (const [target, source] of [...programs, ...[...libraries].map((path) => [path, path] as const)]) {
-    cpSync(realpathSync(source), join(root, target));
-  }
+  for (const [target, source] of programs) cpSync(realpathSync(source), join(root, target));
+  for (const path of libraries) cpSync(realpathSync(path), join(root, path));
   for (const folder of ['etc', 'root', 'tmp']) mkdirSync(join(root, folder));
   chmodSync(join(root, 'tmp'), 0o1777);
 }

@@ -70,10 +70,19 @@ export class Container {
 
   /** Yields true after each success, and false when the failures reach the threshold. */
   async *#probe(probe: ProbeSpec | undefined): AsyncGenerator<boolean> {
-    if (probe === undefined) yield true;
-    for (let failures = 0; probe && !this.#isStopping;) {
-      failures = (await this.#request(probe)) ? 0 : failures + 1;
-      if (failures === 0 || failures === probe.failureThreshold) yield failures === 0;
+    if (probe === undefined) {
+      yield true;
+      return;
+    }
+    let failures = 0;
+    while (!this.#isStopping) {
+      if (await this.#request(probe)) {
+        failures = 0;
+        yield true;
+      } else {
+        failures++;
+        if (failures === probe.failureThreshold) yield false;
+      }
       await pause(probe.periodSeconds * 1000);
     }
   }

@@ -80,7 +80,8 @@ beforeAll(async () => {
 }, 900_000);
 
 afterAll(async () => {
-  await Promise.all(processes.filter((child) => child.kill('SIGKILL')).map((child) => once(child, 'exit')));
+  const killed = processes.filter((child) => child.kill('SIGKILL'));
+  await Promise.all(killed.map((child) => once(child, 'exit')));
   network?.close();
   rmSync(directory, { recursive: true, force: true });
 }, 120_000);
@@ -130,11 +131,15 @@ test('a container runs a secure peer as a numeric user, with a read-only root', 
   expect(await once(child, 'exit')).toEqual([0, null]);
 }, 120_000);
 
+/** Turns each YAML line of the form `NAME: 'value'` into `NAME=value`. */
+function parseVariables(yaml: string): string[] {
+  const lines = [...yaml.matchAll(/^ +([A-Z_]+): '?(.*?)'?$/gm)];
+  return lines.map(([, name, value]) => `${name}=${value}`);
+}
+
 test('the three containers of the Compose file elect a leader', async () => {
   const compose = readFileSync(join(ROOT, 'deploy/compose.yaml'), 'utf8');
-  const [common = [], ...services] = compose
-    .split('<<: *common')
-    .map((part) => [...part.matchAll(/^ +([A-Z_]+): '?(.*?)'?$/gm)].map(([, key, text]) => `${key}=${text}`));
+  const [common = [], ...services] = compose.split('<<: *common').map(parseVariables);
   const nodes = services.map((variables, i) => startContainer(`node${i + 1}`, [...common, ...variables]));
   network?.publish(nodes.map(({ address, hostname }) => `${address} ${hostname}`));
   for (const node of nodes) await node.whenHealthy();

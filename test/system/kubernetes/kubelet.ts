@@ -59,9 +59,14 @@ export class Kubelet {
 
   async start(): Promise<void> {
     await this.#plane.call('/api/v1/nodes', 'POST', { metadata: { name: 'node' } });
-    this.#loop = (async () => {
-      while (!this.#isStopped) await this.#poll().then(() => pause(POLL_MS));
-    })();
+    this.#loop = this.#pollUntilStopped();
+  }
+
+  async #pollUntilStopped(): Promise<void> {
+    while (!this.#isStopped) {
+      await this.#poll();
+      await pause(POLL_MS);
+    }
   }
 
   /** Kills all pods. */
@@ -93,10 +98,10 @@ export class Kubelet {
       const service = `${metadata.labels['kubernetes.io/service-name']}.default.svc.cluster.local`;
       return (endpoints ?? [])
         .filter(({ conditions }) => conditions.ready)
-        .map(
-          ({ addresses, hostname }) =>
-            `${addresses[0]} ${service} ${hostname ? `${hostname}.${service}` : ''}`,
-        );
+        .map(({ addresses, hostname }) => {
+          const podName = hostname ? `${hostname}.${service}` : '';
+          return `${addresses[0]} ${service} ${podName}`;
+        });
     });
     this.#network.publish(records);
   }
@@ -114,13 +119,14 @@ export class Kubelet {
     const waiting = [...sidecars, ...containers];
     const running: Container[] = [];
     try {
-      for (let wasReady: boolean | undefined; isWanted();) {
-        const isReady = waiting.length === 0 && running.every((one) => one.isReady);
+      let wasReady: boolean | undefined;
+      while (isWanted()) {
+        const isReady = waiting.length === 0 && running.every((container) => container.isReady);
         if (isReady !== wasReady) {
           wasReady = isReady;
           await this.#reportStatus(name, place.address, isReady);
         }
-        const next = running.every((one) => one.isStarted) ? waiting.shift() : undefined;
+        const next = running.every((container) => container.isStarted) ? waiting.shift() : undefined;
         if (next) running.push(await this.#startContainer(pod, next, place));
         await pause(POLL_MS);
       }
@@ -144,13 +150,15 @@ export class Kubelet {
     const { runAsUser: uid, runAsGroup: gid } = pod.spec.securityContext;
     const mounts = [{ source: ROOT, target: '/rumeur', readOnly: true }];
     for (const { name, mountPath: target, readOnly = false } of spec.volumeMounts ?? []) {
-      const volume = pod.spec.volumes?.find((one) => one.name === name) as Volume;
+      const volume = pod.spec.volumes?.find((candidate) => candidate.name === name) as Volume;
       mounts.push({ source: await this.#prepareVolume(pod, volume), target, readOnly });
     }
+    // The name of the image, without its registry and tag.
     const image = /([\w-]+)(?::[^/]*)?$/.exec(spec.image)?.[1];
     const env = [`PATH=${CONTAINER_PATH}`, ...(image === 'rumeur' ? IMAGE_ENV.split(' ') : [])];
     env.push(...(await this.#resolveEnv(pod, spec)));
-    const isFirst = spec === (pod.spec.initContainers ?? pod.spec.containers)[0];
+    const [firstSpec] = pod.spec.initContainers ?? pod.spec.containers;
+    const isFirst = spec === firstSpec;
     const script = join(this.#directory, isFirst ? `exec-${hostname}` : `exec-${hostname}-${spec.name}`);
     const workingDir = spec.workingDir ?? '/';
     writeEnterScript(script, { root: this.#root, network, hostname, uid, gid, workingDir, env, mounts });
@@ -164,10 +172,17 @@ export class Kubelet {
   async #resolveEnv(pod: Pod, { env = [], envFrom = [] }: ContainerSpec): Promise<string[]> {
     const variables: Record<string, string | undefined> = {};
     for (const { secretRef } of envFrom) Object.assign(variables, await this.#readSecret(secretRef.name));
-    for (const { name, value = '', valueFrom: { fieldRef, secretKeyRef } = {} } of env) {
-      if (fieldRef?.fieldPath === 'metadata.name') variables[name] = pod.metadata.name;
-      else if (secretKeyRef) variables[name] = (await this.#readSecret(secretKeyRef.name))[secretKeyRef.key];
-      else variables[name] = value.replace(/\$\((\w+)\)/g, (all, other: string) => variables[other] ?? all);
+    for (const { name, value = '', valueFrom } of env) {
+      const { fieldRef, secretKeyRef } = valueFrom ?? {};
+      if (fieldRef?.fieldPath === 'metadata.name') {
+        variables[name] = pod.metadata.name;
+      } else if (secretKeyRef) {
+        const secret = await this.#readSecret(secretKeyRef.name);
+        variables[name] = secret[secretKeyRef.key];
+      } else {
+        // Expand each `$(NAME)` that refers to an earlier variable.
+        variables[name] = value.replace(/\$\((\w+)\)/g, (all, other: string) => variables[other] ?? all);
+      }
     }
     return Object.entries(variables).map(([name, value]) => `${name}=${value}`);
   }

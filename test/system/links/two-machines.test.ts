@@ -91,6 +91,7 @@ async function expectCause(cause: string, exitCode: number): Promise<string> {
 async function follow(fix: string): Promise<void> {
   for (const step of fix.split('; ')) {
     const host = step.startsWith('at that peer') ? there : here;
+    // Matches `set host to "..."` and `set security.mode to "..."`.
     for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g)) {
       host.configure({ [name]: field === undefined ? value : { [field]: value } });
     }
@@ -112,7 +113,9 @@ async function expectLinked(): Promise<void> {
 
 jest.setTimeout(180_000);
 
-(process.getuid?.() === 0 ? describe : describe.skip)('two machines (root only)', () => {
+const describeAsRoot = process.getuid?.() === 0 ? describe : describe.skip;
+
+describeAsRoot('two machines (root only)', () => {
   beforeEach(async () => {
     requireProgram('ip');
     requireProgram('unshare');

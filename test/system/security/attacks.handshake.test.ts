@@ -22,7 +22,8 @@ const STRANGER = { refused: 'stranger' };
 
 test('a peer rejects its own handshake proof when an attacker sends it back', async () => {
   const channel = await intruder.dial(await peers.open('a'));
-  expect(await channel.exchange(await channel.receive())).toEqual(UNPROVEN);
+  const proof = await channel.receive();
+  expect(await channel.exchange(proof)).toEqual(UNPROVEN);
 });
 
 test('a wrong secret gets only a rejection code, and nothing that would help to guess the secret offline', async () => {
@@ -41,11 +42,13 @@ test('a wrong secret gets only a rejection code, and nothing that would help to 
 test('admission records signed by a non-member are neither accepted nor stored', async () => {
   const a = await peers.open('a');
   const stranger = createUnknownIdentity();
-  for (const subject of [stranger.self, (await a.status()).fingerprint ?? '']) {
+  const { fingerprint = '' } = await a.status();
+  for (const subject of [stranger.self, fingerprint]) {
     stranger.declare({ kind: 'admit', subject, name: 'mallory' });
   }
   const path = stranger.records.map(({ json }) => json);
-  expect(await (await intruder.dial(a)).claim(stranger, { path })).toEqual(STRANGER);
+  const channel = await intruder.dial(a);
+  expect(await channel.claim(stranger, { path })).toEqual(STRANGER);
   expect(peers.read(a, 'trustStore')).not.toContain('mallory');
 });
 
@@ -68,7 +71,8 @@ describe('a man in the middle', () => {
     await toB.exchange(toB.buildProof(attacker));
     const claim = await toB.receive();
     expect(claim).toEqual({ path: [], macs: [expect.any(String)] });
-    expect(await (await intruder.dial(a)).claim(attacker, { ...claim })).toEqual(STRANGER);
+    const toA = await intruder.dial(a);
+    expect(await toA.claim(attacker, { ...claim })).toEqual(STRANGER);
     expect(await toB.exchange(claim)).toEqual(STRANGER);
   });
 
@@ -125,13 +129,14 @@ test('with a CA, a peer rejects a missing certificate and a resumed client sessi
   const enter = async (options = {}): Promise<unknown> =>
     (await intruder.dial(a, options)).claim(createUnknownIdentity());
   const client = await intruder.encrypt(intruder.connect(a));
-  const [session] = (await once(client.resume(), 'session')) as [Buffer];
+  const [tlsSession] = (await once(client.resume(), 'session')) as [Buffer];
   expect(await enter()).toEqual(STRANGER);
   // Accept a TLS error as well, because OpenSSL may reject the resumed session before the peer sees it.
-  expect(await enter({ session }).catch(() => STRANGER)).toEqual(STRANGER);
+  expect(await enter({ session: tlsSession }).catch(() => STRANGER)).toEqual(STRANGER);
   expect(await enter(ca.issue())).toHaveProperty('macs');
 });
 
 test('a list with 100,000 invalid items produces one validation issue', () => {
-  expect(failFastList(label).safeParse(Array(100_000).fill(1)).error?.issues.length).toBe(1);
+  const { error } = failFastList(label).safeParse(Array(100_000).fill(1));
+  expect(error?.issues.length).toBe(1);
 });

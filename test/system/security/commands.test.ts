@@ -108,9 +108,8 @@ describe("on the peer's machine", () => {
       RUMEUR_FINGERPRINT: 'x'.repeat(43),
     };
     expect(await expectSuccess(cli(['get', 'city'], { env: { ...env, PORT: String(port) } }))).toBe('Lyon');
-    expect(await expectSuccess(cli([file('bare.json', `{"port":${port}}`), 'get', 'city'], { env }))).toBe(
-      'Lyon',
-    );
+    const bareConfig = file('bare.json', `{"port":${port}}`);
+    expect(await expectSuccess(cli([bareConfig, 'get', 'city'], { env }))).toBe('Lyon');
   });
 
   test('warns about a loopback-only invitation and a grant for an unknown bucket', async () => {
@@ -134,9 +133,8 @@ describe('from another machine', () => {
     );
     await expectSuccess(cli([...web, 'import', '-'], { input: '{"key":"in/1","value":1}' }));
     await expectSuccess(cli([...web, 'set', 'k', '1', '--bucket', 'carts']));
-    expect(
-      extractRecords(await expectSuccess(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']))),
-    ).toBe('{"bucket":"carts","key":"k","value":1}\n');
+    const exported = await expectSuccess(cli([...web, 'export', '-', '--prefix', 'k', '--bucket', 'carts']));
+    expect(extractRecords(exported)).toBe('{"bucket":"carts","key":"k","value":1}\n');
     // A full export must fail with this access token. The token grants no access to the other buckets, so the
     // export would look complete even though data is missing.
     const narrow = await token('narrow', 'read default:*');
@@ -213,9 +211,9 @@ describe('join', () => {
     const { stdout, stderr } = await cli([second.config, 'join', '-'], { input });
     expect(stdout).toBe('member of "shop" with first\n');
     expect(stderr).toMatch(/carts is set here and lww at first.*\n.*locks is missing here.*\nstart it with/);
-    expect(await expectSuccess(first.cli('getPeers'))).toContain(
-      await expectSuccess(second.cli('fingerprint')),
-    );
+    const peerList = await expectSuccess(first.cli('getPeers'));
+    const secondFingerprint = await expectSuccess(second.cli('fingerprint'));
+    expect(peerList).toContain(secondFingerprint);
   });
 
   test('works on a running peer, whose status reports security problems', async () => {
@@ -266,12 +264,13 @@ describe('join', () => {
 
   test('hides the invitation from the process list', async () => {
     const silent = createServer((socket) => socket.resume());
-    const line = (await invite()).replace(`:${port}`, `:${await listening(silent)}`);
+    const invitation = await invite();
+    const silentPort = await listening(silent);
+    const line = invitation.replace(`:${port}`, `:${silentPort}`);
     const { child } = begin('join', line);
     await once(silent, 'connection');
-    expect(
-      String(execFileSync(requireProgram('ps'), ['-ww', '-o', 'args=', '-p', String(child.pid)])).trim(),
-    ).toBe('rumeur');
+    const commandLine = execFileSync(requireProgram('ps'), ['-ww', '-o', 'args=', '-p', String(child.pid)]);
+    expect(String(commandLine).trim()).toBe('rumeur');
   });
 });
 

@@ -33,6 +33,14 @@ async function underLoad(at: readonly Peer[], acks: number, act: () => Promise<u
   return count;
 }
 
+/** A SHA-256 hash in unpadded Base64. */
+const FINGERPRINT_LENGTH = 43;
+
+async function countKeys(peer: Peer): Promise<number | undefined> {
+  const { buckets } = await peer.status();
+  return buckets['default']?.keys;
+}
+
 async function isCertifiedBy(ca: string, { port }: Peer): Promise<boolean> {
   const socket = connect({ port, host: '127.0.0.1', ca });
   await once(socket, 'secureConnect');
@@ -96,9 +104,8 @@ test('rotating certificates, CA and secret on five peers under load fails no wri
       });
     }
   });
-  expect(await Promise.all(five.map(async (peer) => (await peer.status()).buckets['default']?.keys))).toEqual(
-    five.map(() => count),
-  );
+  const keyCounts = await Promise.all(five.map(countKeys));
+  expect(keyCounts).toEqual(five.map(() => count));
   const stranger = 'refused by the remote peer: the two peers are not members';
   await expect(dialWithNewKey(a, withSecret('x', former))).rejects.toThrow(stranger);
   await expect(dialWithNewKey(a, withTls('x', old.issue(), next.cert))).rejects.toThrow(stranger);
@@ -137,10 +144,10 @@ test.each([
 test('security can be enabled peer by peer, while each write reaches all running peers', async () => {
   const off = { security: { mode: 'off' } } as const;
   const first = await peers.open('a', off);
-  let three = [
-    first,
-    ...(await Promise.all(['b', 'c'].map((name) => peers.open(name, { ...off, peers: [first.url] })))),
-  ];
+  const joined = await Promise.all(
+    ['b', 'c'].map((name) => peers.open(name, { ...off, peers: [first.url] })),
+  );
+  let three = [first, ...joined];
   await waitUntilLinked(...three);
   const urls = three.map(({ url }) => url);
   const secret = withSecret('all', newSecret());
@@ -157,19 +164,14 @@ test('security can be enabled peer by peer, while each write reaches all running
       });
       await waitUntilLinked(...three);
     }
-    expect(
-      (
-        await Promise.all(
-          three.map(async (peer) => (await peer.getPeers()).map(({ fingerprint }) => fingerprint?.length)),
-        )
-      ).flat(),
-    ).toEqual(Array(6).fill(43));
+    const peerLists = await Promise.all(three.map((peer) => peer.getPeers()));
+    const fingerprintLengths = peerLists.flat().map(({ fingerprint }) => fingerprint?.length);
+    expect(fingerprintLengths).toEqual(Array(6).fill(FINGERPRINT_LENGTH));
   }
-  await eventually('all peers have all writes', async () =>
-    (
-      await Promise.all(three.map(async (peer) => (await peer.status()).buckets['default']?.keys === count))
-    ).every(Boolean),
-  );
+  await eventually('all peers have all writes', async () => {
+    const keyCounts = await Promise.all(three.map(countKeys));
+    return keyCounts.every((keys) => keys === count);
+  });
   await expect(RawPeer.dial(first.url)).rejects.toThrow('426');
 }, 60_000);
 

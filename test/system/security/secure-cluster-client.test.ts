@@ -33,9 +33,16 @@ beforeAll(async () => {
   const first = await cluster.start('one', { ...config, port });
   // The clients' settings are older than the other two peers.
   fingerprint = (await first.cli('fingerprint', '--cluster')).stdout;
-  token = (
-    await first.cli('token', 'create', 'web', '--grant', 'read,write default:*', '--grant', 'read @cluster:*')
-  ).stdout.trim();
+  const created = await first.cli(
+    'token',
+    'create',
+    'web',
+    '--grant',
+    'read,write default:*',
+    '--grant',
+    'read @cluster:*',
+  );
+  token = created.stdout.trim();
   const start = (name: string): Promise<TestPeer> => cluster.start(name, { ...config, peers: [port] });
   peers = [first, ...(await Promise.all([start('two'), start('three')]))];
   for (const { url } of peers) {
@@ -68,8 +75,10 @@ test('the client and curl verify every peer behind a load balancer that passes T
     for (let i = 0; i < connections; i++) {
       const { stdout } = await promisify(execFile)(requireProgram('curl'), curl);
       const db = await connect(address, { token, tls: trustFingerprint(fingerprint) });
-      names.add(`client ${(await db.status().finally(() => db.close())).name}`);
-      names.add(`curl ${(JSON.parse(stdout) as { name: string }).name}`);
+      const clientStatus = await db.status().finally(() => db.close());
+      const curlStatus = JSON.parse(stdout) as { name: string };
+      names.add(`client ${clientStatus.name}`);
+      names.add(`curl ${curlStatus.name}`);
     }
     expect(names.size).toBe(2 * peers.length);
   } finally {

@@ -23,7 +23,8 @@ test(
 
     const page = join(app.project.directory, 'app/city/page.js');
     await appendFile(join(app.project.directory, 'lib/db.mjs'), '\nexport const isEdited = true;\n');
-    await writeFile(page, (await readFile(page, 'utf8')).replace('Hello', 'Bonjour'));
+    const source = await readFile(page, 'utf8');
+    await writeFile(page, source.replace('Hello', 'Bonjour'));
     const isReloaded = async () => (await request(server, '/city')) === 'Bonjour Lyon';
     await eventually('the page is reloaded', isReloaded, { withinMs: 60_000, everyMs: 250 });
 

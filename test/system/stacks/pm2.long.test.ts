@@ -75,7 +75,10 @@ async function write(): Promise<string> {
 
 async function waitForWorkers(): Promise<string[]> {
   const workers = new Set<string>();
-  await eventually('all workers respond', async () => workers.add(await write()).size >= WORKERS);
+  await eventually('all workers respond', async () => {
+    workers.add(await write());
+    return workers.size >= WORKERS;
+  });
   return [...workers];
 }
 

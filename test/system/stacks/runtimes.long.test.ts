@@ -47,7 +47,8 @@ test('every row of the table has a test', () => {
 
 describe.each(RUNTIMES)('on $name', ({ column, command }) => {
   test.each(Object.entries(FEATURES))('%s', async (title, feature) => {
-    const documented = TABLE.find(([row]) => row === title)?.[column]?.replaceAll('`', '');
+    const cells = TABLE.find(([row]) => row === title);
+    const documented = cells?.[column]?.replaceAll('`', '');
     const variables = {
       DENO_DIR: join(project.directory, 'deno-cache'),
       ...(feature === 'memory' && { NODE_OPTIONS: '--max-old-space-size=128' }),

@@ -27,7 +27,8 @@ describe('a disk', () => {
 
   test('needs no lock if it is read-only', () =>
     withDisk(async (disk) => {
-      await (await hold(disk.path)).kill();
+      const holder = await hold(disk.path);
+      await holder.kill();
       disk.remount('ro');
       const locks = await Promise.all([lockDirectory(disk.path), lockDirectory(disk.path)]);
       expect(locks.map(({ isReadOnly }) => isReadOnly)).toEqual([true, true]);

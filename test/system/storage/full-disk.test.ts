@@ -87,12 +87,16 @@ describe('a full disk', () => {
     const { written } = await writeUntilRejected(await peer.socket(), 'a');
     disk.fill(0);
     const expectDiskFull = async (): Promise<void> => {
-      await eventually('the peer is readable', async () => (await call(await peer.socket(), 'get', 'a0')).ok);
+      await eventually('the peer is readable', async () => {
+        const socket = await peer.socket();
+        const ack = await call(socket, 'get', 'a0');
+        return ack.ok;
+      });
       expect(await listKeys(peer)).toEqual(written.sort());
       const { readOnly, disk: state, inSync } = await peer.status();
-      expect({ readOnly, inSync, ...state }).toMatchObject({
-        readOnly: true,
-        inSync: false,
+      expect(readOnly).toBe(true);
+      expect(inSync).toBe(false);
+      expect(state).toMatchObject({
         state: 'full',
         code: 'DISK_FULL',
         message: expect.stringContaining('no disk space left'),
@@ -144,8 +148,8 @@ describe('a disk that the OS has remounted read-only', () => {
     expect(await peer.get('city')).toBe('Lyon');
     expect((await peer.call('set', 'city', 'Nice')).error).toMatchObject({ code: 'DISK_FAILED' });
     const { readOnly, disk: state } = await peer.status();
-    expect({ readOnly, ...state }).toMatchObject({
-      readOnly: true,
+    expect(readOnly).toBe(true);
+    expect(state).toMatchObject({
       state: 'failed',
       message: expect.stringMatching(/the file system of .* is read-only/),
     });

@@ -14,9 +14,11 @@ const selectTest = (suite: Suite): typeof test.skip =>
   getSkipReason(suite) === undefined ? test : test.skip;
 
 describe('disk faults', () => {
-  (isLong ? selectTest(faults) : longTest)(
+  const faultTest = isLong ? selectTest(faults) : longTest;
+  faultTest(
     'when any system call of a commit fails, the peer does not ack falsely, hang, or trust a failed fsync',
     async () => {
+      // The first two writes to the first segment, with errors but without delays.
       const commit = /^commit\/pwritev\/1\.log\/[12]\/(?!hang|slow)/;
       const results = await runCases(
         (context) => faults.open(context, Infinity),

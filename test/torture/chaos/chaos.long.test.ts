@@ -50,7 +50,9 @@ describe(`real peers under random faults (RUMEUR_CHAOS_SEED=${SEED})`, () => {
       expect(chaos.operations).toBeGreaterThan(SECONDS * 10);
       expect(chaos.faults.count).toBeGreaterThan(SECONDS / 10);
       expect(chaos.observer.sum('tombstonesDropped')).toBeGreaterThan(SECONDS);
-      expect(chaos.observer.peak(0.9, 1)).toBeLessThan(chaos.observer.peak(0.2, 0.6) * 1.25 + SLACK_BYTES);
+      const middlePeak = chaos.observer.peak(0.2, 0.6);
+      const finalPeak = chaos.observer.peak(0.9, 1);
+      expect(finalPeak).toBeLessThan(middlePeak * 1.25 + SLACK_BYTES);
       hasPassed = true;
     },
     SECONDS * 1000 + EXTRA_TIMEOUT_MS,

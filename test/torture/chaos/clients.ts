@@ -117,7 +117,10 @@ export class ChaosClient implements ChaosCaller {
    * @returns whether the client is connected
    */
   async #ensureConnected(): Promise<boolean> {
-    if (this.#socket?.connected === true && this.slot.isOpen && --this.#left > 0) return true;
+    if (this.#socket?.connected && this.slot.isOpen) {
+      this.#left--;
+      if (this.#left > 0) return true;
+    }
     this.#disconnect();
     const next = this.#random.pick(this.#testbed.running.filter(({ isOpen }) => isOpen));
     if (!next) return false;

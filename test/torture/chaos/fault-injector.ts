@@ -82,10 +82,7 @@ export class ChaosFaultInjector {
 
   async #next(): Promise<void> {
     const fault = this.#pickFault();
-    while (
-      this.#running.size >= (fault.isExclusive ? 1 : this.#testbed.slots.length / 2) ||
-      (this.#isExclusive && this.#running.size > 0)
-    ) {
+    while (!this.#canStart(fault)) {
       await Promise.race(this.#running);
     }
     if (this.#isStopped) return;
@@ -100,13 +97,20 @@ export class ChaosFaultInjector {
     this.#running.add(end);
   }
 
+  #canStart(fault: Fault): boolean {
+    if (this.#running.size === 0) return true;
+    if (fault.isExclusive || this.#isExclusive) return false;
+    return this.#running.size < this.#testbed.slots.length / 2;
+  }
+
   #pickFault(): Fault {
     return pickWeighted(this.#faults, this.#random) as Fault;
   }
 
   /** Returns a random duration. Short durations are more likely than long ones. */
   #duration(): number {
-    return MIN_DURATION_MS * (this.#longestMs / MIN_DURATION_MS) ** (this.#random.float() ** 2);
+    const exponent = this.#random.float() ** 2;
+    return MIN_DURATION_MS * (this.#longestMs / MIN_DURATION_MS) ** exponent;
   }
 
   /** Reserves a peer that no other fault is using, and runs `act` on it. */
@@ -171,7 +175,8 @@ export class ChaosFaultInjector {
     const { network, slots } = this.#testbed;
     const order = slots.map(({ number }) => number);
     this.#random.shuffle(order);
-    const left = new Set(order.slice(0, this.#random.integer(1, Math.floor(order.length / 2))));
+    const leftSize = this.#random.integer(1, Math.floor(order.length / 2));
+    const left = new Set(order.slice(0, leftSize));
     const across = listPairs(order.length).filter(([a, b]) => left.has(a) !== left.has(b));
     const how = this.#random.pick(network.linkFaults.filter((cut) => cut !== 'one-way')) ?? 'silent';
     for (const [a, b] of across) await network.breakLink(a, b, how);

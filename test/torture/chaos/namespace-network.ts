@@ -31,7 +31,8 @@ export class NamespaceNetwork implements Network {
    */
   static async open(count: number, isolateBridge = false): Promise<NamespaceNetwork> {
     const network = new NamespaceNetwork();
-    for (let held = 0; held < count + Number(isolateBridge); held++) await network.#createNamespace();
+    const namespaceCount = isolateBridge ? count + 1 : count;
+    for (let held = 0; held < namespaceCount; held++) await network.#createNamespace();
     if (isolateBridge) network.#hub = network.getLauncher(count);
     await ip(network.#hub, 'link', 'add', BRIDGE, 'type', 'bridge');
     await ip(network.#hub, 'addr', 'add', `${toAddress(1)}/24`, 'dev', BRIDGE);

@@ -22,20 +22,19 @@ export async function dumpPeer({ peer }: PeerSlot): Promise<PeerDump> {
   const rows: Partial<Record<ChaosBucket, Map<string, DumpRow>>> = {};
   for (const bucket of BUCKET_NAMES) {
     const found = new Map<string, DumpRow>();
-    for (let after: string | undefined = ''; after !== undefined;) {
+    let after: string | undefined = '';
+    while (after !== undefined) {
       const page: Ack = await call(socket, 'entries', { bucket, after, limit: PAGE });
       if (!page.ok) throw new Error(`entries failed: ${JSON.stringify(page.error)}`);
       for (const row of page.value as DumpRow[]) found.set(row.key, row);
-      ({ after } = page);
+      after = page.after;
     }
     rows[bucket] = found;
   }
   const siblings = new Map<string, string[]>();
   for (const key of rows.carts?.keys() ?? []) {
-    siblings.set(
-      key,
-      (await callForValue(socket, 'get', key, { bucket: 'carts', siblings: true })) as string[],
-    );
+    const values = await callForValue(socket, 'get', key, { bucket: 'carts', siblings: true });
+    siblings.set(key, values as string[]);
   }
   return { rows: rows as PeerDump['rows'], siblings };
 }

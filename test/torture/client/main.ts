@@ -26,13 +26,10 @@ const report = await tortureClient({
   progress: (text) => console.error(text),
 });
 const { failures, rollingRestart, watcher, violations } = report;
+const failureCounts = Object.entries(failures).map(([code, count]) => `${count} ${code}`);
 const lines = [
   `${report.calls} calls, ${seconds} s of faults, seed ${seed}; the longest took ${report.longestCallMs} ms`,
-  `failed calls: ${
-    Object.entries(failures)
-      .map(([code, count]) => `${count} ${code}`)
-      .join(', ') || 'none'
-  }`,
+  `failed calls: ${failureCounts.join(', ') || 'none'}`,
   `rolling restart: ${rollingRestart.failed} of ${rollingRestart.calls} calls failed`,
   ...Object.entries(report.recoveryMs).map(([kind, times]) => `recovery (${kind}): ${times.join(', ')} ms`),
   ...report.counters.map(

@@ -107,16 +107,17 @@ async function injectFaults(
     await waitUntilHealthy(cluster, db);
     const [kind, inject] = kinds[episode % kinds.length] as [string, Inject];
     const victim = pick(cluster.peers);
-    const second =
-      episode >= kinds.length && random() < 1 / 3
-        ? pick(cluster.peers.filter((peer) => peer !== victim))
-        : undefined;
+    const hasSecondFault = episode >= kinds.length && random() < 1 / 3;
+    const second = hasSecondFault ? pick(cluster.peers.filter((peer) => peer !== victim)) : undefined;
     const [secondKind, injectSecond] = pick(kinds);
-    progress(`${victim.process.name}: ${kind}${second ? `; ${second.process.name}: ${secondKind}` : ''}`);
+    let description = `${victim.process.name}: ${kind}`;
+    if (second) description += `; ${second.process.name}: ${secondKind}`;
+    progress(description);
     workload.longestGapMs = 0;
     await inject(cluster, victim);
     if (second) await injectSecond(cluster, second);
-    await sleep(FAULT_MS[0] + random() * (FAULT_MS[1] - FAULT_MS[0]));
+    const [minMs, maxMs] = FAULT_MS;
+    await sleep(minMs + random() * (maxMs - minMs));
     const gapMs = Math.round(Math.max(workload.longestGapMs, performance.now() - workload.succeededAt));
     const label = second ? 'two faults' : kind;
     recoveryMs[label] ??= [];
@@ -124,7 +125,8 @@ async function injectFaults(
     await cluster.heal();
   }
   for (const [kind, targetMs] of Object.entries(RECOVERY_TARGETS_MS)) {
-    for (const ms of (recoveryMs[kind] ?? []).filter((one) => one > targetMs)) {
+    for (const ms of recoveryMs[kind] ?? []) {
+      if (ms <= targetMs) continue;
       workload.violations.push(
         `calls took ${ms} ms to succeed again after a ${kind}; the target is ${targetMs} ms`,
       );

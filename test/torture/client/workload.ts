@@ -88,7 +88,9 @@ export class Workload {
     const db = this.#db.session();
     const floors = new Map<string, { value: number; guarantee: string }>();
     const raise = (key: string, value: number | undefined, guarantee: string): void => {
-      if (value !== undefined && value > (floors.get(key)?.value ?? 0)) floors.set(key, { value, guarantee });
+      if (value === undefined) return;
+      const floor = floors.get(key)?.value ?? 0;
+      if (value > floor) floors.set(key, { value, guarantee });
     };
     const write = async (key: string, value: number): Promise<boolean> => {
       const { code } = await this.#call(db.set(key, value));
@@ -116,7 +118,8 @@ export class Workload {
       if (await write(`first:${id}`, n)) await write(`second:${id}`, n);
       await read(`first:${id}`);
       const seen = await read(`first:${findNeighbour(id)}`);
-      if (seen !== undefined && seen >= (floors.get(`echo:${id}`)?.value ?? 0)) {
+      const echoed = floors.get(`echo:${id}`)?.value ?? 0;
+      if (seen !== undefined && seen >= echoed) {
         await write(`echo:${id}`, seen);
       }
       const other = Math.floor(random() * SESSIONS);
@@ -139,8 +142,11 @@ export class Workload {
   async #measureGap(n: number): Promise<void> {
     const db = this.#db.session();
     const key = `churn:${n % 50}`;
-    const written = await this.#call<unknown>(n % 7 === 0 ? db.delete(key) : db.set(key, n));
-    if (written.code !== undefined || (await this.#call(db.get(key))).code !== undefined) return;
+    const writing = n % 7 === 0 ? db.delete(key) : db.set(key, n);
+    const written = await this.#call<unknown>(writing);
+    if (written.code !== undefined) return;
+    const read = await this.#call(db.get(key));
+    if (read.code !== undefined) return;
     this.longestGapMs = Math.max(this.longestGapMs, performance.now() - this.succeededAt);
     this.succeededAt = performance.now();
   }
@@ -153,11 +159,13 @@ export class MirrorWatcher {
   error: unknown;
 
   async run(db: Database): Promise<void> {
-    for (let stream: AsyncIterable<{ key?: string; value?: unknown }> = db.session().watch(); ;) {
+    let stream: AsyncIterable<{ key?: string; value?: unknown }> = db.session().watch();
+    for (;;) {
       try {
         for await (const { key, value } of stream) {
-          if (key !== undefined && value === undefined) this.values.delete(key);
-          else if (key !== undefined) this.values.set(key, value);
+          if (key === undefined) continue;
+          if (value === undefined) this.values.delete(key);
+          else this.values.set(key, value);
         }
         return;
       } catch (error) {

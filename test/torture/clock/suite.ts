@@ -6,6 +6,7 @@ import {
   type CaseResult,
   type SuiteContext,
   numbered,
+  SEEDS_PER_RUN,
   type OpenSuite,
   type Suite,
   type Problem,
@@ -88,7 +89,7 @@ class ClockSuite implements OpenSuite {
   }
 
   async #runCase(id: string, kind: ClockFault): Promise<{ outcome: string; problems: Problem[] }> {
-    const random = Random.fromNumber(this.#context.seed * 1_000_003 + Number(id));
+    const random = Random.fromNumber(this.#context.seed * SEEDS_PER_RUN + Number(id));
     const clocks = [0, 1, 2].map((n) => new FakeClock(join(this.#context.folder, `clock${id}-${n}`)));
     const [fake] = clocks as [FakeClock];
     const environments = clocks.map(({ environment }) => environment);
@@ -110,10 +111,9 @@ class ClockSuite implements OpenSuite {
       const refused = world.problems.filter((text) => text.includes(ALLOWED_ERROR)).length;
       const problems = (await world.check()).filter((text) => !text.includes(ALLOWED_ERROR));
       if (during === 0) problems.push('no write succeeded during the fault');
-      return {
-        outcome: `${refused > 0 ? 'rejected some, ' : ''}kept all${isDeferred ? ', some deferred' : ''}`,
-        problems: problems.map((text) => ({ kind: 'final check', text })),
-      };
+      let outcome = refused > 0 ? 'rejected some, kept all' : 'kept all';
+      if (isDeferred) outcome += ', some deferred';
+      return { outcome, problems: problems.map((text) => ({ kind: 'final check', text })) };
     } finally {
       await world.close();
       for (const each of clocks) each.close();

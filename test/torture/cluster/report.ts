@@ -22,6 +22,7 @@ export const getKind = (violation: string): string => violation.slice(0, violati
 
 /** Returns the operator's part of the history, and the calls on the key of the first violation. */
 function selectHistory({ recorder }: PlanResult): string[] {
+  // Matches a text such as `data-1 values/v7`.
   const bucketAndKey = /(default|data-\w+) \w+\/\S+/.exec(recorder.violations[0] ?? '')?.[0];
   const isOnKey = (line: string): boolean => bucketAndKey !== undefined && line.includes(`${bucketAndKey} `);
   const events = recorder.history.filter((line) => !line.includes('# waiting'));

@@ -19,13 +19,13 @@ export function checkPeerData(
 ): { problems: Problem[]; isChanged: boolean } {
   const wrong = new Map<string, string[]>();
   let isChanged = false;
-  for (const [i, one] of filled.entries()) {
+  for (const [i, templateKey] of filled.entries()) {
     const wanted = texts[i] ?? null;
     const result = values[i] ?? { text: null };
     if ('text' in result && result.text === wanted) continue;
     isChanged = true;
-    const name = one.key.join(' ');
-    if (lostKeys.has(name) && isEarlierValue(one, result, wanted)) continue;
+    const name = templateKey.key.join(' ');
+    if (lostKeys.has(name) && isEarlierValue(templateKey, result, wanted)) continue;
     let kind = 'wrong value';
     if ('code' in result) kind = 'not readable';
     else if (result.text === null) kind = 'lost';
@@ -52,8 +52,9 @@ function isEarlierValue(
   if ('code' in result) return false;
   const { text } = result;
   if (text === null || texts.includes(text)) return true;
-  const [found, all] = [text, wanted ?? 'null'].map((json) => JSON.parse(json) as unknown);
+  const found: unknown = JSON.parse(text);
+  const all: unknown = JSON.parse(wanted ?? 'null');
   if (bucket === 'sums') return typeof found === 'number' && found > 0 && found < Number(all);
   if (!Array.isArray(found) || !Array.isArray(all)) return false;
-  return found.every((member) => all.includes(member));
+  return found.every((element) => all.includes(element));
 }

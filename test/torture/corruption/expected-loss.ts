@@ -38,7 +38,8 @@ export function computeExpectedLoss(before: StoreFiles, after: StoreFiles): Expe
   const isSame = (name: string, from = 0, to?: number): boolean => {
     const was = before.get(name)?.subarray(from, to);
     const is = after.get(name)?.subarray(from, to);
-    return was !== undefined && is?.equals(was) === true;
+    if (!was || !is) return false;
+    return is.equals(was);
   };
   const keys = new Set<string>();
   const segments = parseSegmentNumbers([...before.keys()]);
@@ -77,7 +78,8 @@ export function computeExpectedLoss(before: StoreFiles, after: StoreFiles): Expe
 function findTornTail(records: readonly LogRecord[], isIntact: (record: LogRecord) => boolean): number {
   const first = records.find((record) => !isIntact(record));
   if (!first) return Infinity;
-  return records.some((record) => isIntact(record) && record.flushedLength > first.at) ? Infinity : first.at;
+  const wasFlushed = records.some((record) => isIntact(record) && record.flushedLength > first.at);
+  return wasFlushed ? Infinity : first.at;
 }
 
 type Change = LogRecord & { kind: 'change' };

@@ -5,6 +5,7 @@ import {
   type CaseResult,
   type SuiteContext,
   numbered,
+  SEEDS_PER_RUN,
   type OpenSuite,
   type Suite,
   type Problem,
@@ -91,7 +92,7 @@ class CorruptionSuite implements OpenSuite {
   }
 
   async #case(id: string, { peers, alone, three }: Fixture): Promise<CaseResult> {
-    const random = Random.fromNumber(this.#context.seed * 1_000_003 + Number(id));
+    const random = Random.fromNumber(this.#context.seed * SEEDS_PER_RUN + Number(id));
     const isAlone = random.float() < 0.5;
     const corruptedCount = !isAlone && random.float() < 0.3 ? 3 : 1;
     const kind = random.pick(CORRUPTION_KINDS) ?? 'bit';
@@ -100,7 +101,12 @@ class CorruptionSuite implements OpenSuite {
     const template = isAlone ? alone : three;
     const directories = template.layOut(folder);
     const testCase: CorruptionCase = {
-      ...{ peers, template, directories, corruptedCount, kind, random },
+      peers,
+      template,
+      directories,
+      corruptedCount,
+      kind,
+      random,
       descriptions: [],
       lostKeys: new Set<string>(),
       mayBeSilent: false,
@@ -116,7 +122,7 @@ class CorruptionSuite implements OpenSuite {
         id,
         group,
         outcome,
-        problems: problems.map((one) => ({ ...one, text: `${what}: ${one.text}` })),
+        problems: problems.map((problem) => ({ ...problem, text: `${what}: ${problem.text}` })),
       };
     } catch (error) {
       peers.end();
@@ -202,12 +208,12 @@ function corruptStores(testCase: CorruptionCase): void {
   const { filled, texts } = testCase.template.expected;
   const deleted = new Set(filled.filter((_, i) => texts[i] === null).map(({ key }) => key.join(' ')));
   const [first, ...others] = losses;
-  testCase.lostKeys = new Set([
-    ...[...(first?.keys ?? [])].filter((key) => others.every(({ keys }) => keys.has(key))),
-    // A deleted key may reappear if any store lost the record of the delete. When all stores restart empty
-    // together, no peer remembers which tombstones were garbage-collected.
-    ...losses.flatMap(({ keys }) => [...keys].filter((key) => deleted.has(key))),
-  ]);
+  const lostAtFirst = [...(first?.keys ?? [])];
+  const lostEverywhere = lostAtFirst.filter((key) => others.every(({ keys }) => keys.has(key)));
+  // A deleted key may reappear if any store lost the record of the delete. When all stores restart empty
+  // together, no peer remembers which tombstones were garbage-collected.
+  const lostDeletes = losses.flatMap(({ keys }) => [...keys].filter((key) => deleted.has(key)));
+  testCase.lostKeys = new Set([...lostEverywhere, ...lostDeletes]);
 }
 
 /**
@@ -240,14 +246,14 @@ async function checkRecovery(
   const keys = template.expected.filled.map(({ key }) => key);
   const log = peers.log.slice(from);
   const shown = await peers.send<PeerData[]>({ do: 'read', keys });
-  const checked = shown.map((one) => checkPeerData(template.expected, one, lostKeys));
-  const problems = checked.flatMap((one) => one.problems);
+  const checked = shown.map((data) => checkPeerData(template.expected, data, lostKeys));
+  const problems = checked.flatMap((result) => result.problems);
   const add = (kind: string, text: string): void => void problems.push({ kind, text });
   if (!isSettled) add('not settled', `not converged after ${RECOVERY_MS} ms`);
   const restartedAt = Math.max(...RESTART_EVENTS.map((event) => log.lastIndexOf(event)));
   const isReported = restartedAt >= 0;
   testCase.isReported ||= isReported;
-  const isChanged = checked.some((one) => one.isChanged);
+  const isChanged = checked.some((result) => result.isChanged);
   if (log.lastIndexOf('"store-salvaged"') < restartedAt) add('not salvaged', 'salvage did not finish');
   if (isReported && !shown.some(({ hasSalvaged }) => hasSalvaged)) {
     add('unreported', 'the status does not report the salvage');
@@ -255,8 +261,7 @@ async function checkRecovery(
   if (isChanged && !testCase.isReported && !mayBeSilent) {
     add('unreported', 'data was lost, but no peer logged it');
   }
-  return {
-    outcome: `${isChanged ? 'lost some' : 'intact'}${testCase.isReported ? ', reported' : ''}`,
-    problems,
-  };
+  let outcome = isChanged ? 'lost some' : 'intact';
+  if (testCase.isReported) outcome += ', reported';
+  return { outcome, problems };
 }

@@ -30,12 +30,17 @@ class Observations {
   refusals = 0;
 
   add(burst: BurstResult | undefined, what: string): void {
-    if (!burst) return this.problem('hang', `${what}: no response`);
+    if (!burst) {
+      this.problem('hang', `${what}: no response`);
+      return;
+    }
     for (const n of burst.acked) this.acked.add(n);
     if (burst.hung.length > 0) this.problem('hang', `${what}: writes ${burst.hung.join(', ')} never settled`);
     this.refusals += burst.refused.length;
-    const other = burst.refused.find(([, code]) => !DISK_CODES.has(code));
-    if (other) this.problem('code', `${what}: write ${other[0]} was rejected with ${other[1]}`);
+    const unexpected = burst.refused.find(([, code]) => !DISK_CODES.has(code));
+    if (!unexpected) return;
+    const [n, code] = unexpected;
+    this.problem('code', `${what}: write ${n} was rejected with ${code}`);
   }
 
   problem(kind: string, text: string): void {
@@ -56,7 +61,8 @@ export async function runCommitFault(
   const victim = new Victim({ dataDir: directory, acks }, [], { UV_THREADPOOL_SIZE: '1' });
   const observed = new Observations();
   try {
-    if ((await victim.opened())?.at !== 'open') throw new Error(`the victim did not open: ${victim.log}`);
+    const opened = await victim.opened();
+    if (opened?.at !== 'open') throw new Error(`the victim did not open: ${victim.log}`);
     observed.add(await victim.write(0, BEFORE), 'before');
     const strace = await Strace.attach(victim.pid, {
       output: trace,
@@ -132,12 +138,14 @@ async function afterFault(
   fault: SyscallFault | undefined,
 ): Promise<ReadonlyMap<string, number>> {
   const status = await victim.status();
-  if (fault?.isLasting === true && observed.refusals > 0 && status?.readOnly === false) {
+  const isStillRejecting = fault?.isLasting && observed.refusals > 0;
+  if (isStillRejecting && status?.readOnly === false) {
     observed.problem('unreported', 'writes are rejected, but the status is not read-only');
   }
   const reading = await victim.read();
   if (!reading) observed.problem('hang', 'a read got no response');
-  return new Map(observed.refusals > 0 ? (reading?.values ?? []) : []);
+  if (observed.refusals === 0) return new Map();
+  return new Map(reading?.values);
 }
 
 /** Checks that the peer accepts writes again on its own after the fault. */
@@ -169,7 +177,9 @@ async function expectClose(
   } else if (result?.code !== undefined && !DISK_CODES.has(result.code)) {
     observed.problem('code', `close failed with ${result.code}`);
   }
-  if (typeof (await victim.ended) === 'string') observed.problems.push(describeDeath(victim));
+  const end = await victim.ended;
+  const isSignal = typeof end === 'string';
+  if (isSignal) observed.problems.push(describeDeath(victim));
 }
 
 /** Checks that a restart finds all acknowledged writes, and all values that were served after the error. */

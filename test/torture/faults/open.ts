@@ -40,7 +40,8 @@ export async function runOpenFault(
       outcome = 'died';
       if (victim.end === undefined) problems.push({ kind: 'hang', text: 'the process did not respond' });
     } else if (fault) {
-      for (const n of (await victim.write(1000, BURST))?.acked ?? []) acked.add(n);
+      const burst = await victim.write(1000, BURST);
+      for (const n of burst?.acked ?? []) acked.add(n);
     }
     if (result?.at === 'refused') await victim.ended;
   } finally {

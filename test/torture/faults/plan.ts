@@ -62,6 +62,7 @@ export function countCalls(trace: string, directory: string): Map<string, number
 function parseFileName(text: string, directory: string): string | undefined {
   const at = text.indexOf(directory);
   if (at < 0) return undefined;
+  // The path ends at a quote, an angle bracket or a comma.
   const rest = /^[^">,]*/.exec(text.slice(at + directory.length))?.[0] ?? '';
   if (rest === '') return '';
   if (rest.startsWith('/')) return rest.slice(1);
@@ -73,24 +74,28 @@ export function listFaults(stage: FaultStage, counts: ReadonlyMap<string, number
   const faults: SyscallFault[] = [];
   for (const [key, count] of counts) {
     const [call = '', file = ''] = key.split(' ');
-    const errors = [
-      ...(OWN_ERRORS[call] ?? ERRORS),
-      ...(SYNCS.has(call) ? ['slow', ...(stage === 'commit' ? ['hang'] : [])] : []),
-    ];
+    const errors = [...(OWN_ERRORS[call] ?? ERRORS)];
+    if (SYNCS.has(call)) {
+      errors.push('slow');
+      if (stage === 'commit') errors.push('hang');
+    }
     for (let nth = 1; nth <= count; nth++) {
       for (const error of errors) {
         const canLast = stage === 'commit' && !ONCE.has(error);
-        for (const isLasting of canLast ? [false, true] : [false]) {
-          faults.push({ stage, call, file, nth, error, isLasting });
-        }
+        const fault = { stage, call, file, nth, error };
+        faults.push({ ...fault, isLasting: false });
+        if (canLast) faults.push({ ...fault, isLasting: true });
       }
     }
   }
   return faults;
 }
 
-export const formatFault = ({ stage, call, file, nth, error, isLasting }: SyscallFault): string =>
-  [stage, call, file === '' ? '.' : file, nth, error, ...(isLasting ? ['lasting'] : [])].join('/');
+export function formatFault({ stage, call, file, nth, error, isLasting }: SyscallFault): string {
+  const parts = [stage, call, file || '.', nth, error];
+  if (isLasting) parts.push('lasting');
+  return parts.join('/');
+}
 
 export function parseFault(name: string): SyscallFault {
   const [stage = '', call = '', file = '', nth = '', error = '', lasting] = name.split('/');
@@ -110,5 +115,7 @@ export function formatInjection({ call, nth, error, isLasting }: SyscallFault): 
     slow: `delay_exit=${SLOW_US}`,
     hang: `delay_exit=${HANG_US}`,
   };
-  return `${call}:${delays[error] ?? `error=${error}`}:when=${nth}${isLasting ? '+' : ''}`;
+  const effect = delays[error] ?? `error=${error}`;
+  const when = isLasting ? `${nth}+` : nth;
+  return `${call}:${effect}:when=${when}`;
 }

@@ -12,10 +12,12 @@ const POLL_MS = 50;
 export async function missingAfterRestart(directory: string, wanted: Iterable<number>): Promise<number[]> {
   const peer = await Peer.open({ port: 0, dataDir: directory, log: { level: 'fatal' } });
   try {
-    for (const until = performance.now() + WITHIN_MS; ;) {
+    const until = performance.now() + WITHIN_MS;
+    for (;;) {
       const held = new Map<string, number>();
       for await (const { key, value } of peer.entries()) held.set(key, parseWriteNumber(value));
-      const missing = [...wanted].filter((n) => !((held.get(buildKey(n)) ?? -1) >= n));
+      const isKept = (n: number): boolean => (held.get(buildKey(n)) ?? -1) >= n;
+      const missing = [...wanted].filter((n) => !isKept(n));
       if (missing.length === 0 || performance.now() > until) return missing;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }

@@ -53,7 +53,8 @@ class SyscallFaultSuite implements OpenSuite {
     for (const stage of ['commit', 'open new', 'open used'] as const) {
       await this.#with(stage, async (casePaths) => {
         await this.#runFault(casePaths, stage, undefined);
-        names.push(...listFaults(stage, countCalls(casePaths.trace, casePaths.directory)).map(formatFault));
+        const counts = countCalls(casePaths.trace, casePaths.directory);
+        names.push(...listFaults(stage, counts).map(formatFault));
       });
     }
     this.cases = names.slice(0, count);

@@ -37,10 +37,13 @@ export function checkTrace(trace: string, dataFiles: ReadonlySet<string>, acks: 
       });
     }
     if (isBroken && text.includes(`<${acks}>, "no `)) isReported = true;
-    if (name === 'openat' && WRITABLE.test(text) && dataFiles.has(/"([^"]*)"/.exec(text)?.[1] ?? '')) {
+    const quotedPath = /"([^"]*)"/.exec(text)?.[1] ?? '';
+    const opensForWriting = name === 'openat' && WRITABLE.test(text);
+    if (opensForWriting && dataFiles.has(quotedPath)) {
       isBroken = false;
       isReported = false;
     }
+    // strace prints a call on a file handle as `name(fd<path>`.
     const handle = /^\w+\((\d+)<([^>]*)>/.exec(text);
     if (!handle) continue;
     const [, fd = '', path = ''] = handle;

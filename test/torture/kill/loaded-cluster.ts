@@ -32,9 +32,8 @@ class RecordingClient extends ChaosClient {
 
   override async call(event: string, ...args: unknown[]): Promise<Attempt> {
     const attempt = await super.call(event, ...args);
-    const { version } = (attempt.ack?.ok === true && event !== 'get' ? attempt.ack.value : {}) as {
-      version?: string;
-    };
+    if (!attempt.ack?.ok || event === 'get') return attempt;
+    const { version } = attempt.ack.value as { version?: string };
     const { bucket = 'default' } = (args.at(-1) ?? {}) as { bucket?: string };
     if (version !== undefined) this.onAcknowledged(attempt.slot, { bucket, version });
     return attempt;
@@ -122,7 +121,8 @@ export class LoadedCluster {
 
   #record(slot: number, acknowledged: Acknowledged): void {
     const list = this.acknowledged.get(slot) ?? [];
-    if (list.push(acknowledged) === 1) this.acknowledged.set(slot, list);
+    list.push(acknowledged);
+    this.acknowledged.set(slot, list);
   }
 
   /** Stops the load, and waits until the peers converge or one of them has deferred writes. */

@@ -4,6 +4,7 @@ import {
   type CaseResult,
   type SuiteContext,
   numbered,
+  SEEDS_PER_RUN,
   type OpenSuite,
   type Suite,
   type Problem,
@@ -39,7 +40,7 @@ class KillSuite implements OpenSuite {
 
   async *run(ids: readonly string[]): AsyncIterable<CaseResult> {
     const { seed } = this.#context;
-    const random = Random.fromNumber(seed * 1_000_003 + Number(ids[0]));
+    const random = Random.fromNumber(seed * SEEDS_PER_RUN + Number(ids[0]));
     const world = await LoadedCluster.open(random);
     let last: CaseResult | undefined;
     try {
@@ -87,13 +88,12 @@ async function runKill(id: string, world: LoadedCluster, random: Random): Promis
 /** Checks the store of the killed peer on its own, before any neighbour can repair it. */
 async function checkStore(world: LoadedCluster, { number, peer }: PeerSlot): Promise<Problem[]> {
   const { covers, problems } = await readStore(peer.dataDir);
-  const lost = (world.acknowledged.get(number) ?? []).filter(
-    ({ bucket, version }) => !covers(bucket, version),
-  );
-  return [
-    ...[...problems, ...(await findCorruption(peer.dataDir))].map((text) => ({ kind: 'corrupt', text })),
-    ...(lost.length > 0 ? [{ kind: 'lost', text: `${peer.name}: ${JSON.stringify(lost)}` }] : []),
-  ];
+  const acknowledged = world.acknowledged.get(number) ?? [];
+  const lost = acknowledged.filter(({ bucket, version }) => !covers(bucket, version));
+  const corruptions = await findCorruption(peer.dataDir);
+  const found = [...problems, ...corruptions].map((text) => ({ kind: 'corrupt', text }));
+  if (lost.length > 0) found.push({ kind: 'lost', text: `${peer.name}: ${JSON.stringify(lost)}` });
+  return found;
 }
 
 const toProblem = (text: string): Problem => ({ kind: 'final check', text });

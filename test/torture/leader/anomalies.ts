@@ -17,7 +17,8 @@ export const ANOMALIES: Readonly<Record<string, InjectAnomaly>> = {
   /** A read returns a value that an acknowledged write had replaced. */
   'stale read'(calls) {
     const read = calls.findLast(isRead);
-    const replaced = before(calls, before(calls, read).findLast(isSet)).findLast(isSet)?.op;
+    const lastSet = before(calls, read).findLast(isSet);
+    const replaced = before(calls, lastSet).findLast(isSet)?.op;
     if (!read || replaced?.do !== 'set') return undefined;
     return calls.with(calls.indexOf(read), { ...read, result: replaced.value });
   },

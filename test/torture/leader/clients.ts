@@ -68,7 +68,10 @@ export class LeaderClients {
   async work({ name, url }: TestPeer, shouldContinue: () => boolean): Promise<void> {
     const socket = io(url, { forceNew: true, transports: ['websocket'], reconnectionDelayMax: 200 });
     let kinds: readonly RegisterOp['do'][] = MIXED;
-    const phases = setInterval(() => (kinds = this.#random.float() < 1 / 2 ? MIXED : ['read']), PHASE_MS);
+    const startPhase = (): void => {
+      kinds = this.#random.float() < 1 / 2 ? MIXED : ['read'];
+    };
+    const phases = setInterval(startPhase, PHASE_MS);
     const client = async (): Promise<void> => {
       while (shouldContinue()) {
         if (socket.connected) await this.#call(name, socket, this.#key(), this.#random.pick(kinds) ?? 'read');
@@ -84,10 +87,11 @@ export class LeaderClients {
   /** Reads every key once more. A lost acknowledged write then makes the key's history non-linearizable. */
   async readAll(peer: TestPeer): Promise<void> {
     for (const key of this.keys) {
-      await eventually(
-        `${key.name} is read`,
-        async () => (await this.#call(peer.name, await peer.socket(), key, 'read')) === 'ok',
-      );
+      await eventually(`${key.name} is read`, async () => {
+        const socket = await peer.socket();
+        const outcome = await this.#call(peer.name, socket, key, 'read');
+        return outcome === 'ok';
+      });
     }
   }
 
@@ -140,5 +144,6 @@ function buildEvent({ name, seen }: KeyHistory, op: RegisterOp): [event: string,
 
 function parseResult(row: Row, op: RegisterOp): RegisterResult {
   if (op.do === 'delete') return row.found === true;
-  return op.do === 'read' || op.do === 'incr' ? (row.value ?? null) : true;
+  if (op.do === 'read' || op.do === 'incr') return row.value ?? null;
+  return true;
 }

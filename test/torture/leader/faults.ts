@@ -98,11 +98,15 @@ export class VoterFaultInjector {
    */
   #jumpClock(): void {
     const seconds = Math.round(DAY_S ** this.#random.float());
-    this.#pickVictim('clock jumped').clock?.set(`${this.#random.pick(['+', '-'])}${seconds}`);
+    const { clock } = this.#pickVictim('clock jumped');
+    if (!clock) return;
+    const sign = this.#random.pick(['+', '-']);
+    clock.set(`${sign}${seconds}`);
   }
 
   #pickVictim(fault: string): VoterProcess {
-    const leaders = [...new Map(this.#voters.elections.map(({ bucket, voter }) => [bucket, voter])).values()];
+    const lastLeaderByBucket = new Map(this.#voters.elections.map(({ bucket, voter }) => [bucket, voter]));
+    const leaders = [...lastLeaderByBucket.values()];
     // Aim at the leader of each bucket in turn.
     const leader = leaders[this.#injected % leaders.length];
     const follower = this.#random.pick(this.#voters.all.filter((voter) => voter !== leader));

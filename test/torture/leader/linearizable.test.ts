@@ -64,7 +64,10 @@ function generateHistory(random: Random, length: number, highest: number): Regis
     ]) as RegisterOp;
     const [next, result] = apply(held, op);
     held = next;
-    return at(i - 2 * random.float(), i + 2 * random.float(), op, i % 20 === 1 ? undefined : result);
+    const begin = i - 2 * random.float();
+    const end = i + 2 * random.float();
+    const recordedResult = i % 20 === 1 ? undefined : result;
+    return at(begin, end, op, recordedResult);
   });
 }
 
@@ -73,9 +76,9 @@ const checkByBruteForce = (calls: readonly RegisterCall[], held: Value): boolean
   calls.some((call, i) => {
     const [next, result] = apply(held, call.op);
     const isEarly = calls.some((other) => other.result !== undefined && other.end < call.begin);
-    return (
-      !isEarly && [undefined, result].includes(call.result) && checkByBruteForce(calls.toSpliced(i, 1), next)
-    );
+    if (isEarly) return false;
+    if (call.result !== undefined && call.result !== result) return false;
+    return checkByBruteForce(calls.toSpliced(i, 1), next);
   });
 
 test('agrees with a brute-force search of all orders', () => {

@@ -17,10 +17,13 @@ export function isLinearizable(history: readonly RegisterCall[]): boolean {
     }));
   const tried = new Set<string>();
 
+  /** Whether some order of the calls in `left` fits. `done` has one bit for each call that is already ordered. */
   function explains(left: typeof calls, done: bigint, held: Value): boolean {
     const firstEnd = left.reduce((first, { end }) => Math.min(first, end), Infinity);
+    // The remaining calls have no result, so they may never have taken effect.
     if (firstEnd === Infinity) return true;
     for (const [i, call] of left.entries()) {
+      // A call cannot precede one that ended before it began.
       if (call.begin > firstEnd) break;
       const [next, result] = apply(held, call.op);
       if (call.result !== undefined && call.result !== result) continue;

@@ -12,6 +12,7 @@ export interface ReportLine {
 /** Checks that no term of a bucket has two leaders, and that no peer has logged an error. */
 export function checkLogs({ elections, all }: VoterCluster): ReportLine[] {
   const terms = new Set(elections.map(({ bucket, term }) => `${bucket} ${term}`)).size;
+  // Level 50 is `error`, and level 60 is `fatal`.
   const errors = all.flatMap(({ peer }) => peer.log.match(/^\{"level":[56]0.*/gm) ?? []);
   return [
     { text: `leaders ${elections.length}, in ${terms} terms`, isWrong: terms !== elections.length },

@@ -29,7 +29,7 @@ export async function torture(minutes: number, seed: number, signal?: AbortSigna
     { text: `calls ${String(clients.kinds)}` },
     {
       text: `outcomes ${String(clients.outcomes)}`,
-      isWrong: [...clients.outcomes.keys()].some((one) => !OUTCOMES.includes(one)),
+      isWrong: [...clients.outcomes.keys()].some((outcome) => !OUTCOMES.includes(outcome)),
     },
     { text: `faults ${String(faults.kinds)}` },
     { text: `victims ${String(faults.victims)}` },
@@ -75,7 +75,7 @@ function checkHistory(keys: readonly KeyHistory[]): ReportLine[] {
     const found = injected.filter((calls) => !isLinearizable(calls)).length;
     return {
       text: `${name}: injected ${injected.length}, detected ${found}`,
-      isWrong: found < Math.max(1, injected.length),
+      isWrong: injected.length === 0 || found < injected.length,
     };
   });
   return [

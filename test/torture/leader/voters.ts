@@ -86,17 +86,12 @@ export class VoterCluster {
    * The elections in term order. They are parsed from the logs, which also works for paused or dead peers.
    */
   get elections(): LoggedElection[] {
-    return this.all
-      .flatMap((voter) =>
-        [...voter.peer.log.matchAll(/"elected".* bucket '(.+)' in term (\d+)"/g)].map(
-          ([, bucket = '', term]) => ({
-            voter,
-            bucket,
-            term: Number(term),
-          }),
-        ),
-      )
-      .sort((a, b) => a.term - b.term);
+    const elections: LoggedElection[] = [];
+    for (const voter of this.all) {
+      const lines = voter.peer.log.matchAll(/"elected".* bucket '(.+)' in term (\d+)"/g);
+      for (const [, bucket = '', term] of lines) elections.push({ voter, bucket, term: Number(term) });
+    }
+    return elections.sort((a, b) => a.term - b.term);
   }
 
   /** Blocks the traffic from `senders` to `receivers`, regardless of which side opened the connection. */
@@ -107,13 +102,15 @@ export class VoterCluster {
   ): void {
     for (const from of senders) {
       for (const to of receivers) {
-        for (const [proxy, direction] of [
+        const routes = [
           [from.proxies.get(to.port), 'towards'],
           [to.proxies.get(from.port), 'back'],
-        ] as const) {
+        ] as const;
+        for (const [proxy, direction] of routes) {
           if (how === 'broken') proxy?.partition();
           else if (how === 'reset') proxy?.reset(direction);
-          else proxy?.hold(how === 'silent' ? 'both' : direction);
+          else if (how === 'silent') proxy?.hold('both');
+          else proxy?.hold(direction);
         }
       }
     }
@@ -141,8 +138,8 @@ export class VoterCluster {
   async usesOnlyProxies(): Promise<boolean> {
     this.partition(this.all, this.all, 'broken');
     await setTimeout(4 * MAX_BACKOFF_MS);
-    const known = await Promise.all(this.all.map(({ peer }) => peer.getPeers()));
-    return known.flat().every(({ state }) => state !== 'connected');
+    const peerLists = await Promise.all(this.all.map(({ peer }) => peer.getPeers()));
+    return peerLists.flat().every(({ state }) => state !== 'connected');
   }
 
   /** Stops the peers and proxies, but keeps the folder. */

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
 const ESTABLISHED = '01';
+const INODE_COLUMN = 9;
 const SOCKET = /^socket:\[(\d+)\]$/;
 
 /** A TCP connection, identified by its local (`near`) and remote (`far`) port. */
@@ -22,7 +23,9 @@ export function listConnections(pid: number): TcpConnection[] | undefined {
         .split('\n')
         .slice(1)
         .flatMap((line) => {
-          const [, local = '', remote = '', state, , , , , , inode = ''] = line.trim().split(/\s+/);
+          const columns = line.trim().split(/\s+/);
+          const [, local = '', remote = '', state] = columns;
+          const inode = columns[INODE_COLUMN] ?? '';
           const isOwn = state === ESTABLISHED && own.has(inode);
           return isOwn ? [{ near: parsePort(local), far: parsePort(remote) }] : [];
         }),

@@ -55,7 +55,9 @@ export class Load {
     const sent: SentWrite[] = [];
     let begun = 0;
     for (let now = 0; now < ms; now = performance.now() - from) {
-      for (const due = Math.floor((now * perSecond) / 1000); begun < due; begun++) {
+      const due = Math.floor((now * perSecond) / 1000);
+      while (begun < due) {
+        begun++;
         const at = this.#write();
         if (at !== undefined) sent.push({ at, afterMs: now });
       }
@@ -86,7 +88,9 @@ export class Load {
     }
     if (ack.ok) {
       this.acknowledged++;
-      this.#lastAcked.set(toKey(index), Math.max(index, this.#lastAcked.get(toKey(index)) ?? 0));
+      const key = toKey(index);
+      const previous = this.#lastAcked.get(key) ?? 0;
+      this.#lastAcked.set(key, Math.max(index, previous));
     } else {
       const code = ack.error?.code ?? '?';
       this.refused.set(code, (this.refused.get(code) ?? 0) + 1);

@@ -25,10 +25,17 @@ export class LogEvents {
     return peers.flatMap(({ name, log }) =>
       log
         .split('\n')
-        .filter((line) => /"level":[56]0/.test(line) || (line !== '' && !line.startsWith('{')))
+        .filter(isErrorLine)
         .map((line) => `${name}: ${line}`),
     );
   }
+}
+
+function isErrorLine(line: string): boolean {
+  if (line === '') return false;
+  if (!line.startsWith('{')) return true;
+  // Level 50 is `error`, and level 60 is `fatal`.
+  return /"level":[56]0/.test(line);
 }
 
 function parseEvent(line: string): string | undefined {

@@ -12,7 +12,8 @@ const EQUAL_WITHIN_MS = 10_000;
 export async function main(argv: readonly string[]): Promise<number> {
   const options = parseOptions(argv);
   if ('text' in options) {
-    (options.code === 0 ? process.stdout : process.stderr).write(options.text);
+    const output = options.code === 0 ? process.stdout : process.stderr;
+    output.write(options.text);
     return options.code;
   }
   process.stderr.write(`about ${estimateMinutes(options)} minutes, longer on a busy machine\n`);
@@ -47,6 +48,7 @@ function runPredictions({ calm, churn }: Results): Predictions {
 }
 
 function hasFailures({ churn, lost = [], errors = [] }: Results): boolean {
-  const isLate = churn !== undefined && (churn.equalMs > EQUAL_WITHIN_MS || churn.downAtEnd.length > 0);
-  return isLate || lost.length + errors.length > 0;
+  if (lost.length > 0 || errors.length > 0) return true;
+  if (!churn) return false;
+  return churn.equalMs > EQUAL_WITHIN_MS || churn.downAtEnd.length > 0;
 }

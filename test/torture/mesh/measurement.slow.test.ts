@@ -61,7 +61,10 @@ describe('measurement tools of the cluster run', () => {
     proxy = await Proxy.to(getPort());
     proxy.delayMs = 10_000;
     const sourcePorts: number[] = [];
-    proxy.isSlow = (port) => sourcePorts.push(port) === 0;
+    proxy.isSlow = (port) => {
+      sourcePorts.push(port);
+      return false;
+    };
     const socket = await dial(proxy.port);
     socket.write('x');
     await eventually('the data has arrived', () => received === 'x', { withinMs: 3000 });

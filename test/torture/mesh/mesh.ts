@@ -32,20 +32,27 @@ export class Mesh {
     const { storage, gossip, random } = options;
     this.#ports = ports;
     this.#proxies = proxies;
+    const proxyByPort = new Map([
+      [ports[0], proxies[0]],
+      [ports.at(-1), proxies[1]],
+    ]);
     this.peers = ports.map((port, slot) => {
-      const named = ports[random.integer(0, Math.max(0, slot - 1))] ?? 0;
-      const proxy = [proxies[0], proxies[1]][[0, ports.length - 1].indexOf(slot)];
+      const seedSlot = random.integer(0, Math.max(0, slot - 1));
+      const seedPort = ports[seedSlot] ?? 0;
+      const dialedPort = proxyByPort.get(seedPort)?.port ?? seedPort;
+      const proxy = proxyByPort.get(port);
       return this.cluster.configure(`p${slot}`, {
         port,
-        peers: slot === 0 ? [] : [named === ports[0] ? (proxies[0]?.port ?? 0) : named],
+        peers: slot === 0 ? [] : [dialedPort],
         storage,
         ...(proxy ? { advertise: `http://127.0.0.1:${proxy.port}` } : {}),
         ...(gossip ? { gossip } : {}),
       });
     });
     for (const [i, proxy] of proxies.entries()) {
-      proxy.isSlow = (port) =>
-        listPeerConnections(this.slowEnds[i === 0 ? 1 : 0]).some(({ near }) => near === port);
+      const [first, last] = this.slowEnds;
+      const dialer = i === 0 ? last : first;
+      proxy.isSlow = (port) => listPeerConnections(dialer).some(({ near }) => near === port);
     }
   }
 
@@ -132,11 +139,11 @@ export class Mesh {
   /** Returns the pairs of peers that have more than one TCP connection, according to the operating system. */
   #connectionProblems(): string[] {
     const slotByPort = new Map(this.#ports.map((port, slot) => [port, slot]));
-    slotByPort.set(this.#proxies[0]?.port ?? 0, 0).set(this.#proxies[1]?.port ?? 0, this.peers.length - 1);
+    slotByPort.set(this.#proxies[0]?.port ?? 0, 0);
+    slotByPort.set(this.#proxies[1]?.port ?? 0, this.peers.length - 1);
     const counts = new Map<string, number>();
-    for (const [slot, { pid }] of this.peers.entries()) {
-      const connections = pid === undefined ? [] : listConnections(pid);
-      for (const { far } of connections ?? []) {
+    for (const [slot, peer] of this.peers.entries()) {
+      for (const { far } of listPeerConnections(peer)) {
         const other = slotByPort.get(far);
         if (other === undefined || other === slot) continue;
         const pair = `p${Math.min(slot, other)}-p${Math.max(slot, other)}`;

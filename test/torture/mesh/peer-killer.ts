@@ -23,7 +23,8 @@ export class PeerKiller {
 
   /** @param spared the peers that must not be killed */
   constructor(mesh: Mesh, load: Load, random: Random, spared: readonly TestPeer[]) {
-    this.victims = mesh.peers.filter((peer) => !spared.includes(peer)).slice(0, mesh.peers.length >> 1);
+    const candidates = mesh.peers.filter((peer) => !spared.includes(peer));
+    this.victims = candidates.slice(0, Math.floor(mesh.peers.length / 2));
     this.#mesh = mesh;
     this.#load = load;
     this.#random = random;

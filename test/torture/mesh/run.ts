@@ -172,7 +172,8 @@ export class ClusterRun {
     const before = await this.#counts();
     const from = performance.now();
     await this.#wait(calm * 1000, 'idle');
-    const sent = minus(await this.#counts(), before)['bytesSent'] ?? 0;
+    const counts = minus(await this.#counts(), before);
+    const sent = counts['bytesSent'] ?? 0;
     const seconds = (performance.now() - from) / 1000;
     this.results.idle = { bytesPerLinkAndSecond: sent / countLinks(peers) / seconds, seconds };
   }
@@ -182,7 +183,8 @@ export class ClusterRun {
     const ms = calm * 1000;
     const before = await this.#counts();
     const sent = await this.#underLoad(ms, 'calm load');
-    const real = computeCost(minus(await this.#counts(), before), peers);
+    const counts = minus(await this.#counts(), before);
+    const real = computeCost(counts, peers);
     const busyMs = await this.#busyMs();
     this.results.calm = this.#compare(real, sent, { ms, busyMs, kills: [] });
   }
@@ -201,7 +203,8 @@ export class ClusterRun {
     const lists = await Promise.all(this.mesh.running.map((peer) => peer.getPeers()));
     const trips = lists.flat().flatMap(({ rttMs }) => (rttMs === null ? [] : [rttMs]));
     trips.sort((a, b) => a - b);
-    return (trips[trips.length >> 1] ?? 0) / 2;
+    const median = trips[Math.floor(trips.length / 2)] ?? 0;
+    return median / 2;
   }
 
   /** Pairs the measured cost with a simulator script that has the same writes and faults. */
@@ -228,7 +231,8 @@ export class ClusterRun {
   async #slow(): Promise<void> {
     const peer = this.#random.pick(this.mesh.peers) as TestPeer;
     this.results.slow = await this.#observeFault(peer, `${peer.name} runs 15% of the time`, async () => {
-      for (const until = performance.now() + SLOW_FOR_MS; performance.now() < until;) {
+      const until = performance.now() + SLOW_FOR_MS;
+      while (performance.now() < until) {
         signal(peer, 'SIGSTOP');
         await pause(1000 - SLOW_RUNS_MS);
         signal(peer, 'SIGCONT');
@@ -322,8 +326,10 @@ function signal({ pid }: TestPeer, name: 'SIGSTOP' | 'SIGCONT'): void {
 }
 
 /** Returns the round-trip time of a link, as measured by one of its ends. */
-async function readRoundTrip([one, other]: readonly [TestPeer, TestPeer]): Promise<number | null> {
-  return (await one.getPeers()).find(({ id }) => id === other.id)?.rttMs ?? null;
+async function readRoundTrip([near, far]: readonly [TestPeer, TestPeer]): Promise<number | null> {
+  const links = await near.getPeers();
+  const link = links.find(({ id }) => id === far.id);
+  return link?.rttMs ?? null;
 }
 
 function sampleMemory(peers: readonly TestPeer[]): Memory {

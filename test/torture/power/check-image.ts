@@ -33,7 +33,8 @@ export async function checkImage(recording: Recording, image: Image): Promise<Pr
   const acked = happened.flatMap((event) => (event.kind === 'acked' && event.version !== '' ? [event] : []));
   const uncovered = acked.filter(({ version }) => !covers('default', version));
   const texts = new Map(rows.map(({ key, text }) => [key, text]));
-  const requested = happened.findLast((event) => event.kind === 'requested')?.n ?? recording.first - 1;
+  const lastRequest = happened.findLast((event) => event.kind === 'requested');
+  const requested = lastRequest?.n ?? recording.first - 1;
   const wrong = [...getDurableWrites(recording, image.moment)].flatMap(([key, n]) => {
     const found = identifyWrite(texts.get(key), n, requested);
     return found === undefined ? [`${key}: not ${n} but ${String(texts.get(key)).slice(0, 12)}`] : [];

@@ -32,14 +32,14 @@ export interface Image {
 /**
  * Picks a random moment for a power loss, and returns the resulting disk image. Half of the power losses
  * happen just after an acknowledgement.
- * @param isHonest if false, the disk ignores flushes
  */
-export function drawImage(recording: Recording, random: Random, isHonest = true): Image {
+export function drawImage(recording: Recording, random: Random, { ignoresFlushes = false } = {}): Image {
   const { events } = recording;
   const acks = events.flatMap(({ kind }, index) => (kind === 'acked' ? [index + 1] : []));
   const isAtAck = random.float() < 0.5;
-  const moment = (isAtAck ? random.pick(acks) : undefined) ?? random.integer(0, events.length);
-  return { moment, files: filesAfter(recording, moment, random, isHonest) };
+  const ackMoment = isAtAck ? random.pick(acks) : undefined;
+  const moment = ackMoment ?? random.integer(0, events.length);
+  return { moment, files: filesAfter(recording, moment, random, { ignoresFlushes }) };
 }
 
 /**
@@ -50,7 +50,7 @@ export function filesAfter(
   { base, events }: Recording,
   moment: number,
   random: Random,
-  isHonest = true,
+  { ignoresFlushes = false } = {},
 ): Files {
   const disk = new Disk(random, random.pick(BLOCKS));
   for (const [name, { bytes, ...mark }] of base) {
@@ -58,8 +58,11 @@ export function filesAfter(
     disk.append(file, bytes);
     Object.assign(file, mark, { flushed: bytes.length });
   }
-  disk.flushDirectory()();
-  applyEvents(disk, isHonest ? events.slice(0, moment) : events.slice(0, moment).filter(isNoFlush));
+  const completeFlush = disk.flushDirectory();
+  completeFlush();
+  const happened = events.slice(0, moment);
+  const effective = ignoresFlushes ? happened.filter(isNoFlush) : happened;
+  applyEvents(disk, effective);
   disk.losePower();
   const files = [...disk.names].map(
     ([name, { bytes, inode, changed }]) => [name, { bytes, inode, changed }] as const,

@@ -76,11 +76,11 @@ async function recordRun({
     for (const size of sizes) {
       // Also write at the neighbour. This exercises the lazy flush that the recorded peer uses for remote
       // writes.
-      const other = neighbour.set(`other ${n % 7}`, buildValue(n));
+      const remoteWrite = neighbour.set(`other ${n % 7}`, buildValue(n));
       const all = Array.from({ length: size }, () => write(peer, n++, recorder.events));
       await all[0];
       end = recorder.events.length;
-      await Promise.all([...all, other]);
+      await Promise.all([...all, remoteWrite]);
     }
     await peer.close();
     return { events: recorder.events, end };
@@ -94,8 +94,7 @@ const openPeer = (config: Omit<ConfigInput, 'port'>): Promise<Peer> =>
 
 async function write(peer: Peer, n: number, events: DiskEvent[]): Promise<void> {
   events.push({ kind: 'requested', n });
-  const { version = '' } = await (isDelete(n)
-    ? peer.delete(buildKey(n))
-    : peer.set(buildKey(n), buildValue(n)));
+  const writing = isDelete(n) ? peer.delete(buildKey(n)) : peer.set(buildKey(n), buildValue(n));
+  const { version = '' } = await writing;
   events.push({ kind: 'acked', n, version });
 }

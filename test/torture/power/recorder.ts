@@ -38,7 +38,8 @@ export class DiskRecorder {
   constructor(files: ReadonlyMap<string, MarkedFile>) {
     this.#identities = new Map(files);
     this.#sizes = new Map([...files].map(([name, { bytes }]) => [name, bytes.length]));
-    this.#clock = Math.max(0, ...[...files.values()].flatMap(({ inode, changed }) => [inode, changed]));
+    const marks = [...files.values()].flatMap(({ inode, changed }) => [inode, changed]);
+    this.#clock = Math.max(0, ...marks);
   }
 
   /** Starts recording. Returns a function that stops it. */

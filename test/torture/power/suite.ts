@@ -1,7 +1,14 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Random } from '../../../src/model/base/random.js';
-import { type CaseResult, type SuiteContext, numbered, type OpenSuite, type Suite } from '../run/suite.js';
+import {
+  type CaseResult,
+  type SuiteContext,
+  numbered,
+  SEEDS_PER_RUN,
+  type OpenSuite,
+  type Suite,
+} from '../run/suite.js';
 import { useSmallSegments } from '../tools/small-segments.js';
 import { drawImage, type Recording, writeImage } from './image.js';
 import { checkImage } from './check-image.js';
@@ -47,7 +54,7 @@ export class PowerLossSuite implements OpenSuite {
 
   async *run(ids: readonly string[]): AsyncIterable<CaseResult> {
     useSmallSegments();
-    const seed = this.#context.seed * 1_000_003;
+    const seed = this.#context.seed * SEEDS_PER_RUN;
     try {
       const recordings = await record({
         folder: this.#folder,
@@ -55,9 +62,8 @@ export class PowerLossSuite implements OpenSuite {
         bursts: this.#bursts,
       });
       for (const id of ids) {
-        yield await (id.startsWith('lying')
-          ? runControl(id, recordings, Random.fromNumber(seed))
-          : this.#checkCase(id, recordings, Random.fromNumber(seed + Number(id))));
+        if (id.startsWith('lying')) yield await runControl(id, recordings, Random.fromNumber(seed));
+        else yield await this.#checkCase(id, recordings, Random.fromNumber(seed + Number(id)));
       }
     } finally {
       rmSync(this.#folder, { recursive: true, force: true });
@@ -71,7 +77,8 @@ export class PowerLossSuite implements OpenSuite {
     const problems = await checkImage(recording, image).catch((error: unknown) => [
       { kind: 'unopenable', text: String(error) },
     ]);
-    if (problems.length > 0 && this.#kept++ < MAX_SAVED) {
+    if (problems.length > 0 && this.#kept < MAX_SAVED) {
+      this.#kept++;
       writeImage(image.files, join(this.#context.keep, `power-${id}`));
     }
     const group = run === 0 ? 'first run' : 'run after a power loss';
@@ -87,8 +94,12 @@ export class PowerLossSuite implements OpenSuite {
 async function runControl(id: string, [first]: readonly Recording[], random: Random): Promise<CaseResult> {
   let caught = 0;
   for (let i = 0; first && i < CONTROL_IMAGES; i++) {
-    const problems = await checkImage(first, drawImage(first, random, false)).catch(() => [undefined]);
-    if (problems.length > 0) caught++;
+    const image = drawImage(first, random, { ignoresFlushes: true });
+    const isCaught = await checkImage(first, image).then(
+      (problems) => problems.length > 0,
+      () => true,
+    );
+    if (isCaught) caught++;
   }
   const blind = { kind: 'blind', text: `none of ${CONTROL_IMAGES} images failed the check` };
   const group = `control with ignored flushes: failing images of ${CONTROL_IMAGES}`;

@@ -1,5 +1,6 @@
 /** Interval between progress lines when stderr is not a terminal, in milliseconds. */
 const PAUSE_MS = 10_000;
+const CLEAR_LINE = '\r\u001b[K';
 
 /** Reports a suite's progress: one updating line on a terminal, otherwise a new line at intervals. */
 export class SuiteProgress {
@@ -22,7 +23,8 @@ export class SuiteProgress {
   }
 
   text(): string {
-    const rate = this.#done / Math.max(0.001, (performance.now() - this.#begin) / 1000);
+    const elapsedSeconds = Math.max(0.001, (performance.now() - this.#begin) / 1000);
+    const rate = this.#done / elapsedSeconds;
     const seconds = (this.#all - this.#done) / rate;
     const left = seconds < 120 ? `${Math.ceil(seconds)} s` : `${Math.ceil(seconds / 60)} min`;
     return `${this.#name}: ${this.#done} of ${this.#all}, ${rate.toFixed(1)}/s, ${left} left, ${this.#failed} with problems`;
@@ -31,9 +33,10 @@ export class SuiteProgress {
   #print(): void {
     const { isTTY } = process.stderr;
     const now = performance.now();
-    if (!isTTY && now - this.#printedAt < PAUSE_MS && this.#done < this.#all) return;
+    const isLineDue = now - this.#printedAt >= PAUSE_MS || this.#done >= this.#all;
+    if (!isTTY && !isLineDue) return;
     this.#printedAt = now;
-    process.stderr.write(isTTY ? `\r\u001b[K${this.text()}` : `${this.text()}\n`);
+    process.stderr.write(isTTY ? `${CLEAR_LINE}${this.text()}` : `${this.text()}\n`);
   }
 
   end(): void {

@@ -50,12 +50,15 @@ function formatProblems(suite: string, results: readonly CaseResult[]): string[]
   for (const { id, group, problems } of results) {
     for (const { kind, text } of problems) {
       const list = byKind.get(kind) ?? [];
-      if (list.push({ id: id.startsWith(group) ? id : `${group} ${id}`, text }) === 1) byKind.set(kind, list);
+      const label = id.startsWith(group) ? id : `${group} ${id}`;
+      list.push({ id: label, text });
+      byKind.set(kind, list);
     }
   }
   return [...byKind].map(([kind, list]) => {
     const why = getExpectedReason(suite, kind);
-    const head = `**${kind}** in ${list.length}${why === undefined ? '' : `, expected: ${why}`}`;
+    let head = `**${kind}** in ${list.length}`;
+    if (why !== undefined) head += `, expected: ${why}`;
     const lines = list.slice(0, MAX_LISTED).map(({ id, text }) => `- ${id}: ${shorten(text)}`);
     return `${head}\n\n${lines.join('\n')}`;
   });

@@ -72,8 +72,11 @@ export class Runner {
     const open = await suite.open(context, count);
     try {
       const { again, cases: chosen } = this.#options;
-      const done = new Set(again || chosen ? [] : journal.listRows(this.#key).map(({ id }) => id));
-      const todo = open.cases.filter((id) => !done.has(id) && chosen?.includes(id) !== false);
+      const isResuming = !again && !chosen;
+      const earlierRows = isResuming ? journal.listRows(this.#key) : [];
+      const done = new Set(earlierRows.map(({ id }) => id));
+      const selected = chosen ? open.cases.filter((id) => chosen.includes(id)) : open.cases;
+      const todo = selected.filter((id) => !done.has(id));
       const progress = new SuiteProgress(suite.name, todo.length);
       const chunks = splitIntoChunks(todo, open.chunk);
       const workers = Math.min(this.#options.workers ?? suite.workers, chunks.length);
@@ -96,7 +99,9 @@ export class Runner {
     journal: Journal,
     progress: SuiteProgress,
   ): Promise<void> {
-    for (let chunk = chunks.shift(); chunk && !this.#isOver; chunk = chunks.shift()) {
+    while (!this.#isOver) {
+      const chunk = chunks.shift();
+      if (!chunk) return;
       for await (const result of open.run(chunk)) {
         journal.add({ ...this.#key, suite: suite.name, ...result });
         progress.add(result.problems.length > 0);

@@ -55,5 +55,8 @@ export interface Suite {
   open(context: SuiteContext, count: number): Promise<OpenSuite>;
 }
 
+/** Larger than any number of cases, so that two runs share no seed. */
+export const SEEDS_PER_RUN = 1_000_003;
+
 /** Returns the case ids `1` to `count`. */
 export const numbered = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i + 1));

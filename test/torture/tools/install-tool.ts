@@ -11,15 +11,15 @@ const CHECKS: Readonly<Record<string, Check>> = {
   faketime: () => tryCommand('faketime', ['-f', '+1h', 'true']),
 };
 const INSTALL_MS = 120_000;
-const known = new Map<string, string | undefined>();
+const checkResults = new Map<string, string | undefined>();
 
 /**
  * Checks a tool, and installs the Debian package of the same name if it is missing and the user is root.
  * @returns why the tool is unavailable, or `undefined` if it works
  */
 export function missingTool(name: string): string | undefined {
-  if (!known.has(name)) known.set(name, ensureTool(name));
-  return known.get(name);
+  if (!checkResults.has(name)) checkResults.set(name, ensureTool(name));
+  return checkResults.get(name);
 }
 
 function ensureTool(name: string): string | undefined {
@@ -48,5 +48,6 @@ function tryCommand(command: string, args: readonly string[]): string | undefine
   if (error && 'code' in error && error.code === 'ENOENT') return `${NOT_FOUND}: ${command}`;
   if (status === 0) return undefined;
   const last = stderr.trim().split('\n').at(-1) ?? '';
-  return `${command} does not work here: ${error?.message ?? `${String(signal ?? status)} ${last}`}`;
+  const reason = error?.message ?? `${String(signal ?? status)} ${last}`;
+  return `${command} does not work here: ${reason}`;
 }

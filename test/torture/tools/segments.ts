@@ -34,7 +34,8 @@ export const findNewestSegment = (directory: string): number =>
 export function readRecords(fs: FileSystem, name: string): LogRecord[] {
   const reader = new RecordReader(fs, name);
   const records: LogRecord[] = [];
-  for (let at: number | undefined = 0; at !== undefined;) {
+  let at: number | undefined = 0;
+  while (at !== undefined) {
     const record = reader.read(at, 'headers');
     if (record) records.push(record);
     at = record ? at + record.length : reader.next(at);
@@ -43,7 +44,7 @@ export function readRecords(fs: FileSystem, name: string): LogRecord[] {
 }
 
 /** How many records at the end of the log are searched for signs of an interrupted compaction. */
-const LAST = 20;
+const TAIL_RECORDS = 20;
 
 /**
  * Returns whether a peer died during a compaction. This is assumed to be the case if the peer's log ends with
@@ -54,7 +55,9 @@ export function isCompacting(directory: string): boolean {
   try {
     const last = parseSegmentNumbers(fs.list()).slice(-2);
     const records = last.flatMap((segment) => readRecords(fs, segmentFileName(segment)));
-    return records.slice(-LAST).some((record) => record.kind === 'change' && record.metadata.copies === true);
+    return records
+      .slice(-TAIL_RECORDS)
+      .some((record) => record.kind === 'change' && record.metadata.copies === true);
   } finally {
     void fs.close();
   }

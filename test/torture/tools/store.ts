@@ -54,15 +54,14 @@ export function readContent({ view, stored }: ReadableStore): Omit<StoreReading,
       }
     }
   }
-  const vectors = new Map(
-    [...(stored?.buckets ?? [])].map(([name, { vector }]): [string, Map<string, Intervals>] => [
-      name,
-      new Map(vector.entries()),
-    ]),
-  );
+  const vectors = new Map<string, Map<string, Intervals>>();
+  for (const [name, { vector }] of stored?.buckets ?? []) vectors.set(name, new Map(vector.entries()));
   const covers = (bucket: string, version: string): boolean => {
     const at = version.lastIndexOf('.');
-    return has(vectors.get(bucket)?.get(version.slice(0, at)) ?? [], Number(version.slice(at + 1)));
+    const writerId = version.slice(0, at);
+    const seq = Number(version.slice(at + 1));
+    const intervals = vectors.get(bucket)?.get(writerId) ?? [];
+    return has(intervals, seq);
   };
   return { rows, covers };
 }

@@ -22,16 +22,11 @@ export interface StraceOptions {
 
 /** Builds the command prefix that traces a process from its start. */
 export function buildStraceCommand({ output, paths, inject, isWhole }: StraceOptions): string[] {
-  return [
-    'strace',
-    '-f',
-    '-y',
-    ...(isWhole === true ? ['-xx', '-s', '4000000'] : ['-s', '200']),
-    ...['-o', output],
-    ...['-e', `trace=${TRACED_CALLS}`],
-    ...paths.flatMap((path) => ['-P', path]),
-    ...(inject === undefined ? [] : ['-e', `inject=${inject}`]),
-  ];
+  const format = isWhole ? ['-xx', '-s', '4000000'] : ['-s', '200'];
+  const command = ['strace', '-f', '-y', ...format, '-o', output, '-e', `trace=${TRACED_CALLS}`];
+  for (const path of paths) command.push('-P', path);
+  if (inject !== undefined) command.push('-e', `inject=${inject}`);
+  return command;
 }
 
 /** An strace that is attached to a running process. */
@@ -89,11 +84,13 @@ export function* readSyscalls(path: string): Generator<Syscall, undefined, undef
   const pending = new Map<string, { text: string; begin: number }>();
   let ended = 0;
   for (const line of readFileSync(path, 'latin1').split('\n')) {
+    // Each line starts with the id of its thread.
     const [, thread = '', text = ''] = /^(\d+) +(.*)$/.exec(line) ?? ['', '', ''];
     if (text.endsWith(UNFINISHED)) {
       pending.set(thread, { text: text.slice(0, -UNFINISHED.length), begin: ended });
       continue;
     }
+    // A call that another thread interrupted continues as `<... name resumed>rest`.
     const [, rest] = /^<\.\.\. \w+ resumed>(.*)$/.exec(text) ?? [];
     const begun = rest === undefined ? { text, begin: ended } : pending.get(thread);
     if (!begun) continue;

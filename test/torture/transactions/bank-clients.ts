@@ -76,7 +76,8 @@ export class BankClients {
     const values = new Map<string, number | undefined>();
     const all = [...ACCOUNTS, ...this.#transfers.flatMap(listReceipts)];
     for (const bucket of BUCKETS) {
-      for (const rest = listKeys(all, bucket); rest.length > 0;) {
+      const rest = listKeys(all, bucket);
+      while (rest.length > 0) {
         const keys = rest.splice(0, KEYS_PER_READ);
         const found = await this.#retry(`${bucket} is read`, (db) =>
           db.getMany<number>(keys, { bucket, consistency: 'linearizable' }),
@@ -111,13 +112,12 @@ export class BankClients {
     for (let attempt = 0; attempt < MAX_ATTEMPTS && transfer.outcome !== 'acknowledged'; attempt++) {
       if (attempt > 0) await setTimeout(this.#random.integer(0, MAX_PAUSE_MS));
       await this.#attempt(transfer, (db) => {
-        const commit = db
+        let atomic = db
           .atomic()
           .incr(from.key, -amount, { bucket: from.bucket })
           .incr(to.key, amount, { bucket: to.bucket });
-        return listReceipts(transfer)
-          .reduce((built, { key, bucket }) => built.incr(key, 1, { bucket }), commit)
-          .commit({ idempotencyKey: id, timeoutMs: TIMEOUT_MS });
+        for (const { key, bucket } of listReceipts(transfer)) atomic = atomic.incr(key, 1, { bucket });
+        return atomic.commit({ idempotencyKey: id, timeoutMs: TIMEOUT_MS });
       });
     }
   }
@@ -136,7 +136,8 @@ export class BankClients {
         (tx) =>
           Promise.all(
             changes.map(async ({ key, bucket, by }) => {
-              tx.set(key, ((await tx.get<number>(key, { bucket })) ?? 0) + by, { bucket });
+              const value = (await tx.get<number>(key, { bucket })) ?? 0;
+              tx.set(key, value + by, { bucket });
             }),
           ),
         { timeoutMs: TIMEOUT_MS },
@@ -154,7 +155,8 @@ export class BankClients {
         Promise.all(BUCKETS.map((bucket) => tx.getMany<number>(listKeys(ACCOUNTS, bucket), { bucket }))),
       { timeoutMs: TIMEOUT_MS },
     );
-    this.#totals.push(balances.flat().reduce<number>((sum, balance) => sum + (balance ?? NaN), 0));
+    const total = balances.flat().reduce<number>((sum, balance) => sum + (balance ?? NaN), 0);
+    this.#totals.push(total);
     this.#record({ balances });
   }
 
@@ -172,9 +174,12 @@ export class BankClients {
   async #attempt(transfer: BankTransfer, commit: (db: Database) => Promise<unknown>): Promise<void> {
     const outcome = await this.#call(transfer.id, commit);
     if (NOT_APPLIED.includes(outcome)) return;
-    if (outcome === 'ok' && transfer.outcome === 'unknown') this.#recoveredByRetry++;
-    transfer.outcome = outcome === 'ok' ? 'acknowledged' : 'unknown';
-    if (outcome !== 'ok') return;
+    if (outcome !== 'ok') {
+      transfer.outcome = 'unknown';
+      return;
+    }
+    if (transfer.outcome === 'unknown') this.#recoveredByRetry++;
+    transfer.outcome = 'acknowledged';
     // Real-time order: a read that starts after the acknowledgement sees the transfer, at any peer.
     const { key, bucket } = this.#random.pick(listReceipts(transfer)) as BankKey;
     await this.#call(key, async (db) => {
@@ -200,10 +205,15 @@ export class BankClients {
   }
 
   async #retry<T>(what: string, call: (db: Database) => Promise<T>): Promise<T> {
-    const attempt = async (): Promise<[T]> => [await call(this.#random.pick(this.#connections) as Database)];
-    return (await eventually(what, attempt, { withinMs: SETUP_TIMEOUT_MS }))[0];
+    // The wrapper keeps `eventually` from retrying a falsy result.
+    const attempt = async (): Promise<{ result: T }> => {
+      const db = this.#random.pick(this.#connections) as Database;
+      return { result: await call(db) };
+    };
+    const { result } = await eventually(what, attempt, { withinMs: SETUP_TIMEOUT_MS });
+    return result;
   }
 }
 
 const listKeys = (all: readonly BankKey[], bucket: string): string[] =>
-  all.filter((one) => one.bucket === bucket).map(({ key }) => key);
+  all.filter((bankKey) => bankKey.bucket === bucket).map(({ key }) => key);

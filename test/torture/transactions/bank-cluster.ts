@@ -35,14 +35,15 @@ export class BankCluster extends VoterCluster {
   async waitUntilHealthy(): Promise<void> {
     await this.waitUntilConnected();
     for (const bucket of BUCKETS) {
-      const tolerance = ((bucket === 'default' ? VOTER_COUNT : REGION_VOTERS) - 1) / 2;
-      const hasAllVoters = async (): Promise<boolean> =>
-        (await this.#readCopies(bucket)).some(
-          ({ leadership }) =>
-            leadership?.role === 'leader' &&
-            leadership.failureTolerance === tolerance &&
-            !leadership.nextVoters,
-        );
+      const voterCount = bucket === 'default' ? VOTER_COUNT : REGION_VOTERS;
+      const tolerance = (voterCount - 1) / 2;
+      const hasAllVoters = async (): Promise<boolean> => {
+        const copies = await this.#readCopies(bucket);
+        return copies.some(({ leadership }) => {
+          if (leadership?.role !== 'leader') return false;
+          return leadership.failureTolerance === tolerance && !leadership.nextVoters;
+        });
+      };
       await eventually(`${bucket} has all its voters`, hasAllVoters, WAIT);
       for (const { peer } of this.all) {
         const read = (): Promise<unknown> =>

@@ -61,15 +61,15 @@ export function checkLedger({ transfers, totals, values }: Ledger): ReportLine[]
       problems.push(`${key} holds ${values.get(key)}, but its receipts add up to ${balance}`);
     }
   }
-  const right = totals.filter((total) => total === TOTAL).length;
+  const correctReads = totals.filter((total) => total === TOTAL).length;
   return [
     {
       text: `transfers ${transfers.length}: ${counts.acknowledged} acknowledged, ${counts.rejected} rejected, ${counts.unknown} unknown (${counts.appliedUnknown} of them applied)`,
       isWrong: counts.acknowledged === 0,
     },
     {
-      text: `consistent reads of all accounts ${totals.length}: ${right} with the total ${TOTAL}`,
-      isWrong: right < Math.max(1, totals.length),
+      text: `consistent reads of all accounts ${totals.length}: ${correctReads} with the total ${TOTAL}`,
+      isWrong: totals.length === 0 || correctReads < totals.length,
     },
     { text: `wrong receipts and balances ${problems.length}` },
     ...problems.map((text) => ({ text, isWrong: true })),

@@ -102,7 +102,9 @@ async function runCommand(peer: Peer, command: VictimCommand): Promise<unknown> 
 
 async function closePeer(peer: Peer): Promise<{ closed: boolean; code?: string }> {
   try {
-    return { closed: (await withTimeout(peer.close().then(() => true))) ?? false };
+    const closing = peer.close().then(() => true);
+    const closed = await withTimeout(closing);
+    return { closed: closed ?? false };
   } catch (error) {
     return { closed: true, code: getErrorCode(error) };
   }

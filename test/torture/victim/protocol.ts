@@ -62,6 +62,8 @@ export function parseWriteNumber(value: unknown): number {
  * delete.
  */
 export function parseStoredWriteNumber(text: string | null | undefined): number {
-  const n = typeof text === 'string' ? Number(/^"(\d+) /.exec(text)?.[1] ?? NaN) : NaN;
+  if (typeof text !== 'string') return NaN;
+  // The number follows the opening quote.
+  const n = Number(/^"(\d+) /.exec(text)?.[1]);
   return text === JSON.stringify(buildValue(n)) ? n : NaN;
 }

@@ -191,7 +191,8 @@ inBrowser('the data page', (visit) => {
       await waitForText(page, 'nav', 'there leads');
       await field(page).fill('12');
       await button(page, 'Save').click();
-      const leader = new URL((await link(page, 'Open this key at there').getAttribute('href')) ?? '');
+      const href = await link(page, 'Open this key at there').getAttribute('href');
+      const leader = new URL(href ?? '');
       expect(leader.port).toEqual(new URL(there.url).port);
       expect(leader.hash).toBe('#/data/led/seat');
     },

@@ -22,7 +22,8 @@ inBrowser('the console of a secure peer', (visit) => {
       });
       const heading = (name: string): Promise<void> => page.getByRole('heading', { name }).waitFor();
       const logIn = async (grant: string): Promise<void> => {
-        await page.getByLabel('Token').fill((await peer.createToken('me', { grants: [grant] })).token);
+        const { token } = await peer.createToken('me', { grants: [grant] });
+        await page.getByLabel('Token').fill(token);
         await page.keyboard.press('Enter');
       };
       await heading('Log in to Rumeur');
@@ -30,13 +31,15 @@ inBrowser('the console of a secure peer', (visit) => {
       await logIn('read default:a*');
       await heading('This token cannot access the console');
       await logIn('read *:*');
-      await page.getByText(String((await peer.status()).fingerprint)).waitFor();
+      const { fingerprint } = await peer.status();
+      await page.getByText(String(fingerprint)).waitFor();
       expect(await page.context().cookies()).toMatchObject([
         { httpOnly: true, secure: true, sameSite: 'Strict' },
       ]);
-      expect(
-        JSON.stringify([await page.context().cookies(), await page.evaluate('({ ...localStorage })')]),
-      ).not.toContain('rumeur_');
+      const cookies = await page.context().cookies();
+      const storage = await page.evaluate('({ ...localStorage })');
+      expect(JSON.stringify(cookies)).not.toContain('rumeur_');
+      expect(JSON.stringify(storage)).not.toContain('rumeur_');
 
       await page.goto(foreignUrl);
       const response = await page.evaluate(`new Promise((resolve) => {
@@ -51,9 +54,8 @@ inBrowser('the console of a secure peer', (visit) => {
       expect(await page.context().cookies()).toEqual([]);
       await page.close();
 
-      const insecure = await visit(
-        (await peers.open('permissive', { security: { mode: 'permissive' } })).url,
-      );
+      const permissivePeer = await peers.open('permissive', { security: { mode: 'permissive' } });
+      const insecure = await visit(permissivePeer.url);
       await insecure.getByText('This peer is insecure').waitFor();
       await insecure.evaluate('location.hash = "#/login"');
       await insecure.getByLabel('Token').waitFor();

@@ -61,11 +61,9 @@ inBrowser('the console of a demo', (visit) => {
     await waitForHeadline(page, /^All 3 peers hold the same data$/);
     const hashes = [];
     for (const n of [1, 2, 3]) {
-      hashes.push(
-        Object.values((await status(n)).buckets)
-          .map(({ hash }) => hash)
-          .join(),
-      );
+      const { buckets } = await status(n);
+      const bucketHashes = Object.values(buckets).map(({ hash }) => hash);
+      hashes.push(bucketHashes.join());
     }
     expect(new Set(hashes).size).toBe(1);
   }
@@ -78,7 +76,9 @@ inBrowser('the console of a demo', (visit) => {
     const navigation = await page.getByLabel('Pages').boundingBox();
     expect(await page.evaluate('scrollY')).toBe(0);
     // The button must end above the navigation bar, which is fixed to the bottom of the screen.
-    expect(box && box.y + box.height).toBeLessThanOrEqual(Math.min(navigation?.y ?? 0, PHONE.height));
+    const buttonBottom = box && box.y + box.height;
+    const visibleBottom = Math.min(navigation?.y ?? 0, PHONE.height);
+    expect(buttonBottom).toBeLessThanOrEqual(visibleBottom);
   }, 60_000);
 
   test('handles a write, a partition, a conflict and a crash by keyboard alone', async () => {

@@ -27,7 +27,8 @@ inBrowser('the console of the operations demo', (visit) => {
     const findRunner = async (): Promise<string | undefined> => {
       const { stdout } = await cli(['--url', url, 'status', '--json']);
       const { connectors, backup } = JSON.parse(stdout) as Status;
-      return backup?.lastSuccessAt === null ? undefined : connectors?.[0]?.runner;
+      if (backup?.lastSuccessAt === null) return undefined;
+      return connectors?.[0]?.runner;
     };
     const runner = await eventually('the connector and a backup have run', findRunner, {
       withinMs: 100_000,

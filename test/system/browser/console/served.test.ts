@@ -30,9 +30,10 @@ inBrowser('the console of a real peer', (visit) => {
       expect(headers.get('content-security-policy')).toMatch(
         /^default-src 'none'; script-src 'self';.*connect-src 'self';.*frame-ancestors 'none'/,
       );
-      expect(
-        (await fetch(`${url}console/main.js`, { headers: { origin: 'http://elsewhere.test' } })).status,
-      ).toBe(403);
+      const crossOrigin = await fetch(`${url}console/main.js`, {
+        headers: { origin: 'http://elsewhere.test' },
+      });
+      expect(crossOrigin.status).toBe(403);
     } finally {
       await peer.close();
       server.close().closeAllConnections();

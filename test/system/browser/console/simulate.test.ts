@@ -34,9 +34,8 @@ inBrowser('the simulate page', (visit) => {
     const spreads = [result.flood, result.tree];
     const expectAt = async (now: number): Promise<void> => {
       const tallies = spreads.map(({ needed, duplicates }) => {
-        const [first = 0, redundant] = [needed, duplicates].map(
-          (all) => all.filter(({ ms }) => ms <= now).length,
-        );
+        const first = needed.filter(({ ms }) => ms <= now).length;
+        const redundant = duplicates.filter(({ ms }) => ms <= now).length;
         return expect.stringContaining(`, ${redundant} redundant minimum 6 · reached ${first + 1} of 7`);
       });
       expect(await page.locator('.tally').allTextContents()).toEqual(tallies);
@@ -50,7 +49,9 @@ inBrowser('the simulate page', (visit) => {
     const moments = spreads.flatMap(({ needed, duplicates }) =>
       [...needed, ...duplicates].map(({ ms }) => ms),
     );
-    for (const ms of new Set([0, ...moments].filter((one) => one < 2000).sort((a, b) => a - b))) {
+    const duringPartition = [0, ...moments].filter((ms) => ms < 2000);
+    duringPartition.sort((a, b) => a - b);
+    for (const ms of new Set(duringPartition)) {
       await expectAt(ms);
       await page.keyboard.press('ArrowRight');
     }

@@ -34,7 +34,7 @@ export function inBrowser(title: string, tests: (visit: Visit) => void): void {
         viewport: { width: 1280, height: 900 },
         ...options,
       });
-      const hosts = [url, ...peers].map((one) => new URL(one).host);
+      const hosts = [url, ...peers].map((allowed) => new URL(allowed).host);
       const check = (request: { url(): string }): void => {
         if (!hosts.includes(new URL(request.url()).host)) {
           faults.push(`unexpected request to ${request.url()}`);
@@ -45,10 +45,9 @@ export function inBrowser(title: string, tests: (visit: Visit) => void): void {
         .on('request', check)
         .on('websocket', check)
         .on('pageerror', (error) => faults.push(String(error.stack)));
-      page.on(
-        'console',
-        (message) => ['error', 'warning'].includes(message.type()) && faults.push(message.text()),
-      );
+      page.on('console', (message) => {
+        if (['error', 'warning'].includes(message.type())) faults.push(message.text());
+      });
       await page.goto(url);
       return page;
     });
@@ -82,7 +81,8 @@ export async function expectAccessible(page: Page): Promise<void> {
 export async function tabTo(target: Locator): Promise<void> {
   const page = target.page();
   await target.waitFor();
-  for (let presses = 0; (await target.and(page.locator(':focus')).count()) === 0; presses++) {
+  const focusedTarget = target.and(page.locator(':focus'));
+  for (let presses = 0; (await focusedTarget.count()) === 0; presses++) {
     if (presses > 150) throw new Error('the target is not reachable by keyboard');
     await page.keyboard.press('Tab');
   }

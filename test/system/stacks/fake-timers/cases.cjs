@@ -27,13 +27,17 @@ exports.defineCases = ({ test, timers, Peer, connect, RateLimiter }) => {
       await checkExpiry(bucket);
       assert.equal(await peer.locks.request('job', exact, () => 'done'), 'done');
       const add = () =>
-        peer.transaction(async (tx) => tx.set('code', (await tx.get('code', exact)) + 1, exact));
+        peer.transaction(async (tx) => {
+          const code = await tx.get('code', exact);
+          return tx.set('code', code + 1, exact);
+        });
       await Promise.all([add(), add()]);
       assert.equal(await bucket.get('code'), 4);
     },
 
     async 'a TTL expires on disk'(_peer, keep) {
-      await checkExpiry(keep(await Peer.open({ port: 0, log: CONFIG.log, dataDir: mkdtempSync('data-') })));
+      const durablePeer = await Peer.open({ port: 0, log: CONFIG.log, dataDir: mkdtempSync('data-') });
+      await checkExpiry(keep(durablePeer));
     },
 
     async 'a rate limit resets'(peer) {

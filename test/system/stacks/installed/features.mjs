@@ -27,7 +27,8 @@ async function checkReplication(writer, reader) {
   // The reply proves that the watch has started.
   await reader.has('city');
   await writer.set('city', 'Lyon');
-  assert.equal((await changes.next()).value.value, 'Lyon');
+  const { value: change } = await changes.next();
+  assert.equal(change.value, 'Lyon');
 }
 
 async function checkSecureClient(buildTls) {
@@ -44,7 +45,9 @@ async function verifyTarget(name, to) {
 const FEATURES = {
   async client() {
     const { url } = await openPeer('server');
-    await checkReplication(await track(connect(url)), await track(connect({ endpoints: [url] })));
+    const client = await track(connect(url));
+    const clusterClient = await track(connect({ endpoints: [url] }));
+    await checkReplication(client, clusterClient);
   },
 
   async cluster() {
@@ -58,7 +61,9 @@ const FEATURES = {
 
   async shared() {
     const config = { port: 0, dataDir: join(folder, 'shared'), log: { level: 'silent' } };
-    await checkReplication(await track(openShared(config)), await track(openShared(config)));
+    const owner = await track(openShared(config));
+    const follower = await track(openShared(config));
+    await checkReplication(owner, follower);
   },
 
   async security() {
@@ -109,7 +114,8 @@ const FEATURES = {
     const { url } = await openPeer('console');
     const page = await fetch(url, { headers: { accept: 'text/html' } });
     if (!page.ok) throw new Error(await page.text());
-    assert.match(await (await fetch(`${url}/console/main.js`)).text(), /WebSocket/);
+    const script = await fetch(`${url}/console/main.js`);
+    assert.match(await script.text(), /WebSocket/);
   },
 };
 

@@ -29,10 +29,10 @@ export function isLater(a: AckedWrite, b: AckedWrite): boolean {
 
 /** Returns the acknowledged write, or `undefined` if nothing was written or the outcome is unknown. */
 export function getAckedWrite({ ack }: Attempt): AckedWrite | undefined {
-  const value = ack?.ok === true ? (ack.value as { version?: string; timestamp?: string }) : {};
-  return value.version === undefined || value.timestamp === undefined
-    ? undefined
-    : { version: value.version, timestamp: value.timestamp };
+  if (!ack?.ok) return undefined;
+  const { version, timestamp } = ack.value as Partial<AckedWrite>;
+  if (version === undefined || timestamp === undefined) return undefined;
+  return { version, timestamp };
 }
 
 /** Returns the physical part of a timestamp, in milliseconds since 1970. */

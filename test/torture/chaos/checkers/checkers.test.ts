@@ -136,7 +136,8 @@ describe('chaos test checkers', () => {
   test('detect a counter that is off by one', async () => {
     const { checker, snapshot } = await exercise(new CounterChecker());
     for (const by of [-1, 1]) {
-      expect(checker.check(change(snapshot, 'sums', ({ value }) => Number(value) + by))).toHaveLength(1);
+      const offByOne = change(snapshot, 'sums', ({ value }) => Number(value) + by);
+      expect(checker.check(offByOne)).toHaveLength(1);
     }
   });
 
@@ -164,8 +165,13 @@ describe('chaos test checkers', () => {
       siblings = await exercise(new SiblingsChecker());
     });
 
+    const getFirstCart = () => {
+      const carts = siblings.snapshot.siblings;
+      const [key = ''] = carts.keys();
+      return { key, contents: carts.get(key) ?? [] };
+    };
     const withValues = (values: (old: readonly string[]) => string[]): PeerDump => {
-      const [[key, old] = ['', []]] = siblings.snapshot.siblings;
+      const { key, contents: old } = getFirstCart();
       return { ...siblings.snapshot, siblings: new Map([...siblings.snapshot.siblings, [key, values(old)]]) };
     };
 
@@ -181,7 +187,8 @@ describe('chaos test checkers', () => {
     });
 
     test('detects a superseded value', async () => {
-      const [[key, [old = ''] = []] = ['']] = siblings.snapshot.siblings;
+      const { key, contents } = getFirstCart();
+      const [old = ''] = contents;
       const now = (): unknown => siblings.model.rows.carts.get(key)?.value;
       for (let i = 0; now() === old || now() === undefined; i++) {
         await siblings.checker.act(siblings.model, Random.fromNumber(i));

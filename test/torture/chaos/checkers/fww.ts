@@ -7,6 +7,7 @@ import { type PolicyChecker, isAcked, isRefused, upsert, getAckedWrite } from '.
 const KEYS = 2000;
 /** How many keys clients contend for at a time. */
 const CONTENDED = 6;
+const WRITES_PER_KEY = 3;
 
 interface History {
   readonly acked: { readonly timestamp: string; readonly value: string }[];
@@ -19,7 +20,10 @@ export class FwwChecker implements PolicyChecker {
   #n = 0;
 
   async act(caller: ChaosCaller, random: Random): Promise<void> {
-    const key = `f${(Math.floor(++this.#n / 3) + random.integer(0, CONTENDED)) % KEYS}`;
+    this.#n++;
+    const firstContended = Math.floor(this.#n / WRITES_PER_KEY);
+    const keyNumber = firstContended + random.integer(0, CONTENDED);
+    const key = `f${keyNumber % KEYS}`;
     const value = `${caller.name}:${this.#n}`;
     const attempt = await caller.call('set', key, value, { bucket: 'first' });
     const { acked, unsure } = upsert(this.#keys, key, () => ({ acked: [], unsure: new Set<string>() }));
@@ -34,10 +38,7 @@ export class FwwChecker implements PolicyChecker {
       .map((key) => `${key}: never written`);
     for (const [key, { acked, unsure }] of this.#keys) {
       const row = rows.first.get(key);
-      const first = acked.reduce<string | undefined>(
-        (least, { timestamp }) => (least !== undefined && least < timestamp ? least : timestamp),
-        undefined,
-      );
+      const [first] = acked.map(({ timestamp }) => timestamp).sort();
       if (!row) {
         if (first !== undefined) violations.push(`fww ${key}: lost ${JSON.stringify(acked)}`);
         continue;
@@ -45,7 +46,8 @@ export class FwwChecker implements PolicyChecker {
       const wasWritten =
         unsure.has(String(row.value)) ||
         acked.some(({ timestamp, value }) => timestamp === row.timestamp && value === row.value);
-      if (!wasWritten || (first !== undefined && row.timestamp > first)) {
+      const isLate = first !== undefined && row.timestamp > first;
+      if (!wasWritten || isLate) {
         violations.push(
           `fww ${key}: expected the first of ${JSON.stringify(acked)}, found ${JSON.stringify(row)}`,
         );

@@ -44,7 +44,10 @@ export class LwwChecker implements PolicyChecker {
     const value = isDelete ? null : `${caller.name}:${++this.#n}:${'x'.repeat(random.integer(0, 300))}`;
     const attempt = value === null ? await caller.call('delete', key) : await caller.call('set', key, value);
     const written = getAckedWrite(attempt);
-    if (written && !(history.last && isLater(history.last, written))) history.last = { ...written, value };
+    if (written) {
+      const isSuperseded = history.last && isLater(history.last, written);
+      if (!isSuperseded) history.last = { ...written, value };
+    }
     if (isAcked(attempt) || isRefused(attempt)) return;
     if (value === null) history.unsureDeletes.push(attempt);
     else history.unsure.add(value);
@@ -56,18 +59,18 @@ export class LwwChecker implements PolicyChecker {
       .map((key) => `${key}: never written`);
     for (const [key, { last, unsure, unsureDeletes }] of this.#keys) {
       const row = rows.default.get(key);
-      const known = last ? `${last.timestamp} ${String(last.value)}` : 'nothing';
+      const expected = last ? `${last.timestamp} ${String(last.value)}` : 'nothing';
       if (!row) {
         const isDeleted =
           typeof last?.value !== 'string' ||
           unsureDeletes.some(({ end }) => end + AHEAD_MS >= toMillis(last.timestamp));
-        if (!isDeleted) violations.push(`lww ${key}: lost ${known}`);
+        if (!isDeleted) violations.push(`lww ${key}: lost ${expected}`);
       } else if (unsure.has(String(row.value))) {
         if (last && row.timestamp < last.timestamp) {
-          violations.push(`lww ${key}: older than ${known}: ${JSON.stringify(row)}`);
+          violations.push(`lww ${key}: older than ${expected}: ${JSON.stringify(row)}`);
         }
       } else if (row.timestamp !== last?.timestamp || row.value !== last.value) {
-        violations.push(`lww ${key}: expected ${known}, found ${JSON.stringify(row)}`);
+        violations.push(`lww ${key}: expected ${expected}, found ${JSON.stringify(row)}`);
       }
     }
     return violations;

@@ -35,7 +35,8 @@ export class SetChecker implements PolicyChecker {
     if (isRefused(attempt)) return;
     const members = upsert(this.#sets, key, () => new Map<string, History>());
     const { adds, removals } = upsert(members, member, () => ({ adds: [], removals: [] }));
-    (isRemoval ? removals : adds).push(attempt);
+    if (isRemoval) removals.push(attempt);
+    else adds.push(attempt);
   }
 
   check({ rows }: PeerDump): string[] {

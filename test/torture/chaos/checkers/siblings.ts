@@ -41,8 +41,9 @@ export class SiblingsChecker implements PolicyChecker {
       value === null
         ? await caller.call('delete', key, options)
         : await caller.call('set', key, value, options);
-    const hasDoneNothing = isRefused(attempt) || (isAcked(attempt) && !getAckedWrite(attempt));
-    if (hasDoneNothing) return;
+    if (isRefused(attempt)) return;
+    // A delete of an absent key writes nothing.
+    if (isAcked(attempt) && !getAckedWrite(attempt)) return;
     const seen = context === undefined ? undefined : (ack.value as string[]);
     upsert(this.#keys, key, () => []).push({ attempt, value, seen, isDone: isAcked(attempt) });
   }
@@ -53,9 +54,9 @@ export class SiblingsChecker implements PolicyChecker {
       .map((key) => `${key}: never written`);
     for (const [key, writes] of this.#keys) {
       const current = new Set(siblings.get(key) ?? []);
-      const known = new Set(writes.map(({ value }) => value));
+      const writtenValues = new Set(writes.map(({ value }) => value));
       for (const value of current) {
-        if (!known.has(value)) violations.push(`siblings ${key}: ${value} was never written`);
+        if (!writtenValues.has(value)) violations.push(`siblings ${key}: ${value} was never written`);
       }
       for (const write of writes) violations.push(...this.#checkWrite(key, write, writes, current));
     }
@@ -76,5 +77,8 @@ export class SiblingsChecker implements PolicyChecker {
   }
 }
 
-const mayHaveSeen = ({ seen, attempt }: Write, { value, attempt: earlier }: Write): boolean =>
-  seen ? value !== null && seen.includes(value) : earlier.start <= attempt.end;
+function mayHaveSeen(later: Write, earlier: Write): boolean {
+  // A write without a context may replace any write that started before it ended.
+  if (!later.seen) return earlier.attempt.start <= later.attempt.end;
+  return earlier.value !== null && later.seen.includes(earlier.value);
+}

@@ -45,7 +45,8 @@ export const changeBucket: OperatorAction = (context) => {
   const bucket = choose.oneIfAny(deployment.buckets.filter(({ layout }) => layout !== 'config'));
   if (!bucket) return undefined;
   const args = ['bucket', 'update', bucket.name];
-  args.push(...(choose.chance(0.2) ? ['--everywhere'] : chooseSelectors(context)));
+  if (choose.chance(0.2)) args.push('--everywhere');
+  else args.push(...chooseSelectors(context));
   if (bucket.layout === 'sharded') args.push(...chooseReplicas(context));
   return { run: () => operate(context, choose.one(deployment.permanentPeers), args) };
 };

@@ -32,7 +32,8 @@ export const join: OperatorAction = (context) => {
     peers,
     async run() {
       // No peer dials a temporary peer. Without discovery, the operator must give it the new addresses.
-      for (const temporary of deployment.plan.hasDiscovery ? [] : temporaryPeers) {
+      const uninformedPeers = deployment.plan.hasDiscovery ? [] : temporaryPeers;
+      for (const temporary of uninformedPeers) {
         for (const { url } of peers.filter((peer) => !peer.isTemporary)) {
           await operate(context, temporary, ['addPeer', url]);
         }
@@ -76,7 +77,8 @@ export const editConfig: OperatorAction = (context) =>
     const { deployment, choose } = context;
     const original = peer.config;
     const declared = deployment.buckets.filter(({ layout }) => layout === 'config');
-    const { name, policy } = choose.one(choose.chance(0.7) ? declared : deployment.buckets);
+    const candidates = choose.chance(0.7) ? declared : deployment.buckets;
+    const { name, policy } = choose.one(candidates);
     const edited = { policy, ...original.buckets?.[name], ...choose.one(CONFIG_EDITS) };
     deployment.recorder.log(`# ${peer.name} declares ${name} as ${JSON.stringify(edited)}`);
     peer.configure({ buckets: { ...original.buckets, [name]: edited } });
@@ -93,7 +95,8 @@ export const editConfig: OperatorAction = (context) =>
 /** Whether every bucket keeps a copy without this peer, and, if the peer dies, a majority of its voters. */
 async function isDispensable(peer: OperatedPeer, isDead: boolean, deployment: Deployment): Promise<boolean> {
   const others = deployment.permanentPeers.filter((other) => other !== peer).map(({ name }) => name);
-  for (const bucket of Object.keys(await peer.admin.send<object>('GET', '/buckets'))) {
+  const buckets = await peer.admin.send<object>('GET', '/buckets');
+  for (const bucket of Object.keys(buckets)) {
     const { placement, policy, shards, replicas, on } = await peer.admin.send<BucketDetails>(
       'GET',
       `/buckets/${bucket}`,
@@ -115,7 +118,7 @@ async function isDispensable(peer: OperatedPeer, isDead: boolean, deployment: De
 
 async function chooseDispensable(
   { deployment, choose }: StepContext,
-  isDead: boolean,
+  { isDead }: { isDead: boolean },
 ): Promise<OperatedPeer | undefined> {
   const candidates: OperatedPeer[] = [];
   for (const peer of deployment.permanentPeers) {
@@ -126,7 +129,7 @@ async function chooseDispensable(
 
 export const decommission: OperatorAction = async (context) => {
   const { deployment } = context;
-  const peer = await chooseDispensable(context, false);
+  const peer = await chooseDispensable(context, { isDead: false });
   if (!peer) return undefined;
   return {
     peers: [peer],
@@ -144,7 +147,7 @@ async function prepareLoss(
   command: readonly string[],
 ): Promise<PreparedAction | undefined> {
   const { deployment, application, choose } = context;
-  const peer = await chooseDispensable(context, true);
+  const peer = await chooseDispensable(context, { isDead: true });
   if (!peer) return undefined;
   // A limit: a write is lost with its only copy. After a checkpoint, no write has only one.
   await checkpoint(context);

@@ -184,12 +184,12 @@ async function clear(round: Round): Promise<void> {
   await round.removeObserved('clear', () => client.db.clear({ ...options, prefix: key }));
 }
 
-async function addMember(round: Round): Promise<void> {
+async function addSetMember(round: Round): Promise<void> {
   const { client, key, options } = round;
   await round.write('sadd', [SET_MEMBER], () => client.db.sadd(key, SET_MEMBER, options));
 }
 
-async function removeMember(round: Round): Promise<void> {
+async function removeSetMember(round: Round): Promise<void> {
   const { client, key, options } = round;
   await round.removeObserved('srem', () => client.db.srem(key, SET_MEMBER, options));
 }
@@ -285,7 +285,7 @@ const OPERATIONS = {
     leader: [...VALUES, getLinearizable, getLinearizable],
     fww: [setOnce],
     siblings: [...READS, set, set, removeObserved],
-    set: [...READS, addMember, addMember, removeMember, removeObserved],
+    set: [...READS, addSetMember, addSetMember, removeSetMember, removeObserved],
   },
   ttls: { lww: TTLS, leader: TTLS },
   tags: { lww: TAGS, leader: TAGS },
@@ -312,7 +312,8 @@ export function createKeyWorkloads(
     const busyKey = `${bucket.name} ${round.key}`;
     if (busyKeys.has(busyKey)) return;
     busyKeys.add(busyKey);
-    await choose.one(operations[bucket.policy] ?? [])(round);
+    const operation = choose.one(operations[bucket.policy] ?? []);
+    await operation(round);
     // Timestamps count milliseconds, so the next write of the key must wait to be the later one.
     setTimeout(() => busyKeys.delete(busyKey), WRITE_GAP_MS);
   };

@@ -18,7 +18,8 @@ export function createLockWorkloads(deployment: Deployment): ClusterWorkload[] {
   async function hold(bucket: string, lock: Lock, holdMs: number): Promise<number> {
     const token = lock.fencingToken;
     const lastToken = lastTokens.get(bucket) ?? 0;
-    if (holders.get(bucket)?.signal.aborted === false) recorder.fail(`two lock holders: ${bucket}`);
+    const holder = holders.get(bucket);
+    if (holder && !holder.signal.aborted) recorder.fail(`two lock holders: ${bucket}`);
     if (token <= lastToken) {
       recorder.fail(`fencing token did not rise: ${bucket} gave ${token} after ${lastToken}`);
     }
