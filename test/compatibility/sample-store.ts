@@ -173,7 +173,7 @@ export function listStoredFields(): string[] {
   return Object.entries(STORED_TYPES).flatMap(([file, types]) => {
     const source = readFileSync(join(REPOSITORY, 'src', `${file}.ts`), 'utf8');
     return types.flatMap((type) => {
-      const [body] = new RegExp(`^export interface ${type} .*?^}`, 'ms').exec(source) ?? [];
+      const [body] = new RegExp(`^(?:export )?interface ${type} .*?^}`, 'ms').exec(source) ?? [];
       if (body === undefined) throw new Error(`src/${file}.ts does not declare ${type}`);
       const topLevelFields = [...body.matchAll(/^ {2}(?:readonly )?(\w+\??):/gm)];
       return topLevelFields.map(([, field]) => `${type}.${field}`).sort();
