@@ -12,6 +12,7 @@ import { formatChange } from '../../contract/value-codec.js';
 import { createOverflowError } from '../../contract/stream-buffer.js';
 import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
+import { WrittenChanges } from './written-changes.js';
 
 /** Milliseconds between checks of a slow client's backlog. */
 const BACKLOG_POLL_MS = 50;
@@ -50,11 +51,12 @@ export class ConnectionWatches {
   readonly #listener: WatchListener;
   readonly #stops = new Map<string, () => void>();
   /**
-   * The cursors from which live watches can be resumed. Watches that started from a cursor are not listed,
-   * because their change events already include a cursor.
+   * The cursors from which the live watches of a single-endpoint client can be resumed. The events of all other
+   * watches already include a cursor.
    */
   readonly #cursorCaches = new Map<string, CursorCache>();
-  readonly #markerTimers = new Map<string, NodeJS.Timeout>();
+  /** The last cursor that each live watch of a cluster client has sent. */
+  readonly #markers = new Map<string, string>();
 
   constructor(client: WatchClient, listener: WatchListener) {
     this.#client = client;
@@ -64,8 +66,8 @@ export class ConnectionWatches {
   /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
     const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
-    const { getCursor } = watch;
-    const cursorCache = new CursorCache(getCursor);
+    if (this.#client.isClusterClient) return this.#add((id) => this.#startResumable(id, watch, raw));
+    const cursorCache = new CursorCache(watch.getCursor);
     const id = this.#add((id) =>
       watch.start(
         (change) => this.#deliver(id, change, raw),
@@ -73,21 +75,48 @@ export class ConnectionWatches {
       ),
     );
     this.#cursorCaches.set(id, cursorCache);
-    if (this.#client.isClusterClient) this.#sendMarkers(id, cursorCache.cursor, getCursor);
     return id;
   }
 
-  /** Sends the cursor of a live watch now, and again whenever it has changed, until the watch stops. */
-  #sendMarkers(id: string, first: string, getCursor: () => string): void {
-    let cursor = first;
-    this.#listener.change({ id, cursor });
-    const update = (): void => {
-      const next = getCursor();
-      if (next === cursor || this.#isOverflowing()) return;
-      cursor = next;
+  /**
+   * Starts a live watch of a cluster client. It sends its cursor now, and again whenever that has changed.
+   * @returns a function that stops the watch
+   */
+  #startResumable(id: string, watch: RoutedWatch, raw: boolean): () => void {
+    const { engine } = this.#client.services;
+    const fail = (error: RumeurError): void => {
+      if (this.#stops.has(id)) this.#fail(id, error);
+    };
+    const whenWritten = async (): Promise<void> => {
+      // The feed of a holder has already waited for that holder's log.
+      if (watch.isLocal) await engine.whenWritten();
+    };
+    const events = new WrittenChanges(whenWritten, fail);
+    const firstCursor = watch.getCursor();
+    const stopWatch = watch.start(
+      (change) => events.hold(() => this.#deliver(id, change, raw)),
+      (error) => {
+        clearInterval(timer);
+        events.hold(() => fail(error));
+      },
+    );
+    const sendMarker = (cursor: string): void => {
+      this.#markers.set(id, cursor);
       this.#listener.change({ id, cursor });
     };
-    this.#markerTimers.set(id, setInterval(update, MARKER_INTERVAL_MS).unref());
+    const updateMarker = (): void => {
+      const cursor = watch.getCursor();
+      if (cursor === this.#markers.get(id) || this.#isOverflowing()) return;
+      events.hold(() => {
+        if (this.#stops.has(id)) sendMarker(cursor);
+      });
+    };
+    const timer = setInterval(updateMarker, MARKER_INTERVAL_MS).unref();
+    sendMarker(firstCursor);
+    return () => {
+      clearInterval(timer);
+      stopWatch();
+    };
   }
 
   /**
@@ -116,6 +145,11 @@ export class ConnectionWatches {
   async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     for await (const { rows, cursor, isUpToDate } of feed) {
+      if (this.#client.isClusterClient) {
+        // `WrittenChanges` explains this wait.
+        await this.#client.services.engine.whenWritten();
+        if (!this.#stops.has(id)) return;
+      }
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
         const cursorField = isLastRow ? toCursorField(cursor) : {};
@@ -192,8 +226,7 @@ export class ConnectionWatches {
   stop(id: string): boolean {
     this.#stops.get(id)?.();
     this.#cursorCaches.delete(id);
-    clearInterval(this.#markerTimers.get(id));
-    this.#markerTimers.delete(id);
+    this.#markers.delete(id);
     return this.#stops.delete(id);
   }
 
@@ -225,7 +258,7 @@ export class ConnectionWatches {
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
     for (const id of [...this.#stops.keys()]) {
-      const cursor = this.#cursorCaches.get(id)?.cursor;
+      const cursor = this.#markers.get(id) ?? this.#cursorCaches.get(id)?.cursor;
       this.#end(id, createOverflowError(message, cursor).toBody());
     }
   }

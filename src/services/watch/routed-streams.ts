@@ -297,6 +297,11 @@ export class RoutedWatch {
     this.#cursor = since;
   }
 
+  /** Whether the changes come straight from this peer's copy, and not from the feed of a holder. */
+  get isLocal(): boolean {
+    return this.#cursor === undefined;
+  }
+
   /** Returns a cursor that follows every change that the listener has received. */
   readonly getCursor = (): string => {
     if (this.#cursor !== undefined) return this.#cursor;
