@@ -26,7 +26,6 @@ import type { Services } from '../services/services.js';
 import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
-import { PendingFinishes } from '../services/transactions/pending-finishes.js';
 import { WatchService } from '../services/watch/watch-service.js';
 import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
@@ -109,7 +108,6 @@ export function createServices(environment: ServiceEnvironment): Services {
     sessions,
     pubsub,
     consensus,
-    pendingFinishes: new PendingFinishes(),
     cluster,
     status,
     diagnostics,

@@ -293,7 +293,6 @@ export class PeerNode {
     // These clients have no other peer to move to, so their last calls may still need the router.
     if (this.#trustedSocketIo) await this.#trustedSocketIo.close();
     await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
-    await this.services.pendingFinishes.drain();
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
     const isPermanent = !this.config.temporary && this.config.storage !== 'memory';

@@ -99,7 +99,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
     z.object({ do: z.literal('commit'), ...part }),
     z.object({ do: z.literal('prepare'), header: createHeaderSchema(), ...part }),
     z.object({ do: z.literal('decide'), id, verdict: createVerdictSchema(), idempotency }),
-    z.object({ do: z.literal('finish'), id, commit: z.boolean(), lazy: z.literal(true).exactOptional() }),
+    z.object({ do: z.literal('finish'), id, commit: z.boolean() }),
     z.object({ do: z.literal('forget'), id }),
     z.object({ do: z.literal('pause'), id, durationMs: ms.max(MAX_PREPARE_PAUSE_MS) }),
     z.object({ do: z.literal('resolve'), id, startedAt: z.number() }),

@@ -23,7 +23,6 @@ import type { PubSubService } from './pubsub/pubsub-service.js';
 import type { RestoreService } from './restore/restore-service.js';
 import type { SessionService } from './sessions/session-service.js';
 import type { StatusService } from './status/status-service.js';
-import type { PendingFinishes } from './transactions/pending-finishes.js';
 import type { WatchService } from './watch/watch-service.js';
 
 export type ServiceName = keyof Services;
@@ -38,7 +37,6 @@ export interface Services {
   readonly sessions: SessionService;
   readonly pubsub: PubSubService;
   readonly consensus: ConsensusService;
-  readonly pendingFinishes: PendingFinishes;
   readonly cluster: ClusterService;
   readonly status: StatusService;
   readonly diagnostics: DiagnosticsService;

@@ -69,7 +69,7 @@ const COMMANDS: Record<LeaderCommand['do'], LeaderCommand> = {
     ...part,
   },
   decide: { do: 'decide', id: 't', verdict: { rows: [{ found: true, sum: 2 }] }, idempotency },
-  finish: { do: 'finish', id: 't', commit: true, lazy: true },
+  finish: { do: 'finish', id: 't', commit: true },
   pause: { do: 'pause', id: 'b', durationMs: 2000 },
   forget: { do: 'forget', id: 't' },
   resolve: { do: 'resolve', id: 't', startedAt: 7 },

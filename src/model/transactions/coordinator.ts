@@ -62,7 +62,7 @@ function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets:
   const result = yield* decide(id, decider, proposed, idempotent);
   // Rule "unknown outcome": the participants stay prepared until recovery has asked the decider.
   if (result === undefined) yield { steps: [], outcome: createUnknownError() };
-  else yield* finish(plan, buckets, result);
+  else yield* finish(id, buckets, result);
 }
 
 /** Returns the result to propose: a commit only if every bucket has prepared (rule "unanimous prepare"). */
@@ -130,26 +130,20 @@ function* decide(
 }
 
 /** Applies or discards the prepared parts, replies to the client, and deletes the decision. */
-function* finish(
-  { id, repliesEarly }: TransactionPlan,
-  buckets: readonly BucketName[],
-  result: StepResult | RumeurError,
-): StepMachine {
+function* finish(id: string, buckets: readonly BucketName[], result: StepResult | RumeurError): StepMachine {
   const outcome = toOutcome(result);
   // The id of the attempt that has committed, if any. After a replay, that is an earlier attempt. Its
   // coordinator may have died, so this coordinator finishes that attempt and aborts its own.
   let committed: string | undefined;
   if ('rows' in outcome) committed = (result as StepResult).replayOf ?? id;
-  const command = { do: 'finish', ...(repliesEarly && { lazy: true as const }) } as const;
   const steps: TransactionStep[] = [];
-  if (committed !== id) steps.push(...toSteps(buckets, { ...command, id, commit: false }));
+  if (committed !== id) steps.push(...toSteps(buckets, { do: 'finish', id, commit: false }));
   if (committed !== undefined) {
     // The decider has applied its part together with the decision.
     const otherBuckets = buckets.slice(1);
-    steps.push(...toSteps(otherBuckets, { ...command, id: committed, commit: true }));
+    steps.push(...toSteps(otherBuckets, { do: 'finish', id: committed, commit: true }));
   }
-  const finishRound = repliesEarly ? { steps, outcome } : { steps };
-  const replies = yield finishRound;
+  const replies = yield { steps };
   // Rule "forget last": a participant that has not finished still needs the decision.
   const haveAllFinished = !replies.some((reply) => reply instanceof RumeurError);
   const forgetSteps: TransactionStep[] = [];
@@ -157,7 +151,7 @@ function* finish(
     const decider = buckets[0] as BucketName;
     forgetSteps.push({ bucket: decider, command: { do: 'forget', id: committed } });
   }
-  yield repliesEarly ? { steps: forgetSteps } : { steps: forgetSteps, outcome };
+  yield { steps: forgetSteps, outcome };
 }
 
 function selectPart({ checks, ops }: TransactionPlan, bucket: BucketName): TransactionPart {

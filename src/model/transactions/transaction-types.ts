@@ -37,8 +37,6 @@ export interface TransactionPlan {
   readonly checks: readonly InBucket<VersionCheck>[];
   readonly ops: readonly InBucket<TransactionOp>[];
   readonly idempotencyKey?: string | undefined;
-  /** Whether the client gets its reply at the decision, before the other participants have finished. */
-  readonly repliesEarly: boolean;
 }
 
 /** One row for each op of a committed transaction, or the indexes of the checks that failed. */
@@ -90,8 +88,8 @@ export type TransactionCommand =
       readonly verdict: TransactionVerdict;
       readonly idempotency?: TransactionIdempotency;
     }
-  /** Applies or discards a prepared part. `lazy` means that no client waits for the result. */
-  | { readonly do: 'finish'; readonly id: string; readonly commit: boolean; readonly lazy?: true }
+  /** Applies or discards a prepared part. */
+  | { readonly do: 'finish'; readonly id: string; readonly commit: boolean }
   /** Deletes a decision. */
   | { readonly do: 'forget'; readonly id: string }
   /** Aborts at the decider, unless the transaction has committed. */

@@ -2,7 +2,6 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import { waitAtMost } from '../../contract/abort.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
 import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
@@ -20,8 +19,6 @@ export class ConsensusBucket {
   readonly locks: BucketLocks;
   readonly state: ConsensusState;
   readonly #engine: Engine;
-  /** The latest unanswered step that applies a transaction whose caller may already have its reply. */
-  #finishing: Promise<unknown> | undefined;
 
   constructor(name: BucketName, engine: Engine, peerName: string, defaultTimeoutMs: number) {
     this.name = name;
@@ -46,19 +43,8 @@ export class ConsensusBucket {
    *   still commit
    */
   async propose(command: LeaderCommand, timeoutMs = this.defaultTimeoutMs): Promise<CommandResult> {
-    const reply = this.#engine.propose(this.name, command, timeoutMs);
-    if (command.do === 'finish' && command.commit && command.lazy) this.#delayReads(reply);
-    const { result } = await reply;
+    const { result } = await this.#engine.propose(this.name, command, timeoutMs);
     return result;
-  }
-
-  /** The leader answers the steps in order, so reads wait only for the latest one. */
-  #delayReads(reply: Promise<unknown>): void {
-    const clear = (): void => {
-      if (this.#finishing === settled) this.#finishing = undefined;
-    };
-    const settled = reply.then(clear, clear);
-    this.#finishing = settled;
   }
 
   /**
@@ -88,11 +74,6 @@ export class ConsensusBucket {
 
   /** Runs `read` when the bucket is consistent, which is usually at once. @throws `CATCHING_UP` */
   whenReadable<T>(read: () => MaybePromise<T>, timeoutMs = this.defaultTimeoutMs): MaybePromise<T> {
-    if (!this.#finishing) return this.#whenConsistent(read, timeoutMs);
-    return waitAtMost(this.#finishing, timeoutMs).then(() => this.#whenConsistent(read, timeoutMs));
-  }
-
-  #whenConsistent<T>(read: () => MaybePromise<T>, timeoutMs: number): MaybePromise<T> {
     const error = this.#engine.state.error;
     if (error) throw error;
     return this.state.isReadable ? read() : this.#readAfterCatchUp(read, performance.now() + timeoutMs);

@@ -30,9 +30,9 @@ import type { ReplyOf } from '../../contract/operations/operation-map.js';
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
 const PAUSED_RETRY_MS = 25;
 
-type CommitService = StepService | 'faultInjector' | 'kv' | 'pendingFinishes' | 'placement';
+type CommitService = StepService | 'faultInjector' | 'kv' | 'placement';
 
-/** Runs an authorized transaction. The last steps may continue after the reply. */
+/** Runs an authorized transaction. Only the deletion of the decision continues after the reply. */
 export function commitTransaction(
   caller: Caller<CommitService>,
   items: readonly ParsedItem[],
@@ -49,7 +49,7 @@ export function commitTransaction(
       try {
         const outcome = await run.start(plan);
         const value = toResult(outcome, items, options);
-        if (plan.repliesEarly) return { value };
+        if (options.session === undefined) return { value };
         const sessionField = await run.extendSession(value.ok);
         return { value, ...sessionField };
       } catch (thrown) {
@@ -85,11 +85,9 @@ function buildPlan(
       ops.push({ ...item, bucket, ...(expiresAt !== undefined && { expiresAt }) });
     }
   }
-  // A session token must cover the writes, which the participants make only in the last round.
-  const repliesEarly = options.session === undefined;
   // Checks alone are safe to repeat. They need only the `read` grant, so they must not store a record.
   const idempotencyKey = ops.length > 0 ? options.idempotencyKey : undefined;
-  return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey, repliesEarly };
+  return { id: nanoid(), startedAt: now, checks, ops, idempotencyKey };
 }
 
 /** Maps the user's names to stored names. @throws `BUCKET_UNKNOWN`, `UNSUPPORTED_BY_POLICY`, `FORBIDDEN` */
@@ -168,7 +166,7 @@ class CoordinatorRun {
     plan: TransactionPlan,
     reply: (outcome: TransactionOutcome | RumeurError) => void,
   ): Promise<void> {
-    const { faultInjector, pendingFinishes } = this.#caller.services;
+    const { faultInjector } = this.#caller.services;
     const machine = coordinate(plan);
     let next = machine.next();
     while (!next.done) {
@@ -177,11 +175,7 @@ class CoordinatorRun {
         faultInjector?.afterDecision?.();
       }
       const replies = Promise.all(steps.map((step) => this.#send(step)));
-      if (outcome) {
-        // The peer must not close while it still applies a transaction that it has acknowledged.
-        if (plan.repliesEarly && steps.length > 0) pendingFinishes.add(replies);
-        reply(outcome);
-      }
+      if (outcome) reply(outcome);
       next = machine.next(await replies);
     }
   }

@@ -39,7 +39,7 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
     resource: 'transaction',
     policies: ['leader'],
     http: { method: 'POST', path: '/txn' },
-    uses: ['consensus', 'engine', 'faultInjector', 'kv', 'pendingFinishes', 'placement', 'sessions'],
+    uses: ['consensus', 'engine', 'faultInjector', 'kv', 'placement', 'sessions'],
     handler: (caller, [items], options) => {
       // Later calls start synchronously, so that a caller's next write cannot overtake its transaction.
       if (drivers) return drivers.commitTransaction(caller, items, options);

@@ -1,8 +1,9 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Peer } from '../../../src/index.js';
 import { LocalEngine } from '../../../src/runtime/local-engine.js';
 import { BackupCluster } from '../placement/store/cluster.js';
-import { holdCommands, LINEARIZABLE } from './steps.js';
+import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
 
 const eu = { bucket: 'eu' };
 const us = { bucket: 'us' };
@@ -22,13 +23,23 @@ afterEach(async () => {
   await cluster.close();
 });
 
+test('an embedded commit replies only after it has unlocked its keys', async () => {
+  const { reached, release } = holdCommands('finish');
+  const onReply = jest.fn();
+  const committed = peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit().then(onReply);
+  await reached;
+  await expect(peer.set('bob', 2, us)).rejects.toMatchObject({ code: 'KEY_LOCKED' });
+  expect(onReply).not.toHaveBeenCalled();
+  release();
+  await committed;
+  await peer.set('bob', 2, us);
+});
+
 test('a peer that closes right after a commit has the whole transaction when it opens again', async () => {
-  const { release } = holdCommands('finish');
-  await peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
-  const closed = cluster.stopAll();
   // The last step is as slow as with a remote voter.
-  setTimeout(release, 200);
-  await closed;
+  interceptCommands((command) => (command.do === 'finish' ? sleep(200) : undefined));
+  await peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
+  await cluster.stopAll();
   const reopened = await cluster.open('solo', { leader });
   expect(await reopened.get('ada', eu)).toBe(1);
   expect(await reopened.get('bob', us)).toBe(1);

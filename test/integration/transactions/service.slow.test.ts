@@ -173,12 +173,14 @@ test('the deletion of a decider waits until the other buckets have applied its c
 
 test('a non-holder refuses to delete a decider with unapplied commits, also in a dry run', async () => {
   await createBucket('arctic', eu);
-  const { release } = holdCommands('finish');
-  await commit(atOffice, transfer('unapplied', 'arctic'));
+  const { reached, release } = holdCommands('finish');
+  const committed = commit(atOffice, transfer('unapplied', 'arctic'));
+  await reached;
   const refusals = [true, false].map((dryRun) =>
     expect(office.deleteBucket('arctic', { dryRun })).rejects.toMatchObject({ code: 'INVALID_STATE' }),
   );
   await Promise.all(refusals).finally(release);
+  await committed;
   expect(await us.bucket('us').get('unapplied', LINEARIZABLE)).toBe(5);
   await eventually('the dry run passes', () => office.deleteBucket('arctic', { dryRun: true }));
   expect((await commit(atOffice, transfer('later', 'arctic'))).value).toMatchObject({ ok: true });
@@ -214,12 +216,14 @@ test('a stream of transactions starves neither a scan nor a deletion, and none i
 }, 60_000);
 
 test('a linearizable getMany does not show a write without the transaction that preceded it', async () => {
-  const { release } = holdCommands('finish');
+  const { reached, release } = holdCommands('finish');
+  let committed: Promise<unknown> | undefined;
   // Both writes happen between the barrier and the read. A further barrier lets the transaction finish.
   jest
     .spyOn(ConsensusBucket.prototype, 'readBarrier')
     .mockImplementationOnce(async () => {
-      await commit(atOffice, transfer('cause'));
+      committed = commit(atOffice, transfer('cause'));
+      await reached;
       await us.bucket('us').set('effect', 1);
     })
     .mockImplementationOnce(function (this: ConsensusBucket) {
@@ -227,6 +231,7 @@ test('a linearizable getMany does not show a write without the transaction that 
       return this.propose({ do: 'read' });
     });
   const values = await us.bucket('us').getMany(['cause', 'effect'], LINEARIZABLE).finally(release);
+  await committed;
   expect(values).toEqual([5, 1]);
 });
 
@@ -246,13 +251,15 @@ test.each<[string, unknown, string]>([
 test('a request that a follower has forwarded does not succeed because its bucket is deleted', async () => {
   await eu.createBucket('zone', { policy: 'leader', voters: 1 });
   await waitForHolders(us, 'zone', ['eu', 'office', 'us']);
-  const { release } = holdCommands('finish');
-  await commit(atOffice, transfer('blocked', 'eu', 'zone'));
+  const { reached, release } = holdCommands('finish');
+  const committed = commit(atOffice, transfer('blocked', 'eu', 'zone'));
+  await reached;
   const barrier = jest.spyOn(ConsensusBucket.prototype, 'readBarrier');
   const read = us.bucket('zone').get('blocked', LINEARIZABLE);
   const settled = Promise.allSettled([read]);
   await us.bucket('zone').set('later', 1);
   await eu.deleteBucket('zone').finally(release);
+  await committed;
   await settled;
   await expect(barrier.mock.results[0]?.value).rejects.toBeInstanceOf(RumeurError);
 }, 60_000);

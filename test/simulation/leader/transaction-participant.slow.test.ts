@@ -115,12 +115,13 @@ test('a pause expires, and the next prepare changes the index that it reports', 
   expect(run({ do: 'pause', id: 'one', durationMs: 0 })).not.toEqual(before);
 });
 
-test('a lazy finish shares its round with the next request', () => {
+test('a forget shares its round with the next request', () => {
   const { cluster, peer, run } = start();
   run(prepare('t', set('a')));
+  run({ do: 'decide', id: 't', verdict: { rows: [] } });
   cluster.within(20);
   const { flushes } = peer.replica.core;
-  cluster.send(peer, { do: 'finish', id: 't', commit: true, lazy: true });
+  cluster.send(peer, { do: 'forget', id: 't' });
   expect(run(prepare('u', set('a')))).toMatchObject(PREPARED);
   expect(peer.replica.core.flushes - flushes).toBe(1);
 });

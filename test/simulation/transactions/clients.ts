@@ -93,7 +93,6 @@ export class TransactionClients {
       checks: checks.map(({ bucket, key, version }) => ({ bucket, key, version })),
       ops,
       idempotencyKey,
-      repliesEarly: this.#random.float() < 0.5,
     });
   }
 

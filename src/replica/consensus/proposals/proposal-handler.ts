@@ -76,7 +76,7 @@ export class ProposalHandler {
       // committed.
       const hasWritten = leader.pending.lastIndex > lastIndex && !(outcome instanceof RumeurError);
       if (command.do === 'write' && command.leaderOnlyAck && hasWritten) leaderOnlyAcks.push(respond);
-      const isLazy = command.do === 'forget' || 'lazy' in command;
+      const isLazy = command.do === 'forget';
       // A rejection waits too, because the write that caused it may still be lost (rule "confirmed rejection").
       // The commit also answers a leader-only ack, because it can precede the local flush.
       leader.whenConfirmed(respond, isLazy);
