@@ -89,13 +89,11 @@ function generateOptions(
     if (isLeaderBucket && isWriteWithTimeout) return { timeoutMs: 5000 };
     return 'acks' in record ? { timeoutMs: 1 } : {};
   };
-  return fc
-    .tuple(otherOptions, bucket)
-    .map(([record, bucketOption]) => ({
-      ...record,
-      ...shortTimeouts(record, bucketOption),
-      ...bucketOption,
-    }));
+  return fc.tuple(otherOptions, bucket).map(([record, bucketOption]) => ({
+    ...record,
+    ...shortTimeouts(record, bucketOption),
+    ...bucketOption,
+  }));
 }
 
 describe('a Socket.IO event', () => {

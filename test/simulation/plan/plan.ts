@@ -122,8 +122,6 @@ export type PlanAction = { readonly at: number } & (
   | NetworkFault
 );
 
-export type ActionName = PlanAction['do'];
-
 /** The complete input of a run. The same plan always produces the same run. */
 export interface Plan {
   /** The RNG seed for delays, ids and all other random values chosen at run time. */
