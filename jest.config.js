@@ -37,7 +37,7 @@ export default {
       { jsc: { target: 'es2023', parser: { syntax: 'typescript' } }, module: { type: 'es6' } },
     ],
   },
-  // Three workers keep two cores busy, because some tests mostly wait for other processes.
-  maxWorkers: 3,
+  // These numbers keep two cores busy, because many tests mostly wait for other processes.
+  maxWorkers: process.env.RUMEUR_TEST === 'e2e' ? 4 : 3,
   testTimeout: 30000,
 };
