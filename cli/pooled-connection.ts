@@ -8,6 +8,7 @@ import { EndpointPool } from '../src/client/cluster/endpoint-pool.js';
 import { acceptsCalls } from '../src/client/cluster/health.js';
 import type { Connection } from '../src/client/connection.js';
 import { PlainSession } from '../src/client/sessions/plain-session.js';
+import { shouldRetryIdempotent } from '../src/contract/retry.js';
 import { RumeurError } from '../src/model/base/errors.js';
 import { type CliEndpoint, createConnection, isReadingPaused } from './connection.js';
 
@@ -53,16 +54,15 @@ export class PooledConnection {
 
   /**
    * Learns the cluster from the first connection. It then replaces each lost connection, until `close`.
-   * @throws the errors of `Connection.call`
+   * The first connection may already be lost when this method returns.
+   * @throws the peer's refusal, if it is permanent
    */
   async start(listener: ReconnectListener): Promise<void> {
     const endpoint = this.#pool.listed.find(({ url }) => url === this.#first.url) as ClusterEndpoint;
     endpoint.probe();
     await this.#pool.whenChanged();
-    if (endpoint.error) throw endpoint.error;
-    if (!this.#first.isOpen) {
-      throw new RumeurError('PEER_UNREACHABLE', `lost the connection to ${endpoint.url}`);
-    }
+    const { error } = endpoint;
+    if (error && !shouldRetryIdempotent(error)) throw error;
     this.#pool.startProbing();
     void this.#keepConnected(endpoint, this.#first, listener);
   }

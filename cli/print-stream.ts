@@ -83,6 +83,10 @@ export async function printStream<N extends StreamName>(
       },
       onRefused: reject,
     });
-    started.then(listen, reject);
+    const onStarted = (): void => {
+      // Otherwise `onReconnected` starts the stream.
+      if (client.isOpen) listen();
+    };
+    started.then(onStarted, reject);
   });
 }

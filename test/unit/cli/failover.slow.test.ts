@@ -123,6 +123,25 @@ test.each([
   expect(receivers.size).toBe(1);
 });
 
+test('watch moves on from a peer that stops right after the handshake', async () => {
+  const healthy = await cluster.start('healthy', { port: 0 });
+  const toHealthy = await startProxy(healthy);
+  toHealthy.partition();
+  const http = createServer().listen(0, '127.0.0.1');
+  await once(http, 'listening');
+  const server = new Server(http, { path: '/rumeur/socket.io/' });
+  server.on('connection', (socket) => {
+    socket.onAny(() => {
+      toHealthy.heal();
+      void server.close();
+    });
+  });
+  const { port } = http.address() as AddressInfo;
+  const watch = new Terminal([NODE, CLI, '--url', `${port},${toHealthy.port}`, 'watch'], cluster.folder);
+  cleanups.push(() => watch.kill());
+  await watch.waitForOutput(` at http://127.0.0.1:${toHealthy.port}`);
+});
+
 test('lock renews at another endpoint after its connection is lost', async () => {
   const proxies = [await startProxy(one), await startProxy(one)] as const;
   const urls = proxies.map(({ port }) => port).join();
