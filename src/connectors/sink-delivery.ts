@@ -284,7 +284,7 @@ export class SinkDelivery {
     if (sink.storesCheckpoint === true) {
       await this.#write(valid, checkpoint);
     } else {
-      const { maxBatchRecords = Infinity } = sink;
+      const maxBatchRecords = sink.maxBatchRecords ?? Infinity;
       const size = Math.max(1, Math.min(connector.batch.maxRecords, maxBatchRecords));
       for (let i = 0; i < valid.length; i += size) {
         const isLastPart = i + size >= valid.length;

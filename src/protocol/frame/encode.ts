@@ -83,8 +83,8 @@ export function encodeFrame(
   const runs = findBatchRuns(writes);
   const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
   const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
-  const hasRegularStamps = hasOneStamp || hasConsecutiveStamps(writes, firstStamp);
-  const isListed = hasGaps || !hasRegularStamps;
+  const isRegular = !hasGaps && (hasOneStamp || hasConsecutiveStamps(writes, firstStamp));
+  const isListed = !isRegular;
   const keys = JSON.stringify(columns.keys);
   const contexts = packContexts(writerId, writes);
   const rowsAt = FIXED_HEADER_BYTES + bucket.length;
