@@ -7,14 +7,19 @@ import { createRequire } from 'node:module';
 const { resolve } = createRequire(import.meta.url);
 // The native compiler takes a fifth of the time. TypeScript 6 stays for the tools that use its API.
 const TSC = resolve('typescript-7/package.json').replace('package.json', 'bin/tsc');
-const ESLINT = resolve('eslint/package.json').replace('package.json', 'bin/eslint.js');
+// The typed rules need about 4 GB, and spend minutes in garbage collection near the default heap limit.
+const ESLINT = [
+  '--max-old-space-size=8192',
+  '--max-semi-space-size=64',
+  resolve('eslint/package.json').replace('package.json', 'bin/eslint.js'),
+];
 const KNIP = 'node_modules/knip/bin/knip.js';
 const PRETTIER = [resolve('prettier/bin/prettier.cjs'), '--log-level', 'warn'];
 const CHECKS = [
   ['types', TSC, '-p', '.'],
   ['types', TSC, '-p', 'console'],
   ['types', TSC, '-p', 'examples'],
-  ['lint', ESLINT, '.'],
+  ['lint', ...ESLINT, '.'],
   ['format', ...PRETTIER, '--check', '.'],
   ['unused', KNIP],
   // This check queries the registry unless `--local` is set, so it does not run by default.
@@ -37,7 +42,7 @@ const run = ([name, ...argv]) =>
 
 const args = process.argv.slice(2);
 if (args.join() === '--fix') {
-  const lintCode = await run(['lint', ESLINT, '--fix', '.']);
+  const lintCode = await run(['lint', ...ESLINT, '--fix', '.']);
   const formatCode = await run(['format', ...PRETTIER, '--write', '.']);
   process.exit(Math.max(lintCode, formatCode));
 }
