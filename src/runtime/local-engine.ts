@@ -171,6 +171,8 @@ export class LocalEngine implements Engine {
   }
 
   async whenWritten(): Promise<void> {
+    // A store that has failed has no loop, and may have lost its last writes.
+    if (this.state.error) throw this.state.error;
     await this.supervisor.incarnation.loop?.whenWritten();
   }
 

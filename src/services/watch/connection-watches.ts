@@ -87,9 +87,12 @@ export class ConnectionWatches {
     const fail = (error: RumeurError): void => {
       if (this.#stops.has(id)) this.#fail(id, error);
     };
+    let mayHoldLocalChanges = watch.isLocal;
     const whenWritten = async (): Promise<void> => {
       // The feed of a holder has already waited for that holder's log.
-      if (watch.isLocal) await engine.whenWritten();
+      if (!mayHoldLocalChanges) return;
+      mayHoldLocalChanges = watch.isLocal;
+      await engine.whenWritten();
     };
     const events = new WrittenChanges(whenWritten, fail);
     const firstCursor = watch.getCursor();
@@ -126,7 +129,8 @@ export class ConnectionWatches {
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
       const controller = new AbortController();
-      const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal);
+      const waitsForLog = this.#client.isClusterClient ?? false;
+      const feed = openFeed(this.#client, { bucket, prefix }, since, controller.signal, { waitsForLog });
       if (this.#client.isClusterClient) {
         const isCursor = since !== 'now' && since !== 'start';
         const { watch } = this.#client.services;
@@ -145,11 +149,7 @@ export class ConnectionWatches {
   async #sendFeed(id: string, feed: AsyncIterable<FeedBatch>, raw: boolean): Promise<void> {
     const maxBacklog = this.#client.limits.clientBufferBytes / 2;
     for await (const { rows, cursor, isUpToDate } of feed) {
-      if (this.#client.isClusterClient) {
-        // `WrittenChanges` explains this wait.
-        await this.#client.services.engine.whenWritten();
-        if (!this.#stops.has(id)) return;
-      }
+      if (!this.#stops.has(id)) return;
       rows.forEach((row, i) => {
         const isLastRow = i === rows.length - 1;
         const cursorField = isLastRow ? toCursorField(cursor) : {};

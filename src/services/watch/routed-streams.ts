@@ -177,8 +177,9 @@ export function openFeed(
   scope: StreamScope,
   since: string,
   signal: AbortSignal,
+  { waitsForLog = false } = {},
 ): AsyncIterable<FeedBatch> {
-  const { watch } = caller.services;
+  const { engine, watch } = caller.services;
   try {
     const local = watch.changes(scope.bucket, scope.prefix, since, signal);
     const startCursor = since === 'now' ? watch.cursor(scope.bucket, scope.prefix) : since;
@@ -194,6 +195,8 @@ export function openFeed(
   ): AsyncIterable<FeedBatch> {
     try {
       for await (const batch of local) {
+        // `WrittenChanges` explains this wait. The feed of a holder always includes it.
+        if (waitsForLog) await engine.whenWritten();
         cursor = batch.cursor;
         yield batch;
       }
