@@ -210,8 +210,9 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
     const usedBytes = Math.max(heap.readUsedBytes(), otherBytes + indexBytes);
     if (usedBytes < toBytes(OPEN_THRESHOLD + HYSTERESIS)) return;
     await heap.collect();
-    otherBytes = heap.readUsedBytes() - indexBytes;
-    if (otherBytes + indexBytes < toBytes(OPEN_THRESHOLD)) return;
+    const liveBytes = heap.readUsedBytes();
+    otherBytes = liveBytes - indexBytes;
+    if (liveBytes < toBytes(OPEN_THRESHOLD)) return;
     throw new RumeurError(
       'MEMORY_FULL',
       `the keys of the store do not fit in a heap of ${toMib(heap.maxBytes)} MB`,

@@ -210,13 +210,13 @@ type ArgumentsFor<Args> = {
 };
 
 /** The fields that all variants of a union have. A schema may describe a union as one object. */
-type CommonFields<Union> = Omit<Union, never>;
+type CommonFields<Union> = Pick<Union, keyof Union>;
 
 /** An object with the same field names, whose values may have any type. */
-type Untyped<Fields> = { [K in keyof Fields]: unknown };
+type WithAnyValues<Fields> = { [K in keyof Fields]: unknown };
 
 /** Only the field names of an object are checked. The brackets test a union as a whole. */
-type ShapeOf<Value> = [Value] extends [object] ? Untyped<CommonFields<Value>> : unknown;
+type ShapeOf<Value> = [Value] extends [object] ? WithAnyValues<CommonFields<Value>> : unknown;
 
 type ReplyValue<N extends OperationName> = HandlerReply<N>['value'];
 

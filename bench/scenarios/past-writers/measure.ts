@@ -107,8 +107,10 @@ async function measureStatus(peer: Peer): Promise<HistoryMetrics> {
   const samples: number[] = [];
   while (samples.length < STATUS_SAMPLES) {
     const before = readOwnCpuMs();
-    for (let i = 0; i < 1000; i++) JSON.stringify(await peer.status());
-    samples.push(readOwnCpuMs() - before);
+    const calls = 1000;
+    for (let i = 0; i < calls; i++) JSON.stringify(await peer.status());
+    const elapsedUs = (readOwnCpuMs() - before) * 1000;
+    samples.push(elapsedUs / calls);
   }
   return { 'status, CPU us': median(samples), 'status, bytes': JSON.stringify(await peer.status()).length };
 }

@@ -55,6 +55,7 @@ export class PartFetcher implements BackupParts {
   }
 
   async #request(holder: Channel | 'local', name: BucketName): Promise<{ value: null }> {
+    // `#openPart` first waits, so that the buckets of concurrent calls share one request to the holder.
     const { buckets, part } = getOrCreate(this.#requests, holder, () => ({
       buckets: [],
       part: this.#openPart(holder).catch(() => undefined),

@@ -90,12 +90,13 @@ export class ConnectionSession {
     const { session: token, ...rest } = reply;
     const state = this.#state;
     const rows = state.add(this.#sessions.parse(token));
-    const pruned = this.#pruneIfDue();
+    const remaining = this.#pruneIfDue();
     let removed: string | undefined;
-    if (pruned !== state) {
-      const stable = listDifference(state, pruned);
+    if (remaining !== state) {
+      const stable = listDifference(state, remaining);
       state.remove(stable);
-      rows.push(...state.add(pruned));
+      const replacementRows = state.add(remaining);
+      rows.push(...replacementRows);
       removed = formatWithin(state, stable, MAX_WIRE_TOKEN_LENGTH);
     }
     if (rows.length === 0 && removed === undefined) return rest;

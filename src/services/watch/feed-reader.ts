@@ -63,7 +63,7 @@ export class FeedReader {
   /** The `count` of the removal history at the last read. A reopened store has a new `BucketState`. */
   #lastRead: { readonly bucket: BucketState; readonly count: number } | undefined;
   /** Whether the buffer has seen repair remove each value that the reader has received. */
-  #hasSeenRepairs = false;
+  #hasMissedNoRepair = false;
   /** Garbage-collected deletes that must be reported in a later page. */
   #deferredDeletes: readonly Removal[] = [];
 
@@ -246,12 +246,12 @@ export class FeedReader {
     if (hasGap) {
       // A gap hides no repair from a reader that has received no value yet.
       const isNewReader = !this.#isResumed && !this.#lastRead;
-      this.#hasSeenRepairs = isNewReader || covered.size === 0;
+      this.#hasMissedNoRepair = isNewReader || covered.size === 0;
     }
     const added = removals.after(lastCount ?? 0);
     const isHistoryComplete = lastCount !== undefined && removals.remembersAfter(lastCount);
     // This reader has followed every removal from this copy. It needs none from other copies.
-    if (this.#hasSeenRepairs && isHistoryComplete) {
+    if (this.#hasMissedNoRepair && isHistoryComplete) {
       return added.filter((removal) => !removals.isAdopted(removal));
     }
     const { dots, expiredUpTo } = removals.forgotten;
@@ -283,8 +283,8 @@ export class FeedReader {
         continue;
       }
       // The scan skips the deletes in `initial`, but a compact cursor can omit a value that was received.
-      const isSkipped = isDelete(row) && this.#position.initial.covers(unreported);
-      if (isSkipped && this.#isResumed) rows.set(removal.key, row);
+      const isOmittedByScan = isDelete(row) && this.#position.initial.covers(unreported);
+      if (isOmittedByScan && this.#isResumed) rows.set(removal.key, row);
     }
     return rows;
   }

@@ -82,7 +82,8 @@ describe('a hostile peer that writes', () => {
   test('many writes with contexts of the maximum size do not starve other peers', async () => {
     const stranger = nanoid<WriterId>();
     // The bounds of 4,000 disjoint intervals, above the sequence numbers of the writes.
-    const bounds = Array.from({ length: 8000 }, (_, i) => 3 * i + 100_000 + (i % 2));
+    const starts = Array.from({ length: 4000 }, (_, i) => 100_000 + 6 * i);
+    const bounds = starts.flatMap((start) => [start, start + 4]);
     const context = new VersionVector([[stranger, bounds]]);
     await fixture.flood((i) => {
       const write = buildWrite(stranger, i + 1, `large ${i}`, { context, counter: i });

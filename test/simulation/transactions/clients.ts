@@ -98,7 +98,8 @@ export class TransactionClients {
 
   #drive(machine: StepMachine, { late }: ClientRequest, then: OutcomeCallback): void {
     const { running, peers } = this.#cluster.world;
-    const coordinator = this.#random.pick(running) ?? (peers[0] as SimPeer);
+    const firstPeer = peers[0] as SimPeer;
+    const coordinator = this.#random.pick(running) ?? firstPeer;
     this.#router.drive(coordinator, machine, then, late);
   }
 

@@ -17,8 +17,7 @@ export interface SyscallFault {
   readonly isLasting: boolean;
 }
 
-const STAGES = ['commit', 'open new', 'open used'] as const;
-export type FaultStage = (typeof STAGES)[number];
+export type FaultStage = 'commit' | 'open new' | 'open used';
 
 const ERRORS = ['EIO', 'ENOSPC'];
 /** The calls that wait for the disk. A commit uses `pwritev` on a descriptor with `O_DSYNC`. */

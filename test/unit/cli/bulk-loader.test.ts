@@ -1,5 +1,4 @@
 import { describe, expect, test } from '@jest/globals';
-import type { Connection } from '../../../src/client/connection.js';
 import { CallPipeline } from '../../../cli/bulk-load/call-pipeline.js';
 import { createImportPipeline, ImportWriter } from '../../../cli/import-export/import-writer.js';
 import { BulkLoader } from '../../../cli/bulk-load/bulk-loader.js';
@@ -24,7 +23,7 @@ class FakeWriter extends ImportWriter {
   maxInFlight = 0;
 
   constructor() {
-    super({} as Connection, 'default', 'lww');
+    super({} as never, 'default', 'lww');
   }
 
   override async write(entries: readonly ImportRecord[]): Promise<void> {

@@ -90,7 +90,7 @@ describe('status summary line', () => {
       'in sync, 1 of 2 other peers connected; the target is 6 to 8 links (gossip.activeViewSize)',
     ],
   ] as const)('when %s', (_, change, line) => {
-    const summaryLine = render(change as Partial<Status>).split('\n')[2];
+    const summaryLine = render(change).split('\n')[2];
     expect(summaryLine).toBe(line);
   });
 });

@@ -20,7 +20,7 @@ function* fields(node: Node, prefix = ''): Generator<[string, Node]> {
 
 describe('the config reference', () => {
   test('docs/config.schema.json is up to date (to fix, run `npm run generate -- config-schema`)', async () => {
-    const published = JSON.parse(await readDoc('config.schema.json'));
+    const published: unknown = JSON.parse(await readDoc('config.schema.json'));
     expect(published).toEqual(configJsonSchema());
   });
 

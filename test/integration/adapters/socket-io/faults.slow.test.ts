@@ -42,7 +42,7 @@ test.each(MODES)('requests in flight complete when a server is killed, %s', asyn
     a.io.timeout(PATIENT_MS).emitWithAck('ask'),
   ]);
   child.kill('SIGKILL');
-  const [sockets, serverAcks, clientAcks] = await inFlight;
+  const [sockets, serverAcks, clientAcks] = (await inFlight) as unknown[];
   expect(sockets).toMatchObject([{ id: socket.id }]);
   expect(serverAcks).toEqual(['server']);
   expect(clientAcks).toEqual(['client']);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
-import { VersionVector } from '../../../../src/model/vector/version-vector.js';
+import type { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
 import type { PeerMessage, Vectors } from '../../../../src/protocol/messages.js';
 import { compress, expand, LinkPatches } from '../../../../src/protocol/vector-patches.js';
