@@ -79,7 +79,8 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
         const expectedOrder = policy.superseder === 'newer' ? 1 : -1;
         expect(Math.sign(compareWrites(a, b))).toBe(expectedOrder);
       }),
-      { numRuns: Math.ceil(numRuns / 10) },
+      // Under `siblings`, so few random pairs qualify that the default of 100 skips is sometimes too low.
+      { numRuns: Math.ceil(numRuns / 10), maxSkipsPerRun: 10_000 },
     );
   });
 
