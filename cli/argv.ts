@@ -100,7 +100,7 @@ function checkInvitation(argv: readonly string[], positions: readonly number[]):
   const commands = positions.map((position) => resolveCommand(argv[position] ?? ''));
   const index = positions.indexOf(at);
   if (commands[index - 1] === 'join') return;
-  // A key or a topic stands between these commands and their value.
+  // These commands take a key or a topic before their value.
   if (commands[index - 2] === 'set' || commands[index - 2] === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation can only be passed to the "join" command', {
     hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join <invitation>`,

@@ -165,7 +165,8 @@ describe('a key', () => {
     const json = await send('GET', '/key/form');
     const plain = await send('GET', '/key/form', undefined, asText);
     expect(plain.headers.get('vary')).toBe('Origin, accept');
-    const [jsonTag, plainTag] = [json, plain].map(({ headers }) => headers.get('etag') ?? '');
+    const jsonTag = json.headers.get('etag') ?? '';
+    const plainTag = plain.headers.get('etag') ?? '';
     const revalidate = async (tag = '', headers = {}): Promise<number> =>
       await sendForStatus('GET', '/key/form', undefined, { 'if-none-match': tag, ...headers });
     expect(await revalidate(jsonTag)).toBe(304);

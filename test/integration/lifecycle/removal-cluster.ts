@@ -32,8 +32,8 @@ export class RemovalCluster {
     const all: Peer[] = [];
     for (const name of names) {
       const config = { labels: { name } };
-      const [founder] = all;
-      const peer = founder ? await this.invite(name, founder, config) : await this.open(name, config);
+      const [inviter] = all;
+      const peer = inviter ? await this.invite(name, inviter, config) : await this.open(name, config);
       all.push(peer);
     }
     for (const peer of all) await waitForHolders(peer, 'default', all.length);

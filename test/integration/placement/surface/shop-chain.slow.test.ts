@@ -126,7 +126,7 @@ test(
       'get at-shop --bucket orders-nice',
       'set forged 1 --bucket orders-nice',
     ]) {
-      // A `|` stands for a space inside one argument.
+      // A `|` replaces a space inside one argument.
       const words = command.split(' ').map((word) => word.replace('|', ' '));
       const { stderr } = await lyon.cli(...words);
       expect({ command, stderr }).toEqual({ command, stderr: expect.stringContaining('FORBIDDEN') });
