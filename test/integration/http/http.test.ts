@@ -173,7 +173,7 @@ describe('a key', () => {
     expect(await revalidate(plainTag)).toBe(200);
     expect(await revalidate(jsonTag, asText)).toBe(200);
     expect(await revalidate(plainTag, asText)).toBe(304);
-    expect(await sendForStatus('PUT', '/key/form', 1, { 'if-match': plainTag ?? '' })).toBe(200);
+    expect(await sendForStatus('PUT', '/key/form', 1, { 'if-match': plainTag })).toBe(200);
   });
 
   test('resolves its siblings when a write passes their combined ETag', async () => {
