@@ -6,7 +6,7 @@ import { Command } from 'commander';
 import { connect } from '../../src/client/connect.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
-import { cli, Cluster, type TestPeer } from '../../test/tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../test/tools/test-peer.js';
 import { findFreePorts } from '../../test/tools/ports.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';

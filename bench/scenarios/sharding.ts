@@ -7,7 +7,7 @@ import type { BucketDetails } from '../../src/contract/schemas/buckets.js';
 import type { SyncCheck } from '../../src/contract/schemas/status.js';
 import { eventually } from '../../test/tools/eventually.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
-import { Cluster, type TestPeer } from '../../test/tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../test/tools/test-peer.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';
 import { buildKey, buildValue } from '../harness/test-data.js';

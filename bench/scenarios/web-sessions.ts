@@ -12,7 +12,7 @@ import { connect } from '../../src/client/connect.js';
 import { Peer } from '../../src/index.js';
 import { RumeurStore } from '../../src/integrations/express-session.js';
 import { parsePositive } from '../../test/tools/parse-positive.js';
-import { Cluster } from '../../test/tools/peer-process.js';
+import { Cluster } from '../../test/tools/test-peer.js';
 import { requireProgram } from '../../test/tools/programs.js';
 import { BackgroundLoad, describeMachine } from '../harness/machine-info.js';
 import { formatAlignedTable } from '../report/result-table.js';

@@ -13,7 +13,7 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
 import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
 import type { Policy } from '../../src/model/policies/policy.js';
-import { getPolicy } from '../../src/model/policies/registry.js';
+import { getPolicy } from '../../src/model/policies/get-policy.js';
 import { withoutShadowed } from '../../src/model/renewals-and-invalidations.js';
 import { filterVisible, hasValue } from '../../src/model/ttl.js';
 import { MAX_VALUE_BYTES } from '../../src/protocol/limits.js';

@@ -6,7 +6,7 @@ import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
 import { type Config, type ConfigInput, parseConfig } from '../../src/config/config.js';
 import { EnvironmentOverrides } from '../../src/config/environment.js';
 import { loadConfig } from '../../src/config/load-config.js';
-import { join } from '../../src/security/join-cluster.js';
+import { join } from '../../src/security/join.js';
 import type { JoinResult } from '../../src/model/security/join-result.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
 import { hasStoredWrites } from '../../src/storage/offline-maintenance.js';

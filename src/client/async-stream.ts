@@ -10,7 +10,7 @@ import { getAbortSignal, unlessAborted, whenAborted } from '../contract/abort.js
  * @param options the caller's options; aborting their `signal` ends the stream and rejects pending reads
  * @param toItem converts each item; if it fails, the stream ends with that error
  */
-export function createStream<S, T>(
+export function createAsyncStream<S, T>(
   open: () => AsyncIterator<S, unknown>,
   options: unknown,
   toItem: (item: S) => MaybePromise<T>,

@@ -10,7 +10,7 @@ import type { Reply } from '../contract/operation.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { SessionState } from '../model/base/sessions/session-state.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
-import { createStream } from './async-stream.js';
+import { createAsyncStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
 import type { AbortOption } from '../contract/types/options.js';
 import type {
@@ -218,7 +218,7 @@ export class CallGuard {
       };
     };
     // Invokers pass the items on as they come off the wire. Here they get the type of their stream.
-    return createStream(open as () => AsyncIterator<ItemOf<N, 'stored'>>, options, toItem);
+    return createAsyncStream(open as () => AsyncIterator<ItemOf<N, 'stored'>>, options, toItem);
   }
 
   /**

@@ -18,7 +18,7 @@ import type {
 } from '../contract/types/options.js';
 import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-value-validation.js';
 import type { BucketSchema } from '../contract/value-codec.js';
-import { createStream } from './async-stream.js';
+import { createAsyncStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
 import { type CallGuard, type CallOptions, LONG_WRITE, READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
@@ -83,7 +83,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
     const request = (page: OptionsOf<ListingName>) =>
       guard.call<ListingName, Reply<ListedRow<N>[]>>(READ, name, args, options, (reply) => reply, page);
     const open = () => readRows(request, options?.limit);
-    return createStream(open, options, toItem);
+    return createAsyncStream(open, options, toItem);
   };
   return {
     get: <T>(key: string, options?: ReadOptions) =>

@@ -12,7 +12,7 @@ import {
   resolveSecurityMode,
   findSecurityProblems,
 } from './security-schema.js';
-import { getPolicy } from '../model/policies/registry.js';
+import { getPolicy } from '../model/policies/get-policy.js';
 
 /** The config as written in a file or passed to `Peer.open`. Only `port` is required. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;

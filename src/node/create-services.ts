@@ -3,7 +3,7 @@ import { CONNECTORS_BUCKET } from '../model/base/ids.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
-import type { Engine } from '../runtime/replica-engine-interface.js';
+import type { Engine } from '../runtime/engine.js';
 import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
 import {

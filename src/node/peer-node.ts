@@ -34,7 +34,7 @@ import type { DnsDiscovery } from './dns-discovery.js';
 import type { SecurityModule } from './security-module.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { allowsUnauthenticated, isSecure } from '../config/security-mode.js';
-import { getPolicy } from '../model/policies/registry.js';
+import { getPolicy } from '../model/policies/get-policy.js';
 import type { Services } from '../services/services.js';
 import { LocalEngine } from '../runtime/local-engine.js';
 import { TableRegistry } from '../model/base/table-registry.js';

@@ -4,7 +4,7 @@ import type { Random } from '../model/base/random.js';
 import { isCanonicalUrl } from '../model/base/address-checks.js';
 import type { FailedLink } from '../model/links/link-failure.js';
 import type { Link } from './link-state.js';
-import type { Voter } from './raft-bootstrap-config.js';
+import type { Voter } from './bootstrap-config.js';
 
 /** With DNS discovery, an address that another peer announced is dropped after this many failed dials. */
 const MAX_FAILURES_OUTSIDE_DNS = 3;

@@ -62,7 +62,7 @@ import { generation } from './generation.js';
 import { blockList } from './hash-tree-blocks.js';
 import type { MemberRecord } from './member-records.js';
 import { command, commandResponse } from './forwarded-command-codec.js';
-import { bootstrapConfig } from './raft-bootstrap-config.js';
+import { bootstrapConfig } from './bootstrap-config.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 
 /**

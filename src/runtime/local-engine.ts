@@ -12,7 +12,7 @@ import { getClockOffset } from '../replica/core/clock-offset.js';
 import type { ReplicaCore } from '../replica/core/replica-core.js';
 import type { CellUpdate, ChangeList, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import { ConsensusState } from './inspection/consensus-state.js';
-import type { Engine, EngineListener, ReadableState } from './replica-engine-interface.js';
+import type { Engine, EngineListener, ReadableState } from './engine.js';
 import type { Incarnation } from './incarnation.js';
 import type { InitialStore } from './store-opener.js';
 import { ReplicaInspector } from './inspection/replica-inspector.js';

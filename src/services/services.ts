@@ -7,7 +7,7 @@
  * also throw synchronously.
  */
 import type { DecommissionProgress } from '../contract/schemas/lock-and-admin-replies.js';
-import type { Engine } from '../runtime/replica-engine-interface.js';
+import type { Engine } from '../runtime/engine.js';
 import type { Tokens } from './auth/tokens.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { BACKUP_FORMAT } from '../../src/backup/format/blocks.js';
 import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
 import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.js';
-import { CLI } from '../tools/peer-process.js';
+import { CLI } from '../tools/test-peer.js';
 
 /** The root of the repository, whether this file runs from the sources or from dist/. */
 export const REPOSITORY = dirname(CLI);

@@ -164,7 +164,7 @@ const STORED_TYPES = {
   'replica/state/store-interface': ['StoredCopy'],
   'protocol/address-book': ['AddressRecord'],
   'protocol/generation': ['Generation'],
-  'protocol/raft-bootstrap-config': ['BootstrapConfig', 'Voter'],
+  'protocol/bootstrap-config': ['BootstrapConfig', 'Voter'],
   'model/entry-metadata': ['EntryMeta'],
 };
 

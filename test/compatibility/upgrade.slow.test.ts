@@ -6,7 +6,7 @@ import { connect } from '../../src/client/connect.js';
 import type { ClusterStatus, Database } from '../../src/index.js';
 import { getFinding, runDoctor, waitForCodes } from '../integration/doctor/helpers.js';
 import { eventually } from '../tools/eventually.js';
-import { CLI, Cluster, type TestPeer } from '../tools/peer-process.js';
+import { CLI, Cluster, type TestPeer } from '../tools/test-peer.js';
 import { findFreePorts } from '../tools/ports.js';
 import { buildOld, buildPatched, findOldBuild, INCOMPATIBLE_RELEASE, NEXT_RELEASE } from './builds.js';
 

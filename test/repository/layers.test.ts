@@ -40,7 +40,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
   backup: ['model', 'protocol', 'contract', 'storage/disk-errors', 'storage/optional-file-features'],
   services: [
     ...['model', 'protocol', 'config', 'net', 'security', 'contract', 'backup'],
-    'runtime/replica-engine-interface',
+    'runtime/engine',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
     'replica/consensus/raft-log',

@@ -8,7 +8,7 @@ import { Frame } from '../../src/protocol/frame/frame.js';
 import type { PeerMessage, Push } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
 import { measureRetainedMemory, WITH_INSPECTOR } from './retained-memory.js';
-import { Cluster, type TestPeer } from './peer-process.js';
+import { Cluster, type TestPeer } from './test-peer.js';
 import { RawPeer } from './raw-peer.js';
 
 export const BUCKET = 'default' as BucketName;

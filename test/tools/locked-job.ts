@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { listProcesses } from '../../cli/lock/process-table.js';
 import { sendSignal } from '../../cli/lock/process-tree.js';
 import { eventually } from './eventually.js';
-import type { Cluster, TestPeer } from './peer-process.js';
+import type { Cluster, TestPeer } from './test-peer.js';
 import { findFreePorts } from './ports.js';
 
 /** Starts a peer that is the only voter of its bucket `default`. */

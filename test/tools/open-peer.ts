@@ -1,5 +1,5 @@
 import type { ConfigInput } from '../../src/index.js';
-import { Cluster } from './peer-process.js';
+import { Cluster } from './test-peer.js';
 
 /**
  * Starts a standalone peer in a child process. Used by test suites that can run against any server that

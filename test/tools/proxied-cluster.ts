@@ -1,5 +1,5 @@
 import { eventually } from './eventually.js';
-import { Cluster, type TestPeer } from './peer-process.js';
+import { Cluster, type TestPeer } from './test-peer.js';
 import { findFreePorts } from './ports.js';
 import { Proxy } from './proxy.js';
 

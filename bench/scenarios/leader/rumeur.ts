@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { WebSocket } from 'ws';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../../test/tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../test/tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../test/tools/test-peer.js';
 import { findFreePorts } from '../../../test/tools/ports.js';
 import {
   type SystemUnderTest,

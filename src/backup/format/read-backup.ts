@@ -10,7 +10,7 @@ import { type Cell, getCellKey, isLive } from '../../model/cell.js';
 import { isTombstoneChecksum } from '../../model/entry-checksum.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { hashWrite, SetHash } from '../../model/state-hash.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { FRAME_LENGTH_OFFSET, malformed, readHeaderSize } from '../../protocol/frame/layout.js';

@@ -25,7 +25,7 @@ interface RowVerifier {
 }
 
 /** Returns a verifier for the current shape of the table. @param target the quoted name of the table */
-export async function createRowVerifier(
+export async function createPostgresRowVerifier(
   query: PostgresQuery,
   target: string,
   { columns: names }: PostgresSinkOptions,

@@ -15,7 +15,11 @@ const LOCAL_SETTINGS = `SELECT set_config('statement_timeout', $1, true),
  * With `BEGIN` and `COMMIT`, a frozen runner would keep its locks. The settings are therefore pipelined before
  * the statement. Both share one Sync message, and so one transaction and one round trip.
  */
-export function createTimedQuery(client: Client, BaseQuery: typeof Query, timeoutMs: number): PostgresQuery {
+export function createPostgresTimedQuery(
+  client: Client,
+  BaseQuery: typeof Query,
+  timeoutMs: number,
+): PostgresQuery {
   return <Row>(text: string, values: unknown[] = []) =>
     new Promise<Row[]>((resolve, reject) => {
       const callback = (error: Error | null, results: QueryResult[]): void => {

@@ -18,9 +18,9 @@ import type {
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';
 import { toKeyText } from '../records.js';
 import type { PostgresSinkOptions } from '../../contract/connectors/sink-options.js';
-import { createTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
+import { createPostgresTimedQuery, type PostgresQuery } from './postgres-timed-query.js';
 import { createTables, encodeRows, type PostgresStatements, readStatements } from './postgres-table.js';
-import { createRowVerifier } from './postgres-row-verifier.js';
+import { createPostgresRowVerifier } from './postgres-row-verifier.js';
 import { explainTlsError, readPem } from './target-tls.js';
 
 /** Limits the round trips of one `write`. The runner repeats the batch, which finds the other rejections. */
@@ -73,7 +73,7 @@ export class PostgresSink implements Sink {
       this.#client = client;
       this.#abortListener = addAbortListener(signal, () => client.connection.stream.destroy());
       await client.connect();
-      const query = createTimedQuery(client, pg.Query, timeoutMs);
+      const query = createPostgresTimedQuery(client, pg.Query, timeoutMs);
       if (fence) await createTables(query, this.#options);
       const sql = await readStatements(query, this.#options);
       // The token alone would admit a delayed write from this runner's previous connection.
@@ -122,7 +122,7 @@ export class PostgresSink implements Sink {
     const connection = this.#requireConnection();
     await this.#refreshShape(connection);
     const { query, sql } = connection;
-    const verifier = await createRowVerifier(query, sql.target, this.#options).catch(rethrow);
+    const verifier = await createPostgresRowVerifier(query, sql.target, this.#options).catch(rethrow);
     const presentKeys = await verifier.findPresent(records).catch(rethrow);
     const present = new Set(presentKeys.map(toKeyText));
     const isPresent = (record: SinkRecord): boolean => present.has(toKeyText(record));

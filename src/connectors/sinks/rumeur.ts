@@ -10,7 +10,7 @@ import { bytesFromJson, bytesToJson, isByteArray, isStoredBytes } from '../../co
 import type { Database } from '../../contract/database.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { openStoredText } from '../exact-values.js';
 import type {
   RecordKey,

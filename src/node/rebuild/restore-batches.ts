@@ -10,7 +10,7 @@ import { highest } from '../../model/base/intervals.js';
 import { type Cell, EMPTY_CELL, getCellKey } from '../../model/cell.js';
 import { sealEntry } from '../../model/entry.js';
 import { toCatalogEntry } from '../../model/placement/statements.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { createStamp } from '../../model/timestamp.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { StoreBatch, VectorRow } from '../../replica/state/store-interface.js';

@@ -1,7 +1,7 @@
 import type { WriterId, PeerId } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { BootstrapConfig, Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { VoterHello } from '../../protocol/messages.js';

@@ -1,5 +1,5 @@
 import type { Leadership } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';

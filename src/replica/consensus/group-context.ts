@@ -4,7 +4,7 @@ import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { RaftLog } from './raft-log.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BootstrapPollResult, VoterHello } from '../../protocol/messages.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';

@@ -1,5 +1,5 @@
 import { encodeMessage } from '../../protocol/codec.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 

@@ -4,7 +4,7 @@ import { type Entry, sealEntry } from '../../model/entry.js';
 import { highest, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { toIndexStamp } from '../../model/policies/leader.js';
-import type { BootstrapConfig, Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js';
 import { collectEntries, buildFrames } from '../../protocol/frame/frame-builder.js';
 import { MAX_RECOVERIES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import type { Voter, BootstrapConfig } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter, BootstrapConfig } from '../../protocol/bootstrap-config.js';
 import type { PeerId, WriterId } from '../../model/base/ids.js';
 import {
   equal,

@@ -5,7 +5,7 @@ import {
   type Role,
   type VoterInfo,
 } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 import { countFailureTolerance, describeMissingVoters, getVoterState } from './voter-health.js';

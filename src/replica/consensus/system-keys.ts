@@ -4,7 +4,7 @@ import type { Entry } from '../../model/entry.js';
 import { RESERVED_PREFIX } from '../../model/policies/leader.js';
 import type { LockCommand } from '../../model/consensus/leader-command-types.js';
 import { boundedList, createLockModeSchema } from '../../protocol/forwarded-command-codec.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import { MAX_LOCK_HOLDERS } from './limits.js';
 

@@ -4,7 +4,7 @@
  */
 import type { PeerId } from '../../model/base/ids.js';
 import type { VoterInfo, VoterState } from '../../model/consensus/leadership.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import { activeLinks } from '../core/replica-core.js';
 import { isReplaced } from '../../protocol/member-records.js';
 import type { GroupContext } from './group-context.js';

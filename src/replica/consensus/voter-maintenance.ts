@@ -4,7 +4,7 @@
  */
 import { count, type Intervals, NO_INTERVALS, prefix } from '../../model/base/intervals.js';
 import { isEvicted, isSuccessor } from '../../protocol/member-records.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 import type { Leader } from './leader.js';

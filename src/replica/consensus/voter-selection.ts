@@ -1,4 +1,4 @@
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Turn } from '../core/turn.js';
 import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';

@@ -1,7 +1,7 @@
 import type { BucketName, LinkId, PeerId } from '../../model/base/ids.js';
 import type { SetHash } from '../../model/state-hash.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import type { Policy, PolicyName } from '../../model/policies/policy.js';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';

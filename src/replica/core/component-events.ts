@@ -6,7 +6,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Hello, RepairStart } from '../../protocol/messages.js';
 import type { BucketState } from './bucket-state.js';
 import type { RepairReport } from './repair-result.js';
-import type { Voter } from '../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 
 import type { LocalWrite } from './inputs-and-effects.js';

@@ -14,7 +14,7 @@ import {
   ID_RADIX,
 } from '../../model/placement/statements.js';
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.js';
 

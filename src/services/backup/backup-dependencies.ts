@@ -4,7 +4,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { DiagnosticsService } from '../diagnostics/diagnostics-service.js';
 import type { StatusService } from '../status/status-service.js';

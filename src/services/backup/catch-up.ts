@@ -13,7 +13,7 @@ import {
   parseStoredName,
   toQualifiedName,
 } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 

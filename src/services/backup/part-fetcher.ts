@@ -12,7 +12,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Caller, Channel } from '../define-operation.js';
 import type { BackupParts } from './backup-dependencies.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { BackupStreams } from './backup-streams.js';
 
 /** How long the buckets for one holder are collected, so that one part contains them all. */

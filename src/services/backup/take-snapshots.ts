@@ -8,7 +8,7 @@ import { listStoredNames, toUserName } from '../../model/placement/stored-names.
 import { parsePartners, PARTNERS_KEY } from '../../model/transactions/partners.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreSnapshot } from '../../replica/state/store-interface.js';
-import type { ReadableState } from '../../runtime/replica-engine-interface.js';
+import type { ReadableState } from '../../runtime/engine.js';
 import { createRecoveringError } from '../kv/reads/reader-provider.js';
 import type { BackupDependencies } from './backup-dependencies.js';
 import { type CatchUpResult, MAX_STALL_MS, POLL_MS, takeBarriers } from './catch-up.js';

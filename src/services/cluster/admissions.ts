@@ -1,7 +1,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { parsePeerUrl } from '../../model/base/addresses.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import { join } from '../../security/join-cluster.js';
+import { join } from '../../security/join.js';
 import type { Keyring } from '../../security/keyring.js';
 import { listOwnAddresses } from '../../security/ensure-own-certificate.js';
 import { formatInvitation } from '../../protocol/invitation.js';

@@ -9,7 +9,7 @@ import type { BucketName, PeerId } from '../../model/base/ids.js';
 import { isSameAddress } from '../../model/base/address-checks.js';
 import { parseAddedPeer } from '../../config/dns-peers.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { JoinResult } from '../../model/security/join-result.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { Admissions } from './admissions.js';

@@ -1,5 +1,5 @@
 import type { SyncCheck } from '../../contract/schemas/status.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** A comparison is repeated only while writes are in transit, and at most this many times. */
 const MAX_ROUNDS = 3;

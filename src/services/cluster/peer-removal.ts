@@ -9,7 +9,7 @@ import type { PeerInfo } from '../../contract/schemas/status.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { Admissions } from './admissions.js';
 import { findLastCopies } from './last-copies.js';
 import { getPeerTarget } from './peer-target.js';

@@ -4,7 +4,7 @@ import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { listStrandedHolders } from './last-copies.js';
 import { formatPeerNames, type Survey } from './survey.js';
 

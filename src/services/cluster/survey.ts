@@ -7,7 +7,7 @@
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 

@@ -4,7 +4,7 @@ import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { BucketLocks } from './bucket-locks.js';
-import type { ConsensusState, Engine } from '../../runtime/replica-engine-interface.js';
+import type { ConsensusState, Engine } from '../../runtime/engine.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
 

@@ -1,13 +1,13 @@
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { DEFAULT_ACK_TIMEOUT_MS } from '../kv/writes/write-quorum.js';
 import { ConsensusBucket } from './consensus-bucket.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 
 /** How long a snapshot waits for leader buckets to become readable, in milliseconds. */
 const MAX_SNAPSHOT_WAIT_MS = 250;

@@ -6,7 +6,7 @@ import type { SecureChannelProvider } from '../../net/secure-channel-provider.js
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, ChangeSource, Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { EngineListener } from '../../runtime/engine.js';
 import { isConnectorsBucket } from '../../model/placement/stored-names.js';
 import type { KvService } from '../kv/kv-service.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';

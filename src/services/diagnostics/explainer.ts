@@ -13,7 +13,7 @@ import type { ExplainedArrival, ExplainedWrite, ReplacedWrite } from '../../cont
 import type { Explanation, CurrentWrite } from '../../contract/types/explain-key-result.js';
 import type { Arrival, ProvenanceLog, ReplacedEntry } from './provenance-log.js';
 import { encodeReadContext, type Reader } from '../kv/reads/reader.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** The maximum number of members of a set that an explanation lists. */
 const MAX_SET_MEMBERS = 100;

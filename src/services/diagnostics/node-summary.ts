@@ -17,7 +17,7 @@ import type {
   RecentWrite,
   WriteArrival,
 } from '../../contract/schemas/diagnostics.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
 import type { OwnStatus } from '../status/status-service.js';

@@ -15,7 +15,7 @@ import { getExpiry, hasValue, type ReadClock, type WallClock } from '../../model
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList, Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener, ReadableState } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import { getHostPeer, HOST_TIMEOUT_MS, HostMonitor, MAX_HOSTS } from './host-monitor.js';
 import { type EphemeralKey, EphemeralKeyIndex } from './ephemeral-key-index.js';

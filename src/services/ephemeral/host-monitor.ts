@@ -1,7 +1,7 @@
 import { nanoid } from 'nanoid';
 import type { PeerId } from '../../model/base/ids.js';
 import type { ReadClock } from '../../model/ttl.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** Silence is counted in timer ticks, so that a pause of this process does not count against other hosts. */
 const TICK_MS = 250;

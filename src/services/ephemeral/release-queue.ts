@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { EphemeralKey } from './ephemeral-key-index.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
 

@@ -23,7 +23,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { IncrementOp, WriteOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
 import type { LatencyTracker } from '../status/latency-tracker.js';

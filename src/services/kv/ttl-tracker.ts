@@ -11,7 +11,7 @@ import { type WallClock, findLastExpiry, getExpiry, hasValue } from '../../model
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
 import type { Entry } from '../../model/entry.js';
-import type { Engine, EngineListener, ReadableState } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener, ReadableState } from '../../runtime/engine.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';

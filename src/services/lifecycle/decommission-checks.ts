@@ -2,7 +2,7 @@
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { listCompleteHolders } from '../cluster/last-copies.js';
 import { formatPeerNames, leavesMajority, type NamedPeer, type Survey } from '../cluster/survey.js';
 

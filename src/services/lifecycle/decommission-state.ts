@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { readIfExists, writeAtomically } from '../../security/key-files.js';
 
 const STAGES = ['draining', 'handed-over', 'done'] as const;

@@ -9,7 +9,7 @@ import type { DecommissionProgress } from '../../contract/schemas/lock-and-admin
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { listStoredNames } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { ClusterService } from '../cluster/cluster-service.js';
 import type { Admissions } from '../cluster/admissions.js';
 import type { NamedPeer, Survey } from '../cluster/survey.js';

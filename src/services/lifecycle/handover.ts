@@ -1,5 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { waitAtMost } from '../../contract/abort.js';
 
 /** How long a leaving peer waits for a neighbour to receive its writes, in milliseconds. */

@@ -15,8 +15,8 @@ import {
   toUserName,
 } from '../../model/placement/stored-names.js';
 import type { Policy } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/registry.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
+import type { Engine } from '../../runtime/engine.js';
 
 const MAX_NAMES_IN_HINT = 20;
 const MAX_QUOTED_LENGTH = 100;

@@ -4,7 +4,7 @@ import type { Options } from '../../contract/shared-options.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
 import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';

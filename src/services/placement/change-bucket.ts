@@ -9,7 +9,7 @@ import type {
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { type BucketName, DEFAULT_BUCKET, isBucketName, isSystemBucket } from '../../model/base/ids.js';
 import { CONFIG_ID, toQualifiedName, toStoredName } from '../../model/placement/stored-names.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 import { checkCopiesAreLost, checkInMemoryVotersAreGone } from '../cluster/recovery-checks.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';

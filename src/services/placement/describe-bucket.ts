@@ -9,7 +9,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { createConflictError } from '../../model/placement/conflict-error.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { ResolvedBucket } from './bucket-names.js';
 
 export const identifyBucket = ({ name, id, policy, definition }: ResolvedBucket): BucketIdentity => ({

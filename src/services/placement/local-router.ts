@@ -1,7 +1,7 @@
 import type { BucketName } from '../../model/base/ids.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { Router } from '../define-operation.js';
 import { formatShard } from './describe-bucket.js';
 import { routeByKey } from './route-call.js';

@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { BucketNames } from './bucket-names.js';
 import { describeBucket, listHolders } from './describe-bucket.js';
 import { findPlacementWarnings } from './placement-warnings.js';

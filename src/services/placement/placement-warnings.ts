@@ -5,7 +5,7 @@ import { describeConfigDifference } from '../../model/placement/config-buckets.j
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { formatLabels, matchesSelectors } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { ResolvedBucket } from './bucket-names.js';
 import type { BucketName } from '../../model/base/ids.js';
 

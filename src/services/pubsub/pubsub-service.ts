@@ -2,7 +2,7 @@ import { createMatcher } from '../../contract/wildcard-pattern.js';
 import type { TopicMessage } from '../../contract/types/watch-and-topic-events.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
 
 interface Subscriber {

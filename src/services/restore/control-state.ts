@@ -2,7 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { CONNECTORS_BUCKET } from '../../model/base/ids.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
-import { getPolicy } from '../../model/policies/registry.js';
+import { getPolicy } from '../../model/policies/get-policy.js';
 
 /**
  * Whether a bucket holds the state of connectors. An old copy of that state would repeat requests, such as a

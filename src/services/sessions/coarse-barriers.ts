@@ -13,7 +13,7 @@ import { parseStoredName } from '../../model/placement/stored-names.js';
 import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import { type CoverageCheck, RowEvidence } from './row-evidence.js';
 

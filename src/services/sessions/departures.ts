@@ -7,7 +7,7 @@ import { waitAtMost } from '../../contract/abort.js';
 import { toDepartureKey, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
 import { highest } from '../../model/base/intervals.js';
 import { getCellKey } from '../../model/cell.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 const DEPARTURE_TTL_MS = 7 * 24 * 3_600_000;
 /** A stalled disk must not keep the peer from stopping. */

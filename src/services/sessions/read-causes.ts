@@ -10,7 +10,7 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { FrameUpdate } from '../../replica/core/frame-update.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /** In a cluster without members, a cause that no neighbour has reported for this long is lost. */
 const LOST_AFTER_MS = 30_000;

@@ -10,7 +10,7 @@ import {
   toShortId,
 } from '../../model/base/session-token.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import { findDeparture } from './departures.js';

@@ -34,7 +34,7 @@ import { listUnseen } from '../../model/base/sessions/session-state.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList } from '../../replica/core/inputs-and-effects.js';
-import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';

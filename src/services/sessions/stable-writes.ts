@@ -10,7 +10,7 @@ import {
 import { stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 
 /** How long a view is reused, in milliseconds. */

@@ -1,6 +1,6 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { createInvalidSessionError, hashText, type Session } from '../../model/base/session-token.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { StatusService } from '../status/status-service.js';
 
 /** How long a view is reused, in milliseconds. Its cost grows with the number of peers. */

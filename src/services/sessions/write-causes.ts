@@ -2,7 +2,7 @@ import { toDependencies } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 /**
  * Makes the writes of a session record their causal dependencies.

@@ -13,7 +13,7 @@ import type { BucketLag, BucketStatus, PeerSync, Status } from '../../contract/s
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { parseStoredName, toQualifiedName } from '../../model/placement/stored-names.js';
-import type { ReplicationStatus } from '../../runtime/replica-engine-interface.js';
+import type { ReplicationStatus } from '../../runtime/engine.js';
 
 /** Returns the name under which reports show a stored bucket. */
 export function toDisplayName(placement: PlacementView, stored: string): string {

@@ -1,7 +1,7 @@
 import { MEMORY_EFFECTS, MEMORY_HINT } from '../../model/memory-state.js';
 import type { DnsStatus } from '../../contract/schemas/status.js';
 import type { Health } from '../../contract/types/health.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';

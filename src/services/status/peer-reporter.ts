@@ -1,7 +1,7 @@
 import type { ClusterIdentity, PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
 import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import { toDisplayName } from './display-names.js';
 import type { Readiness } from './health-checker.js';

@@ -6,7 +6,7 @@ import type {
   PlacementSummary,
 } from '../../contract/schemas/buckets.js';
 import type { Status } from '../../contract/schemas/status.js';
-import type { Engine } from '../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../runtime/engine.js';
 
 export type PlacementReport = Pick<Status, 'placement' | 'bucketWarnings'>;
 

@@ -6,7 +6,7 @@ import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/sta
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
-import type { Engine, ReplicationStatus } from '../../runtime/replica-engine-interface.js';
+import type { Engine, ReplicationStatus } from '../../runtime/engine.js';
 import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';

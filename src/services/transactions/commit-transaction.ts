@@ -23,7 +23,7 @@ import {
 import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
-import type { ParsedItem } from './parse-items.js';
+import type { ParsedItem } from './items.js';
 import { findMemberRoleError, sendStep, type StepService, withoutConnection } from './send-step.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 

@@ -4,7 +4,7 @@ import { pickOptions } from '../../contract/shared-options.js';
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { type Caller, defineOperation, type Operation } from '../define-operation.js';
-import { ITEMS } from './parse-items.js';
+import { ITEMS } from './items.js';
 import type { StepService } from './send-step.js';
 import type * as Drivers from './drivers.js';
 

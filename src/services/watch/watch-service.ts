@@ -1,6 +1,6 @@
 import { streamChanges, type FeedSource } from './stream-changes.js';
 import { type FeedState, FeedReader } from './feed-reader.js';
-import type { Engine, EngineListener } from '../../runtime/replica-engine-interface.js';
+import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';

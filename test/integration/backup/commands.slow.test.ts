@@ -9,7 +9,7 @@ import { verifyBackup } from '../../../src/backup/format/read-backup.js';
 import { getKeyFilePaths } from '../../../src/security/key-files.js';
 import { streamBytes } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
-import { CLI, cli, Cluster, NODE, type TestPeer } from '../../tools/peer-process.js';
+import { CLI, cli, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 let cluster: Cluster;

@@ -5,7 +5,7 @@ import { encodeMessage } from '../../../src/protocol/codec.js';
 import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 

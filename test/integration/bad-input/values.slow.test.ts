@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { compareUtf8 } from '../../../src/model/base/bytes.js';
 import { extractRecords } from '../../tools/export-file.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 
 /** Strings that often expose bugs. All are valid as keys and as property names in values. */
 const NAMES = [

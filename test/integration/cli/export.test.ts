@@ -3,7 +3,7 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult, Cluster } from '../../tools/peer-process.js';
+import { cli, type CliResult, Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 const BYTES = Uint8Array.of(0, 255, 10);

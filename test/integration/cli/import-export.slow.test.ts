@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import type { BucketPolicy } from '../../../src/index.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { call, connect, callForValue } from '../../tools/socket-client.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 const CLI = fileURLToPath(new URL('../../../cli.js', import.meta.url));

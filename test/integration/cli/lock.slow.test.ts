@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { LockedJob, startLoneLeader } from '../../tools/locked-job.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/peer-process.js';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { Terminal } from '../../tools/terminal.js';
 
 const cluster = new Cluster();

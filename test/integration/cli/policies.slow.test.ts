@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { extractRecords } from '../../tools/export-file.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 describe('commands in buckets of each policy', () => {

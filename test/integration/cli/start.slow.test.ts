@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from '@jest/globals';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLI, Cluster, NODE } from '../../tools/peer-process.js';
+import { CLI, Cluster, NODE } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Terminal } from '../../tools/terminal.js';
 

@@ -7,7 +7,7 @@ import type { PeerInfo } from '../../../src/contract/schemas/status.js';
 import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
 import { type Demo, startDemo } from '../../tools/demo.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { call, connect } from '../../tools/socket-client.js';
 
 const SLOW_MS = 90_000;

@@ -7,7 +7,7 @@ import { CHECKS, CODES } from '../../../cli/doctor/findings.js';
 import type { ClusterStatus } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { readPage } from '../../tools/markdown.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { configurePair, getFinding, runDoctor, startAll, waitForCodes } from './helpers.js';
 

@@ -1,7 +1,7 @@
 import type { Finding } from '../../../cli/doctor/findings.js';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, type Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, type Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 export interface DoctorReport {

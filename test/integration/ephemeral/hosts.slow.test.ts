@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Database } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { EPHEMERAL, Mirror, waitForValue, withFixture } from './fixture.js';
 
 const waitForState = (db: Database, key: string, state: string): Promise<boolean> =>

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { EPHEMERAL, readTableSize, waitForValue, withFixture } from './fixture.js';
 
 async function measureMs(what: string, wait: () => Promise<unknown>): Promise<number> {

@@ -17,7 +17,7 @@ import {
   buildPush,
   buildVector,
 } from '../../tools/hostile-peer-fixture.js';
-import type { Cluster, TestPeer } from '../../tools/peer-process.js';
+import type { Cluster, TestPeer } from '../../tools/test-peer.js';
 import {
   buildBlock,
   buildCompare,

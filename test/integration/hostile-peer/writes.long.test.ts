@@ -12,7 +12,7 @@ import {
   buildPush,
   buildVector,
 } from '../../tools/hostile-peer-fixture.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
 import { longTest } from '../../tools/long.js';

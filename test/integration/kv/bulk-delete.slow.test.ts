@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { Peer } from '../../../src/index.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 

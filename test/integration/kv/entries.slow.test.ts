@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { explanation, listedRow } from '../../../src/contract/schemas/kv-replies.js';
 import { syncCheck } from '../../../src/contract/schemas/status.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 
 const buckets = {
   carts: { policy: 'siblings' },

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { extractRecords } from '../../tools/export-file.js';
 import { ApiValidator } from '../../tools/api-validator.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, type CliResult, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { http } from '../../tools/voters.js';
 

@@ -8,7 +8,7 @@ import { io } from 'socket.io-client';
 import { WebSocket, WebSocketServer } from 'ws';
 import { Peer, type AttachedServerConfig } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 
 /**
  * The host application: an HTTP server that responds to every request, and a WebSocket server that accepts

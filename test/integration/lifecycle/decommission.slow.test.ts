@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult } from '../../tools/peer-process.js';
+import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';

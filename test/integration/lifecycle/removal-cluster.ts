@@ -3,7 +3,7 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { withTestCluster } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, type CliResult } from '../../tools/peer-process.js';
+import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 

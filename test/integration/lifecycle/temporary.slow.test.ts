@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { connect } from '../../../src/client/connect.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { Proxy } from '../../tools/proxy.js';
 import { isLinked, SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 

@@ -6,7 +6,7 @@ import type { Peer } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
-import { NODE } from '../../tools/peer-process.js';
+import { NODE } from '../../tools/test-peer.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 
 /** Generous for a loaded machine, but shorter than the timeouts of Engine.IO, ws and the TLS handshake. */

@@ -6,7 +6,7 @@ import { connect, type ConnectOptions, type Database } from '../../../src/client
 import { Peer } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 
 /** Longer than the time limit of a test. */

@@ -6,7 +6,7 @@ import { WebSocketServer } from 'ws';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';

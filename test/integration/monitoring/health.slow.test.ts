@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { fileURLToPath } from 'node:url';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
 
 const TEST_MS = 900_000;

@@ -8,7 +8,7 @@ import { encodeMessage } from '../../../src/protocol/codec.js';
 import { eventually } from '../../tools/eventually.js';
 import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
 import { measureRetainedMemory, WITH_INSPECTOR } from '../../tools/retained-memory.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { type Ack, call, connect, nextEvent, callForValue } from '../../tools/socket-client.js';
 import { longTest } from '../../tools/long.js';

@@ -5,7 +5,7 @@ import { connect } from '../../../src/client/connect.js';
 import { type Database, Peer } from '../../../src/index.js';
 import { takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 

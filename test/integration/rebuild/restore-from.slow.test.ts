@@ -13,7 +13,7 @@ import { formatClusterFingerprint } from '../../../src/protocol/membership-proof
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { trustFingerprint } from '../../../src/tls.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 

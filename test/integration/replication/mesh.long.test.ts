@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Random } from '../../../src/model/base/random.js';
 import { eventually } from '../../tools/eventually.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import { type Counts, countLinks, minus, sumCounts } from '../../torture/mesh/write-cost.js';
 import { LogEvents } from '../../torture/mesh/log-events.js';
 import { Mesh } from '../../torture/mesh/mesh.js';

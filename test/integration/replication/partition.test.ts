@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { Proxy } from '../../tools/proxy.js';
 import { isLong } from '../../tools/long.js';
 

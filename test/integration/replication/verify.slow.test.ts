@@ -5,7 +5,7 @@ import { type BucketComparison, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
 import { buildWrite, buildPush } from '../../tools/hostile-peer-fixture.js';
-import { cli, Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { longTest } from '../../tools/long.js';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { toRequestKey } from '../../../src/connectors/state-bucket.js';
 import { BackupCluster } from '../placement/store/cluster.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { PATIENT, restore, runRestore } from './fixture.js';
 
 const cluster = new BackupCluster();

@@ -5,7 +5,7 @@ import { expect } from '@jest/globals';
 import type { BackupOptions, Peer } from '../../../src/index.js';
 import type { RestoreReport } from '../../../src/contract/types/restore.js';
 import { takeBackup } from '../../tools/backup.js';
-import { cli, type CliResult } from '../../tools/peer-process.js';
+import { cli, type CliResult } from '../../tools/test-peer.js';
 
 /** The output of `restore --json`. */
 export interface Summary extends Record<'created' | 'replaced' | 'deleted' | 'unchanged', number> {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { createKeys, PATIENT, restore, saveBackup } from './fixture.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';

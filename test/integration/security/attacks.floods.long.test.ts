@@ -5,7 +5,7 @@ import type { Peer } from '../../../src/index.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, createUnknownIdentity } from '../../tools/intruder.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import type { Flood } from './flooder.js';
 
 const FLOODER = new URL('../../../dist/test/integration/security/flooder.js', import.meta.url);

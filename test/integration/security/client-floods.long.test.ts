@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Socket } from 'socket.io-client';
 import { getKeyFilePaths } from '../../../src/security/key-files.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { connect, callForValue } from '../../tools/socket-client.js';
 
 const CHILD = fileURLToPath(new URL('flood-child.mjs', import.meta.url));

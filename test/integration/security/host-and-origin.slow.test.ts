@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { request as httpRequest, type OutgoingHttpHeaders } from 'node:http';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 const POLLING = '/socket.io/?EIO=4&transport=polling';

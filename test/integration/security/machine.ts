@@ -1,6 +1,6 @@
 import { chownSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { CLI } from '../../tools/peer-process.js';
+import { CLI } from '../../tools/test-peer.js';
 import { Terminal } from '../../tools/terminal.js';
 import { getHost, type NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
 

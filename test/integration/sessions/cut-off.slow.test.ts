@@ -3,7 +3,7 @@ import { connect } from '../../../src/client/connect.js';
 import type { Database, Peer } from '../../../src/index.js';
 import { isPruned, listWitnesses, parseSession } from '../../../src/model/base/session-token.js';
 import { TestCluster } from '../placement/router/cluster.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';

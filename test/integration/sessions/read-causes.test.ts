@@ -4,7 +4,7 @@ import type { Dependencies } from '../../../src/model/entry-metadata.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import type { ChangeList } from '../../../src/replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../src/runtime/replica-engine-interface.js';
+import type { Engine } from '../../../src/runtime/engine.js';
 import { ReadCauses } from '../../../src/services/sessions/read-causes.js';
 
 /** For each writer id, the first and the last sequence number of each of its ranges. */

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 
 let cluster: Cluster;
 beforeEach(() => {

@@ -5,7 +5,7 @@ import type { DiskStatus } from '../../../src/index.js';
 import { sampleRows } from '../../tools/long.js';
 import { eventually } from '../../tools/eventually.js';
 import { flipBit } from '../../tools/flip-bit.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 
 let cluster: Cluster;

@@ -3,7 +3,7 @@ import { connect } from '../../../src/client/connect.js';
 import { type Database, Peer, type Transaction } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli } from '../../tools/peer-process.js';
+import { cli } from '../../tools/test-peer.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { holdCommands } from './steps.js';
 

@@ -3,7 +3,7 @@ import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { type Dot, dotToText } from '../../../src/model/vector/dot.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
-import { getPolicy } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/get-policy.js';
 import type { Policy } from '../../../src/model/policies/policy.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';

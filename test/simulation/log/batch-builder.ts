@@ -3,7 +3,7 @@ import { type Cell, without } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { type Intervals, subtract } from '../../../src/model/base/intervals.js';
 import type { PolicyName } from '../../../src/model/policies/policy.js';
-import { getPolicy } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/get-policy.js';
 import type { AddressRecord } from '../../../src/protocol/address-book.js';
 import type { MemberRecord } from '../../../src/protocol/member-records.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';

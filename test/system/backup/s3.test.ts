@@ -9,7 +9,7 @@ import { createS3Client } from '../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../src/backup/targets/s3-target.js';
 import { streamBytes } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Seaweed } from '../../tools/seaweed.js';
 import { waitForSuccess } from '../../integration/backup/schedule/helpers.js';

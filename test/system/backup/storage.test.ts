@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { listBackups } from '../../../src/backup/targets/locations.js';
 import { ROOT } from '../../tools/markdown.js';
-import { cli, Cluster } from '../../tools/peer-process.js';
+import { cli, Cluster } from '../../tools/test-peer.js';
 import { requireProgram } from '../../tools/programs.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import {

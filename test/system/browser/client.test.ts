@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import type { Browser, Page } from 'playwright-core';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
 import { launchChromium } from './chromium.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { launchChromium } from './chromium.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { listFromPs } from '../../../cli/lock/process-table.js';
 import { LockedJob, startLoneLeader } from '../../tools/locked-job.js';
-import { CLI, Cluster, NODE, type TestPeer } from '../../tools/peer-process.js';
+import { CLI, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { requireProgram } from '../../tools/programs.js';
 import { Terminal } from '../../tools/terminal.js';
 

@@ -9,7 +9,7 @@ import { connect, type Database } from '../../../src/client/connect.js';
 import { type ConnectorStatus, getConnector } from '../../../src/connectors/index.js';
 import type { ConfigInput } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { DelayingProxy } from '../../integration/connectors/faults/delaying-proxy.js';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { DnsServer } from '../../integration/dns/dns-server.js';
 import { CertificateAuthority } from '../../tools/certificate-authority.js';
 import { eventually } from '../../tools/eventually.js';
-import { CLI, Cluster, NODE } from '../../tools/peer-process.js';
+import { CLI, Cluster, NODE } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { requireProgram } from '../../tools/programs.js';
 import { SmallDisk } from '../../tools/small-disk.js';

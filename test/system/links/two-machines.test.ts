@@ -6,7 +6,7 @@ import { getHost, NamespaceNetwork } from '../../torture/chaos/namespace-network
 import { Clipboard, matchesDocumentedOutput, parseSteps } from '../../tools/doc-steps.js';
 import { eventually } from '../../tools/eventually.js';
 import { readPage } from '../../tools/markdown.js';
-import { CLI, type CliResult } from '../../tools/peer-process.js';
+import { CLI, type CliResult } from '../../tools/test-peer.js';
 import { requireProgram } from '../../tools/programs.js';
 import { Terminal } from '../../tools/terminal.js';
 

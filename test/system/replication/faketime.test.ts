@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster } from '../../tools/peer-process.js';
+import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { requireProgram } from '../../tools/programs.js';
 import { sampleRows } from '../../tools/long.js';

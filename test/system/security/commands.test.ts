@@ -11,7 +11,7 @@ import { parseInvitation } from '../../../src/protocol/invitation.js';
 import { extractRecords } from '../../tools/export-file.js';
 import { CertificateAuthority } from '../../tools/certificate-authority.js';
 import { eventually } from '../../tools/eventually.js';
-import { CLI, cli, type CliResult, Cluster, NODE, type TestPeer } from '../../tools/peer-process.js';
+import { CLI, cli, type CliResult, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Terminal } from '../../tools/terminal.js';
 import { requireProgram } from '../../tools/programs.js';

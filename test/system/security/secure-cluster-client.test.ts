@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { connect } from '../../../src/client/connect.js';
 import { trustFingerprint } from '../../../src/tls.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { requireProgram } from '../../tools/programs.js';
 import { Terminal } from '../../tools/terminal.js';

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
-import { NODE } from '../../tools/peer-process.js';
+import { NODE } from '../../tools/test-peer.js';
 import { createUserProject, INSTALL_TIMEOUT_MS, type UserProject } from '../../tools/user-project.js';
 
 const RUN_TIMEOUT_MS = 120_000;

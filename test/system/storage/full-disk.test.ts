@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { type Ack, call, nextEvent } from '../../tools/socket-client.js';
 import { longTest } from '../../tools/long.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import type { Socket } from 'socket.io-client';
 import type { ConfigInput, Status } from '../../../src/index.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { connect } from '../../tools/socket-client.js';
 import { NamespaceNetwork } from './namespace-network.js';
 import { type Network, listPairs } from './network.js';

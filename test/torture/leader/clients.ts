@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { io, type Socket } from 'socket.io-client';
 import type { Random } from '../../../src/model/base/random.js';
 import { eventually } from '../../tools/eventually.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
 import type { RegisterResult, RegisterCall, RegisterOp } from './history.js';
 import { EventCounts } from './event-counts.js';

@@ -3,7 +3,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { ConfigInput } from '../../../src/index.js';
 import type { LinkFault } from '../chaos/network.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { FakeClock } from '../clock/fake-clock.js';

@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io-client';
 import type { Random } from '../../../src/model/base/random.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import { type Ack, connect } from '../../tools/socket-client.js';
 
 /** The writes cycle through this many keys. */

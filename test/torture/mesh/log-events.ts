@@ -1,4 +1,4 @@
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 
 /** Counts the events that the peers log from the moment this object is created. */
 export class LogEvents {

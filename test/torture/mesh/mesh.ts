@@ -1,7 +1,7 @@
 import type { Random } from '../../../src/model/base/random.js';
 import type { ConfigInput, PeerInfo, Status } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { type TcpConnection, listConnections } from './connections.js';

@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/model/base/random.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import type { Counts } from './write-cost.js';
 import type { Load } from './load.js';
 import type { Mesh } from './mesh.js';

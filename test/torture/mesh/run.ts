@@ -1,5 +1,5 @@
 import { Random } from '../../../src/model/base/random.js';
-import type { TestPeer } from '../../tools/peer-process.js';
+import type { TestPeer } from '../../tools/test-peer.js';
 import { readMemory } from './connections.js';
 import { type Counts, type Cost, computeCost, countLinks, minus, sumCounts } from './write-cost.js';
 import { PeerKiller } from './peer-killer.js';

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { Server } from 'socket.io';
 import { eventually } from '../../tools/eventually.js';
-import { CLI, cli, type CliResult, Cluster, NODE, type TestPeer } from '../../tools/peer-process.js';
+import { CLI, cli, type CliResult, Cluster, NODE, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { Terminal } from '../../tools/terminal.js';

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { createStream } from '../../../src/client/async-stream.js';
+import { createAsyncStream } from '../../../src/client/async-stream.js';
 
 test('ends the source on abort even if the stream is never read', async () => {
   let isOpen = true;
@@ -11,7 +11,7 @@ test('ends the source on abort even if the stream is never read', async () => {
     },
   };
   const controller = new AbortController();
-  const items = createStream(
+  const items = createAsyncStream(
     () => source,
     { signal: controller.signal },
     (item) => item,
@@ -23,10 +23,10 @@ test('ends the source on abort even if the stream is never read', async () => {
 
 test('toArray collects all items, and rejects if converting an item throws', async () => {
   const source = (): AsyncIterator<number> => [1, 2][Symbol.iterator]() as never;
-  const doubled = createStream(source, undefined, (item) => item * 2);
+  const doubled = createAsyncStream(source, undefined, (item) => item * 2);
   expect(await doubled.toArray()).toEqual([2, 4]);
   const fail = (): never => {
     throw new RangeError('no');
   };
-  await expect(createStream(source, undefined, fail).toArray()).rejects.toThrow(RangeError);
+  await expect(createAsyncStream(source, undefined, fail).toArray()).rejects.toThrow(RangeError);
 });

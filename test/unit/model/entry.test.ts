@@ -13,7 +13,7 @@ import {
   sealEntry,
   type UnsealedEntry,
 } from '../../../src/model/entry.js';
-import { getPolicy } from '../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../src/model/policies/get-policy.js';
 import { lww } from '../../../src/model/policies/lww.js';
 import { type Stamp, createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';

@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { PeerId } from '../../../model/base/ids.js';
 import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
-import type { Voter } from '../../../protocol/raft-bootstrap-config.js';
+import type { Voter } from '../../../protocol/bootstrap-config.js';
 import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';

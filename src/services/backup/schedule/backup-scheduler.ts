@@ -9,7 +9,7 @@ import { WRITERS_BUCKET } from '../../../model/base/ids.js';
 import { listStoredNames } from '../../../model/placement/stored-names.js';
 import type { PutOp } from '../../../model/write-op.js';
 import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { StatusService } from '../../status/status-service.js';
 import {
   type Candidate,

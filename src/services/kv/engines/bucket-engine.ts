@@ -9,7 +9,7 @@ import type { PolicyFeature, PolicyName } from '../../../model/policies/policy.j
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
 import type { LogEvent } from '../../../replica/core/inputs-and-effects.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusService } from '../../consensus/consensus-service.js';
 import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';

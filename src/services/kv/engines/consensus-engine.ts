@@ -10,7 +10,7 @@ import type {
   CommandResult,
 } from '../../../model/consensus/leader-command-types.js';
 import type { IncrementOp, WriteOp } from '../../../model/write-op.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { ConsensusBucket } from '../../consensus/consensus-bucket.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import { type BucketEngine, requireFeature } from './bucket-engine.js';

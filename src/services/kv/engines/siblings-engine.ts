@@ -3,7 +3,7 @@ import type { WriteResult } from '../../../contract/types/rows.js';
 import type { Cell } from '../../../model/cell.js';
 import type { WriteOp, LocalOp, WriteContext } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { BucketEngine, KvDependencies } from './bucket-engine.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { selectEntries, hasReceived } from '../../../model/policies/client-causal-context.js';

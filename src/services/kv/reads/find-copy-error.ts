@@ -1,7 +1,7 @@
 import type { RumeurError } from '../../../model/base/errors.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import { createNotServingError } from '../../../model/placement/not-serving-error.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 
 /**
  * Returns an error unless this peer's copy of a stored bucket serves clients. A read must check this again

@@ -12,7 +12,7 @@ import { stampMillis } from '../../../model/timestamp.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { VersionVector } from '../../../model/vector/version-vector.js';
 import { type BucketState, isBehindOwnWatermark } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 
 /** The time in which a neighbour reports a write that it has. Until then, a missing batch is not lost. */
 export const REPORT_DELAY_MS = 1_000;

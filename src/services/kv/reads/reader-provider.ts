@@ -2,7 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { ReadClock } from '../../../model/ttl.js';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
+import type { Engine, ReadableState } from '../../../runtime/engine.js';
 import { runCooperatively } from '../../../storage/run-cooperatively.js';
 import { Reader } from './reader.js';
 import { findCopyError } from './find-copy-error.js';

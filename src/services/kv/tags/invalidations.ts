@@ -24,7 +24,7 @@ import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import { getVersion } from '../../../model/renewals-and-invalidations.js';
-import type { Engine, ReadableState } from '../../../runtime/replica-engine-interface.js';
+import type { Engine, ReadableState } from '../../../runtime/engine.js';
 import { parseRule, toRuleOp } from './stored-rules.js';
 
 /** The maximum number of keys invalidated in one commit. */

@@ -13,7 +13,7 @@ import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { stampFromText, stampToText } from '../../../model/timestamp.js';
 import { createLeaseError, type PutOp } from '../../../model/write-op.js';
 import type { BucketState } from '../../../replica/core/bucket-state.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { ReaderProvider } from '../reads/reader-provider.js';
 import type { Invalidations } from '../tags/invalidations.js';
 

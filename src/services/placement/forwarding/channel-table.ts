@@ -4,7 +4,7 @@ import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { Caller } from '../../define-operation.js';
 import { HolderChannel } from './holder-channel.js';
 import { OriginChannel } from './origin-channel.js';

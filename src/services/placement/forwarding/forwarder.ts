@@ -9,7 +9,7 @@ import type { BucketName, LinkId, PeerId } from '../../../model/base/ids.js';
 import { createNotServingError } from '../../../model/placement/not-serving-error.js';
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
 import { findCopyError } from '../../kv/reads/find-copy-error.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';

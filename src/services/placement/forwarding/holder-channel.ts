@@ -4,7 +4,7 @@ import type { Reply } from '../../../contract/operation.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type BucketName, isSystemBucket } from '../../../model/base/ids.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
 import { VERIFY_COPY } from '../../cluster/verify-buckets.js';
 import { READ_VOTERS } from '../../consensus/read-voters.js';

@@ -7,7 +7,7 @@ import * as z from 'zod';
 import { ERROR_CODES, RumeurError } from '../../../model/base/errors.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import { MAX_ELEMENTS } from '../../../protocol/limits.js';
-import type { Engine } from '../../../runtime/replica-engine-interface.js';
+import type { Engine } from '../../../runtime/engine.js';
 import { ownerSchema } from '../../ephemeral/operations.js';
 
 /** Enough for the largest batch or page, even if every character of its values needs an escape. */

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../../../src/client/connect.js';
 import { eventually } from '../../../tools/eventually.js';
-import { NODE } from '../../../tools/peer-process.js';
+import { NODE } from '../../../tools/test-peer.js';
 import { Proxy } from '../../../tools/proxy.js';
 import { SecurePeers } from '../../../tools/secure-peers.js';
 import { AdapterFixture, MODES, PATIENT_MS, readNames, waitForCount } from './fixture.js';

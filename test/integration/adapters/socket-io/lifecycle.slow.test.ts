@@ -7,7 +7,7 @@ import type { Database, RumeurError } from '../../../../src/index.js';
 import { createAdapter } from '../../../../src/integrations/socket-io/create-adapter.js';
 import { eventually } from '../../../tools/eventually.js';
 import { ROOT } from '../../../tools/markdown.js';
-import { NODE } from '../../../tools/peer-process.js';
+import { NODE } from '../../../tools/test-peer.js';
 import { AdapterFixture, MODES, PATIENT_MS, type TestServer, waitForCount } from './fixture.js';
 
 const CLIENTS = ['plain', 'cluster'] as const;

@@ -7,7 +7,7 @@ import { listBackups } from '../../../../src/backup/targets/locations.js';
 import { type ConfigInput, parseConfig } from '../../../../src/config/config.js';
 import { PeerNode } from '../../../../src/node/peer-node.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 365 * 86_400_000;

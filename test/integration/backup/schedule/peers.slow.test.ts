@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { listBackups } from '../../../../src/backup/targets/locations.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli, Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { cli, Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { listPartial, verifyAll, waitForFailure, waitForSuccess } from './helpers.js';
 
 jest.setTimeout(120_000);

@@ -4,7 +4,7 @@ import * as fs from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { cli, Cluster } from '../../../tools/peer-process.js';
+import { cli, Cluster } from '../../../tools/test-peer.js';
 
 let folder: string;
 let cluster: Cluster;

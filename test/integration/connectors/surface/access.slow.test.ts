@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { eventually } from '../../../tools/eventually.js';
-import { Cluster } from '../../../tools/peer-process.js';
+import { Cluster } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { SecurePeers } from '../../../tools/secure-peers.js';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { ConnectorStatus } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { ROOT } from '../../../tools/markdown.js';
-import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/peer-process.js';
+import { CLI, cli, Cluster, NODE, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 
 /** A sink that stores the records in a JSON file. It rejects the key "bad" while the file "strict" exists. */

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { type ClusterStatus, Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { SecurePeers } from '../../../tools/secure-peers.js';
 import { publishStatus } from './publish-status.js';
 

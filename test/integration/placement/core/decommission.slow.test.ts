@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { TestCluster, waitForHolders } from '../router/cluster.js';
 
 const bucket = 'events';

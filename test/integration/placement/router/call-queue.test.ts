@@ -4,7 +4,7 @@ import { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
 import type { Replica } from '../../../../src/replica/replica.js';
 import { RelayLinks } from '../../../../src/runtime/inspection/relay-links.js';
-import type { Engine } from '../../../../src/runtime/replica-engine-interface.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
 import type { Channel, RoutedCall } from '../../../../src/services/define-operation.js';
 import { CallQueue, type ForwardTarget } from '../../../../src/services/placement/forwarding/call-queue.js';
 import { RelayStream } from '../../../../src/services/placement/forwarding/relay-stream.js';

@@ -6,7 +6,7 @@ import type { Peer } from '../../../../src/index.js';
 import { verifyStore } from '../../../../src/storage/offline-maintenance.js';
 import { createKeys, restore, runRestore } from '../../restore/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { callForValue, connect } from '../../../tools/socket-client.js';
 import { waitForHolders } from '../router/cluster.js';
 import { BackupCluster } from './cluster.js';

@@ -5,7 +5,7 @@ import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
 import { createKeys, PATIENT, restore, runRestore } from '../../restore/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { BackupCluster } from './cluster.js';
 
 let cluster: BackupCluster;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { BucketDetails } from '../../../../src/index.js';
 import { configurePair, runDoctor, startAll } from '../../doctor/helpers.js';
 import { eventually } from '../../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { run } from './run-cli.js';
 
 let cluster: Cluster;

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { SecurePeers } from '../../../tools/secure-peers.js';
 import { waitForHolders } from '../router/cluster.js';

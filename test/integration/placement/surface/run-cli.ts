@@ -1,5 +1,5 @@
 import { eventually } from '../../../tools/eventually.js';
-import type { TestPeer } from '../../../tools/peer-process.js';
+import type { TestPeer } from '../../../tools/test-peer.js';
 
 /** Runs a command that must succeed, and returns its output. */
 export async function run(peer: TestPeer, ...args: string[]): Promise<string> {

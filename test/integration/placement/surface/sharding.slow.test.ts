@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterDatabase, connect } from '../../../../src/client/connect.js';
 import type { BucketDetails } from '../../../../src/index.js';
 import { toRumeurError } from '../../../../src/model/base/errors.js';
-import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { run, waitFor } from './run-cli.js';
 

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConfigInput, Status } from '../../../../src/index.js';
 import { runDoctor } from '../../doctor/helpers.js';
-import { Cluster, type TestPeer } from '../../../tools/peer-process.js';
+import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { run, waitFor } from './run-cli.js';
 

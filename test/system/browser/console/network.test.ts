@@ -3,7 +3,7 @@ import type { Locator, Page } from 'playwright-core';
 import type { Status } from '../../../../src/index.js';
 import { startDemo } from '../../../tools/demo.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { expectAccessible, inBrowser, PHONE, tabTo } from './visit.js';
 
 const MARKUP = '<img src=//elsewhere.test onerror=alert(1)>';

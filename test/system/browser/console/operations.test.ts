@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Status } from '../../../../src/index.js';
 import { type Demo, runDemo } from '../../../tools/demo.js';
 import { eventually } from '../../../tools/eventually.js';
-import { cli } from '../../../tools/peer-process.js';
+import { cli } from '../../../tools/test-peer.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
 inBrowser('the console of the operations demo', (visit) => {

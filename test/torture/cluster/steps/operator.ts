@@ -1,4 +1,4 @@
-import type { CliResult } from '../../../tools/peer-process.js';
+import type { CliResult } from '../../../tools/test-peer.js';
 import { type RunContext, ViolationFound, waitForNoViolation } from '../checkpoint.js';
 import type { LiveBucket } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';

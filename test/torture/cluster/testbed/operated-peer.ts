@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfigInput, Peer } from '../../../../src/index.js';
-import { CLI, cli, type CliResult } from '../../../tools/peer-process.js';
+import { CLI, cli, type CliResult } from '../../../tools/test-peer.js';
 import type { ClusterPlan } from '../plan.js';
 import type { HistoryRecorder } from '../recorder.js';
 import { HttpDataClient } from './http-data-client.js';

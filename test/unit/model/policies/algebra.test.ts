@@ -3,7 +3,7 @@ import fc, { scaleRuns } from '../../../tools/properties.js';
 import type { WriterId } from '../../../../src/model/base/ids.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { compareEntries, compareWrites, type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { getPolicy } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import { POLICIES } from '../../../../src/model/policies/policy.js';
 import type { Stamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';

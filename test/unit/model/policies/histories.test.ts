@@ -3,7 +3,7 @@ import fc, { scaleRuns } from '../../../tools/properties.js';
 import { isLive } from '../../../../src/model/cell.js';
 import { compareEntries, compareWrites, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
-import { getPolicy } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import { commands, toIncrement, buildKey, play } from './commands.js';
 import { listDots, fold, type ModelCluster } from './world.js';
 

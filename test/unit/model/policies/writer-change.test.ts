@@ -3,7 +3,7 @@ import fc, { scaleRuns } from '../../../tools/properties.js';
 import { isLive } from '../../../../src/model/cell.js';
 import { compareEntries, type Entry } from '../../../../src/model/entry.js';
 import { counterValue } from '../../../../src/model/policies/counter.js';
-import { getPolicy } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { toIncrement, buildKey, buildOp } from './commands.js';
 import { listDots, type ModelReplica, ModelCluster } from './world.js';

@@ -3,7 +3,7 @@ import fc, { scaleRuns } from '../../../tools/properties.js';
 import { type Cell, EMPTY_CELL } from '../../../../src/model/cell.js';
 import { dotToText } from '../../../../src/model/vector/dot.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
-import { getPolicy } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import { POLICIES, type PolicyName } from '../../../../src/model/policies/policy.js';
 import { STAMP_ZERO, createStamp } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/replica/core/repair-result.js';
 import type { BucketComparison } from '../../../../src/contract/schemas/status.js';
 import { toBucketComparison } from '../../../../src/services/cluster/bucket-comparison.js';
-import { getPolicy } from '../../../../src/model/policies/registry.js';
+import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 
 const PEER = 'peer-peer-peer-peer-1' as PeerId;
 const WRITER_ID = 'writer-writer-writer1' as WriterId;

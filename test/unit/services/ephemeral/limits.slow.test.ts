@@ -6,7 +6,7 @@ import { sealEntry } from '../../../../src/model/entry.js';
 import { EPHEMERAL_EXPIRY } from '../../../../src/model/ephemeral-keys.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import type { ChangeList } from '../../../../src/replica/core/inputs-and-effects.js';
-import type { Engine } from '../../../../src/runtime/replica-engine-interface.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
 import { EphemeralService } from '../../../../src/services/ephemeral/ephemeral-service.js';
 import { HostMonitor, MAX_HOSTS } from '../../../../src/services/ephemeral/host-monitor.js';
 import type { LocalOwner } from '../../../../src/services/ephemeral/local-owner.js';

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { stampMillis } from '../../../../src/model/timestamp.js';
-import type { Engine } from '../../../../src/runtime/replica-engine-interface.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
 import { createRenewalCheck, REPORT_DELAY_MS } from '../../../../src/services/kv/reads/partial-batches.js';
 import { BUCKET, TestReplica } from '../../replica/builders.js';
 
