@@ -1,4 +1,5 @@
 import type { Socket } from 'socket.io-client';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
 import { type Ack, connect } from '../../tools/socket-client.js';
 import type { ChaosTestbed, PeerSlot } from './testbed.js';
@@ -107,7 +108,7 @@ export class ChaosClient implements ChaosCaller {
           this.slot.calls--;
         }
       }
-      await pause(pauseMs * 2 * this.#random.float());
+      await sleep(pauseMs * 2 * this.#random.float());
     }
     this.#socket?.disconnect();
   }
@@ -174,5 +175,3 @@ export class ChaosClient implements ChaosCaller {
     });
   }
 }
-
-export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

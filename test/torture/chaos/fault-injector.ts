@@ -1,14 +1,13 @@
 import { rmSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
-import { eventually } from '../../tools/eventually.js';
-import { pause, type UnansweredAttempts } from './clients.js';
+import type { UnansweredAttempts } from './clients.js';
 import { drainPeer } from './drain-peer.js';
 import type { ChaosTestbed, PeerSlot } from './testbed.js';
 import { type LinkFault, listPairs } from './network.js';
 import { pickWeighted } from '../../tools/pick-weighted.js';
+import { evictOldId } from './evict-old-id.js';
 
-/** How long a fault waits for a peer to reach the required state. */
-const TIMEOUT_MS = 20_000;
 const MIN_DURATION_MS = 300;
 
 interface Fault {
@@ -71,7 +70,7 @@ export class ChaosFaultInjector {
   async run(): Promise<void> {
     while (!this.#isStopped) {
       await this.#next();
-      await pause(this.#duration() / 3);
+      await sleep(this.#duration() / 3);
     }
     await Promise.all(this.#running);
   }
@@ -134,7 +133,7 @@ export class ChaosFaultInjector {
   #restart(signal: 'SIGKILL' | 'SIGTERM'): Promise<boolean> {
     return this.#withPeer(async (slot) => {
       await this.#end(slot, signal);
-      await pause(this.#duration() / 2);
+      await sleep(this.#duration() / 2);
       await this.#testbed.start(slot);
       return true;
     });
@@ -144,7 +143,7 @@ export class ChaosFaultInjector {
     return this.#withPeer(async (slot) => {
       slot.isPaused = true;
       sendSignal(slot, 'SIGSTOP');
-      await pause(this.#duration());
+      await sleep(this.#duration());
       sendSignal(slot, 'SIGCONT');
       slot.isPaused = false;
       return true;
@@ -155,14 +154,14 @@ export class ChaosFaultInjector {
     const [a, b] = this.#random.pick(listPairs(this.#testbed.slots.length)) ?? [0, 1];
     const [from, to] = this.#random.float() < 0.5 ? [a, b] : [b, a];
     await this.#testbed.network.breakLink(from, to, how);
-    await pause(this.#duration());
+    await sleep(this.#duration());
     await this.#testbed.network.heal(from, to);
     return true;
   }
 
   async #partition(): Promise<boolean> {
     const across = await this.split();
-    await pause(this.#duration());
+    await sleep(this.#duration());
     for (const [a, b] of across) await this.#testbed.network.heal(a, b);
     return true;
   }
@@ -198,16 +197,7 @@ export class ChaosFaultInjector {
       await this.#testbed.start(slot);
       const witness = this.#random.pick(this.#testbed.awake.filter((other) => other !== slot));
       if (!witness) throw new Error('no other peer is running');
-      await eventually(
-        `${witness.peer.name} knows the new ${peer.name}`,
-        async () =>
-          (await witness.peer.getPeers()).some(({ id, state }) => id === peer.id && state === 'connected'),
-        { withinMs: TIMEOUT_MS, everyMs: 100 },
-      );
-      // Accept NOT_FOUND. If the peer lost its disk before it announced itself, the old id never became a
-      // member.
-      const { ok, error } = await witness.peer.call('removePeer', old, { evict: true });
-      if (!ok && error?.code !== 'NOT_FOUND') throw new Error(`failed to evict ${old}: ${error?.message}`);
+      await evictOldId(witness.peer, peer, old);
       return true;
     });
   }
@@ -226,7 +216,7 @@ export class ChaosFaultInjector {
       await drainPeer(this.#testbed, slot);
       await this.#end(slot, 'SIGTERM');
       await witness.peer.value('removePeer', peer.id, { evict: true });
-      await pause(this.#duration());
+      await sleep(this.#duration());
       await witness.peer.value('addPeer', this.#testbed.network.getConfig(witness.number).peers[slot.number]);
       await this.#testbed.start(slot);
       return true;

@@ -1,19 +1,15 @@
 import Table from 'cli-table3';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/model/base/random.js';
 import type { Status } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import type { PolicyChecker } from './checkers/checker.js';
-import { CounterChecker } from './checkers/counter.js';
-import { FwwChecker } from './checkers/fww.js';
-import { LwwChecker } from './checkers/lww.js';
-import { SetChecker } from './checkers/sets.js';
-import { SiblingsChecker } from './checkers/siblings.js';
-import { ChaosClient, pause, UnansweredAttempts } from './clients.js';
+import { ChaosClient, UnansweredAttempts } from './clients.js';
 import { ChaosFaultInjector } from './fault-injector.js';
 import { BUCKET_NAMES, type ChaosTestbed, type PeerSlot } from './testbed.js';
 import { countWarnings } from './logs.js';
 import { ChaosMonitor } from './monitor.js';
 import { dumpPeer, serializeDump } from './peer-dump.js';
+import { createCheckers } from './checkers/create-checkers.js';
 
 export interface ChaosOptions {
   readonly seed: number;
@@ -48,13 +44,7 @@ export class Chaos {
   readonly #options: ChaosOptions;
   readonly #random: Random;
   readonly #unanswered = new UnansweredAttempts();
-  readonly #checkers: readonly PolicyChecker[] = [
-    new LwwChecker(),
-    new FwwChecker(),
-    new SiblingsChecker(),
-    new CounterChecker(),
-    new SetChecker(),
-  ];
+  readonly #checkers = createCheckers();
   readonly #clients: readonly ChaosClient[];
   convergedMs = NaN;
   gcMs = NaN;
@@ -114,7 +104,7 @@ export class Chaos {
   async #wait(until: number): Promise<void> {
     const { ms, onProgress } = this.#options;
     for (let left = until - this.observer.elapsedMs; left > 0; left = until - this.observer.elapsedMs) {
-      await pause(Math.min(left, PROGRESS_MS));
+      await sleep(Math.min(left, PROGRESS_MS));
       const at = `${Math.round(this.observer.elapsedMs / 1000)} of ${Math.round(ms / 1000)} s`;
       const memory = `${megabytes(this.observer.peak(0, 1))} MB peak`;
       onProgress?.(

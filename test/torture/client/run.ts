@@ -8,6 +8,8 @@ import { MirrorWatcher, Workload } from './workload.js';
 /** How long each fault lasts, in milliseconds. It must exceed the targets, or healing would meet them. */
 const FAULT_MS = [3_500, 6_000] as const;
 const RECOVERY_TARGETS_MS = { kill: 1_000, freeze: 3_000 } as const;
+/** How many calls complete before each step of the rolling restart, so that the peer stops under load. */
+const CALLS_BEFORE_RESTART = 200;
 
 type Inject = (cluster: ProxiedCluster, peer: ProxiedPeer) => unknown;
 
@@ -81,7 +83,8 @@ async function restartEachPeer(
 ) {
   progress('rolling restart');
   for (const peer of cluster.peers) {
-    await sleep(300);
+    const targetCalls = workload.calls + CALLS_BEFORE_RESTART;
+    await eventually('the workload makes progress', () => workload.calls >= targetCalls);
     await peer.process.kill('SIGTERM');
     await cluster.heal();
   }

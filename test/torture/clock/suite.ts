@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/model/base/random.js';
-import { pause } from '../chaos/clients.js';
 import { LoadedCluster } from '../kill/loaded-cluster.js';
 import {
   type CaseResult,
@@ -35,7 +35,7 @@ const wrong =
   (set: (clock: FakeClock) => void): ClockFault['run'] =>
   async (clock) => {
     set(clock);
-    await pause(WRONG_MS);
+    await sleep(WRONG_MS);
   };
 
 const CLOCKS: readonly ClockFault[] = [
@@ -48,7 +48,7 @@ const CLOCKS: readonly ClockFault[] = [
       for (let jump = 0; jump < JUMPS; jump++) {
         const seconds = random.integer(-MAX_OFFSET_S, MAX_OFFSET_S);
         clock.set(`${seconds < 0 ? '-' : '+'}${Math.abs(seconds)}`);
-        await pause(WRONG_MS / JUMPS);
+        await sleep(WRONG_MS / JUMPS);
       }
     },
   },
@@ -96,12 +96,12 @@ class ClockSuite implements OpenSuite {
     const world = await LoadedCluster.open(random, environments);
     try {
       for (const [n, each] of clocks.entries()) each.watch(world.testbed.slots[n]?.peer.pid);
-      await pause(BEFORE_MS);
+      await sleep(BEFORE_MS);
       const before = world.operations;
       await kind.run(fake, random);
       const during = world.operations - before;
       fake.set('+0');
-      await pause(AFTER_MS);
+      await sleep(AFTER_MS);
       // Peers defer writes with future timestamps from a fast clock, so move all clocks past those
       // timestamps.
       const isDeferred = (await world.settle()) === 'deferred';

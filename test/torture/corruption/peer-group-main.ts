@@ -1,4 +1,5 @@
 /* Runs one peer, or a cluster of three, in a child process, because a corrupt store may crash the process. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Peer, RumeurError, type Status } from '../../../src/index.js';
 import { useSmallSegments } from '../tools/small-segments.js';
 import {
@@ -89,12 +90,14 @@ async function fill(): Promise<TemplateKey[]> {
   ];
 }
 
+const POLL_MS = 10;
+
 async function settle(ms: number): Promise<boolean> {
   const until = performance.now() + ms;
   while (performance.now() < until) {
     const statuses = await Promise.all(running().map((peer) => peer.status()));
     if (statuses.every(({ readOnly }) => !readOnly) && areConverged(statuses)) return true;
-    await new Promise((resolve) => setTimeout(resolve, 10));
+    await sleep(POLL_MS);
   }
   return false;
 }

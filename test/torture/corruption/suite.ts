@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/model/base/random.js';
 import {
   type CaseResult,
@@ -228,7 +229,7 @@ async function waitForRecovery(
   for (;;) {
     const result = await checkRecovery(testCase, from, until);
     if (result.problems.length === 0 || performance.now() > until) return result;
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
 }
 

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Problem } from '../run/suite.js';
 import { listDataPaths } from '../tools/segments.js';
 import { Strace } from '../tools/strace.js';
@@ -20,6 +21,8 @@ export interface CasePaths {
 const BURSTS = [6, 6, 12];
 /** Writes must succeed again within this many milliseconds after the fault ends. */
 const RESUME_MS = 10_000;
+/** The interval between the writes that probe whether the peer accepts writes again. */
+const RESUME_POLL_MS = 100;
 const BEFORE = 6;
 const DISK_CODES = new Set(['DISK_FULL', 'DISK_FAILED']);
 
@@ -160,7 +163,7 @@ async function expectResume(victim: Victim, observed: Observations, from: number
     }
     for (const acked of burst.acked) observed.acked.add(acked);
     if (burst.acked.length > 0) return;
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    await sleep(RESUME_POLL_MS);
   }
   observed.problem('no-resume', `no write was accepted within ${RESUME_MS} ms after the fault ended`);
 }

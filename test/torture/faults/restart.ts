@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Peer } from '../../../src/index.js';
 import { buildKey, parseWriteNumber } from '../victim/protocol.js';
 
@@ -19,7 +20,7 @@ export async function missingAfterRestart(directory: string, wanted: Iterable<nu
       const isKept = (n: number): boolean => (held.get(buildKey(n)) ?? -1) >= n;
       const missing = [...wanted].filter((n) => !isKept(n));
       if (missing.length === 0 || performance.now() > until) return missing;
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await sleep(POLL_MS);
     }
   } finally {
     await peer.close();

@@ -1,16 +1,11 @@
 import { Random } from '../../../src/model/base/random.js';
-import type { PolicyChecker } from '../chaos/checkers/checker.js';
-import { CounterChecker } from '../chaos/checkers/counter.js';
-import { FwwChecker } from '../chaos/checkers/fww.js';
-import { LwwChecker } from '../chaos/checkers/lww.js';
-import { SetChecker } from '../chaos/checkers/sets.js';
-import { SiblingsChecker } from '../chaos/checkers/siblings.js';
 import { type Attempt, ChaosClient, UnansweredAttempts } from '../chaos/clients.js';
 import { BUCKET_NAMES, ChaosTestbed, type PeerSlot } from '../chaos/testbed.js';
 import { findErrors } from '../chaos/logs.js';
 import { dumpPeer, serializeDump } from '../chaos/peer-dump.js';
 import { eventually } from '../../tools/eventually.js';
 import { compiled, scratch } from '../tools/paths.js';
+import { createCheckers } from '../chaos/checkers/create-checkers.js';
 
 /** The bucket used for imports. No client writes to it. */
 export const IMPORTED = 'imported';
@@ -52,13 +47,7 @@ export class LoadedCluster {
    */
   readonly acknowledged = new Map<number, Acknowledged[]>();
   readonly problems: string[] = [];
-  readonly #checkers: readonly PolicyChecker[] = [
-    new LwwChecker(),
-    new FwwChecker(),
-    new SiblingsChecker(),
-    new CounterChecker(),
-    new SetChecker(),
-  ];
+  readonly #checkers = createCheckers();
   readonly #clients: readonly RecordingClient[];
   #running: Promise<unknown> = Promise.resolve();
 

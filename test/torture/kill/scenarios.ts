@@ -1,16 +1,15 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
-import { pause } from '../chaos/clients.js';
 import { drainPeer } from '../chaos/drain-peer.js';
 import type { PeerSlot } from '../chaos/testbed.js';
-import { eventually } from '../../tools/eventually.js';
 import { findNewestSegment } from '../tools/segments.js';
 import { EXIT_SIGNAL } from './signal.js';
 import { IMPORTED, type LoadedCluster } from './loaded-cluster.js';
 import { pickWeighted } from '../../tools/pick-weighted.js';
+import { evictOldId } from '../chaos/evict-old-id.js';
 
-const TIMEOUT_MS = 20_000;
 const IMPORTED_KEYS = 3000;
 
 /** A situation in which to kill a peer. */
@@ -34,7 +33,7 @@ const KILL_SCENARIOS: readonly KillScenario[] = [
     name: 'under load',
     weight: 8,
     kill: async (world, slot, random) => {
-      await pause(random.integer(20, 300));
+      await sleep(random.integer(20, 300));
       await end(world, slot);
       return undefined;
     },
@@ -43,7 +42,7 @@ const KILL_SCENARIOS: readonly KillScenario[] = [
     name: 'exit without close',
     weight: 3,
     kill: async (world, slot, random) => {
-      await pause(random.integer(20, 200));
+      await sleep(random.integer(20, 200));
       await end(world, slot, EXIT_SIGNAL);
       return undefined;
     },
@@ -55,7 +54,7 @@ const KILL_SCENARIOS: readonly KillScenario[] = [
       await end(world, slot);
       // The kill may come before, during or after the opening of the store.
       const starting = slot.peer.start().catch(() => undefined);
-      await pause(random.integer(50, 500));
+      await sleep(random.integer(50, 500));
       await end(world, slot);
       await starting;
       return undefined;
@@ -76,23 +75,12 @@ async function firstSync(world: LoadedCluster, slot: PeerSlot, random: Random): 
   slot.generation++;
   world.acknowledged.delete(slot.number);
   await peer.start();
-  await pause(random.integer(0, 150));
+  await sleep(random.integer(0, 150));
   await end(world, slot);
   return async () => {
     const survivor = world.testbed.awake.find((other) => other !== slot);
     if (!survivor) throw new Error('no other peer is running');
-    await eventually(
-      `${survivor.peer.name} knows the new ${peer.name}`,
-      async () =>
-        (await survivor.peer.getPeers()).some(({ id, state }) => id === peer.id && state === 'connected'),
-      { withinMs: TIMEOUT_MS, everyMs: 50 },
-    );
-    // Evict the old peer id, so that no peer waits for it. `NOT_FOUND` is expected if that id was never
-    // announced.
-    const { ok, error } = await survivor.peer.call('removePeer', old, { evict: true });
-    if (!ok && error?.code !== 'NOT_FOUND') {
-      throw new Error(`could not evict ${old}: ${error?.message ?? ''}`);
-    }
+    await evictOldId(survivor.peer, peer, old);
   };
 }
 
@@ -107,7 +95,7 @@ async function whileImporting(world: LoadedCluster, slot: PeerSlot, random: Rand
   writeFileSync(file, `${lines.join('\n')}\n`);
   const args = ['import', file, '--bucket', IMPORTED] as const;
   const interrupted = peer.cli(...args);
-  await pause(random.integer(250, 700));
+  await sleep(random.integer(250, 700));
   await end(world, slot);
   await interrupted;
   return async () => {
@@ -126,8 +114,8 @@ async function whileCompacting(world: LoadedCluster, slot: PeerSlot, random: Ran
   const newest = findNewestSegment(peer.dataDir);
   const abort = new AbortController();
   const compacting = peer.abortableCli(abort.signal, 'compact').finally(() => abort.abort());
-  while (!abort.signal.aborted && findNewestSegment(peer.dataDir) === newest) await pause(1);
-  await pause(random.integer(0, 40));
+  while (!abort.signal.aborted && findNewestSegment(peer.dataDir) === newest) await sleep(1);
+  await sleep(random.integer(0, 40));
   abort.abort();
   await compacting;
   return undefined;

@@ -1,4 +1,5 @@
 import type { Socket } from 'socket.io-client';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
 import type { TestPeer } from '../../tools/test-peer.js';
 import { type Ack, connect } from '../../tools/socket-client.js';
@@ -61,7 +62,7 @@ export class Load {
         const at = this.#write();
         if (at !== undefined) sent.push({ at, afterMs: now });
       }
-      await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+      await sleep(TICK_MS);
     }
     await Promise.all(this.#inFlight);
     return sent;

@@ -1,11 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/model/base/random.js';
 import type { TestPeer } from '../../tools/test-peer.js';
 import type { Counts } from './write-cost.js';
 import type { Load } from './load.js';
 import type { Mesh } from './mesh.js';
 import type { KillEvent } from './prediction.js';
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Repeatedly kills and restarts random peers. Half of the peers are never killed. */
 export class PeerKiller {
@@ -34,7 +33,7 @@ export class PeerKiller {
   async run(everyMs: number, ms: number): Promise<void> {
     const from = performance.now();
     for (;;) {
-      await pause(everyMs * (0.5 + this.#random.float()));
+      await sleep(everyMs * (0.5 + this.#random.float()));
       const afterMs = performance.now() - from;
       if (afterMs >= ms) break;
       const victim = this.#random.pick(this.victims.filter((peer) => !this.#busy.has(peer)));
@@ -55,7 +54,7 @@ export class PeerKiller {
     const from = performance.now();
     await peer.kill('SIGKILL');
     this.ended.push(counters);
-    await pause(forMs);
+    await sleep(forMs);
     await peer.start();
     await this.#load.attach(peer);
     this.done.push({ slot: this.#mesh.peers.indexOf(peer), afterMs, forMs: performance.now() - from });

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Random } from '../../../src/model/base/random.js';
 import type { TestPeer } from '../../tools/test-peer.js';
 import { readMemory } from './connections.js';
@@ -18,11 +19,11 @@ const EQUAL_WITHIN_MS = 60_000;
 const SETTLE_MS = 15_000;
 const STALL_MS = 5000;
 const SLOW_FOR_MS = 20_000;
-/**
- * The simulated slow peer runs for this many milliseconds per second. It is paused for the rest of each
- * second.
- */
+/** The slow peer alternates between running and being frozen. These two durations are the fault. */
 const SLOW_RUNS_MS = 150;
+const SLOW_FROZEN_MS = 850;
+/** The sampling interval of the failure reports during a fault. */
+const REPORT_SAMPLE_MS = 500;
 /** How long to keep observing after a fault. This is longer than it takes to declare a peer down. */
 const AFTERMATH_MS = 20_000;
 const PROGRESS_MS = 10_000;
@@ -81,8 +82,6 @@ export interface Results {
   lost?: readonly string[];
   errors?: readonly string[];
 }
-
-const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Runs the phases against peer processes. Each phase adds its measurements to `results`. */
 export class ClusterRun {
@@ -162,7 +161,7 @@ export class ClusterRun {
   async #wait(ms: number, what: string): Promise<void> {
     for (let left = ms; left > 0; left -= PROGRESS_MS) {
       this.#log(`${what}, ${Math.round(left / 1000)} s to go`);
-      await pause(Math.min(left, PROGRESS_MS));
+      await sleep(Math.min(left, PROGRESS_MS));
     }
   }
 
@@ -223,7 +222,7 @@ export class ClusterRun {
     const peer = this.#random.pick(this.mesh.peers) as TestPeer;
     this.results.stalled = await this.#observeFault(peer, `${peer.name} stalls for 5 s`, async () => {
       signal(peer, 'SIGSTOP');
-      await pause(STALL_MS);
+      await sleep(STALL_MS);
       signal(peer, 'SIGCONT');
     });
   }
@@ -234,9 +233,9 @@ export class ClusterRun {
       const until = performance.now() + SLOW_FOR_MS;
       while (performance.now() < until) {
         signal(peer, 'SIGSTOP');
-        await pause(1000 - SLOW_RUNS_MS);
+        await sleep(SLOW_FROZEN_MS);
         signal(peer, 'SIGCONT');
-        await pause(SLOW_RUNS_MS);
+        await sleep(SLOW_RUNS_MS);
       }
     });
   }
@@ -253,7 +252,7 @@ export class ClusterRun {
     const watch = async (): Promise<void> => {
       while (!isOver) {
         for (const line of await this.mesh.listReports(['suspect', 'down'], others)) reports.add(line);
-        await pause(500);
+        await sleep(REPORT_SAMPLE_MS);
       }
     };
     const watching = watch();
