@@ -20,3 +20,10 @@ export async function eventually<T>(
     await new Promise((resolve) => setTimeout(resolve, everyMs));
   }
 }
+
+/** Repeats `check` until it no longer throws. */
+export const eventuallyPasses = (what: string, check: () => unknown): Promise<unknown> =>
+  eventually(what, async () => {
+    await check();
+    return true;
+  });

@@ -259,6 +259,12 @@ export class TestPeer {
     return cli([this.config, ...args]);
   }
 
+  /** Runs a CLI command with `--json`, and returns its parsed output. */
+  async cliJson(...args: string[]): Promise<unknown> {
+    const { stdout } = await this.cli(...args, '--json');
+    return JSON.parse(stdout);
+  }
+
   /** Runs a CLI command that `signal` can kill. */
   abortableCli(signal: AbortSignal, ...args: string[]): Promise<CliResult> {
     return cli([this.config, ...args], { signal });

@@ -1,33 +1,12 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type ConfigInput, type OpenOptions, Peer, type PeerChange } from '../../../src/index.js';
+import { describe, expect, test } from '@jest/globals';
+import type { Peer, PeerChange } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 
 const LONG_MS = 3_600_000;
 
 describe('a value with a TTL', () => {
-  let folder: string;
-  const open: Peer[] = [];
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rumeur-expiry-'));
-  });
-  afterEach(async () => {
-    await Promise.all(open.splice(0).map((peer) => peer.close()));
-    rmSync(folder, { recursive: true, force: true });
-  });
-
-  async function start(
-    name: string,
-    config: Partial<ConfigInput> = {},
-    options: OpenOptions = {},
-  ): Promise<Peer> {
-    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'silent' } } as const;
-    const peer = await Peer.open({ ...defaults, ...config }, options);
-    open.push(peer);
-    return peer;
-  }
+  const { start } = new EmbeddedPeers();
 
   async function startPair(): Promise<[Peer, Peer]> {
     const one = await start('one');

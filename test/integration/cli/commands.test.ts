@@ -12,10 +12,7 @@ describe('commands on a running peer', () => {
   let peer: TestPeer;
   const ok = { code: 0, stdout: 'OK\n', stderr: '' };
   const run = (...args: string[]) => peer.cli(...args);
-  async function runJson(...args: string[]): Promise<unknown> {
-    const { stdout } = await run(...args, '--json');
-    return JSON.parse(stdout);
-  }
+  const runJson = (...args: string[]) => peer.cliJson(...args);
 
   beforeAll(async () => {
     cluster = new Cluster();

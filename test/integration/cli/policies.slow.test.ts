@@ -15,10 +15,7 @@ describe('commands in buckets of each policy', () => {
     stderr: expect.stringMatching(new RegExp(`^rumeur: [^\n]*\\(${code}\\); [^\n]+\n$`)),
   });
   const run = (...args: string[]) => peer.cli(...args);
-  async function runJson(...args: string[]): Promise<unknown> {
-    const { stdout } = await run(...args, '--json');
-    return JSON.parse(stdout);
-  }
+  const runJson = (...args: string[]) => peer.cliJson(...args);
 
   beforeAll(async () => {
     cluster = new Cluster();

@@ -9,7 +9,7 @@ import {
 } from '../../../src/connectors/index.js';
 import { SecretFilter } from '../../../src/connectors/secret-filter.js';
 import { type ErrorCode, Peer, RumeurError } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 
 let peer: Peer;
@@ -38,15 +38,12 @@ function start(overrides: Partial<ConnectorDefinition> = {}, onLog?: () => void)
   return stop;
 }
 
-const until = (what: string, check: () => unknown): Promise<unknown> =>
-  eventually(what, async () => {
-    await check();
-    return true;
-  });
 const untilTarget = (content: Record<string, unknown>): Promise<unknown> =>
-  until('the target matches', () => expect(target.content).toEqual(content));
+  eventuallyPasses('the target matches', () => expect(target.content).toEqual(content));
 const untilStatus = (status: Record<string, unknown>): Promise<unknown> =>
-  until('the status matches', async () => expect(await getConnector(peer, 'c')).toMatchObject(status));
+  eventuallyPasses('the status matches', async () =>
+    expect(await getConnector(peer, 'c')).toMatchObject(status),
+  );
 
 test('a copy finishes although every page of the feed has a new write', async () => {
   await peer.set('hot', 0);

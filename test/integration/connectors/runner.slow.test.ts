@@ -16,7 +16,7 @@ import {
 } from '../../../src/connectors/index.js';
 import { connect } from '../../../src/client/connect.js';
 import { type Database, Peer } from '../../../src/index.js';
-import { eventually } from '../../tools/eventually.js';
+import { eventually, eventuallyPasses } from '../../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 
 const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
@@ -57,18 +57,15 @@ function start(
   return stop;
 }
 
-const until = (what: string, check: () => unknown): Promise<unknown> =>
-  eventually(what, async () => {
-    await check();
-    return true;
-  });
 const untilTarget = (content: Record<string, unknown>): Promise<unknown> =>
-  until('the target matches', () => expect(target.content).toEqual(content));
+  eventuallyPasses('the target matches', () => expect(target.content).toEqual(content));
 const untilStatus = (
   status: Partial<Record<keyof ConnectorStatus, unknown>>,
   db: Database = peer,
 ): Promise<unknown> =>
-  until('the status matches', async () => expect(await getConnector(db, 'c')).toMatchObject(status));
+  eventuallyPasses('the status matches', async () =>
+    expect(await getConnector(db, 'c')).toMatchObject(status),
+  );
 
 test('copies, then streams writes, deletes and expiries through a prefix and a transform', async () => {
   expect(await listConnectors(peer)).toEqual([]);
@@ -118,7 +115,7 @@ test('follows the buckets of a pattern as they are created and deleted, and deli
   await untilTarget({ 'tags/t': ['y'] });
   await peer.srem('t', 'y', { bucket: 'tags' });
   await untilTarget({});
-  await until('the bucket is forgotten', () => expect(target.checkpoint).not.toContain('later'));
+  await eventuallyPasses('the bucket is forgotten', () => expect(target.checkpoint).not.toContain('later'));
 });
 
 test('reads only one batch ahead of a blocked target, and retries after the time limit', async () => {

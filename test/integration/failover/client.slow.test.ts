@@ -1,5 +1,5 @@
 /** The cluster client against peers in this process, behind proxies. */
-import { afterEach, expect, test } from '@jest/globals';
+import { expect, test } from '@jest/globals';
 import type * as Esbuild from 'esbuild';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -15,15 +15,9 @@ import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
 import { collect, countRequests, waitForStates } from './helpers.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
 
-const opened: { close(): Promise<void> }[] = [];
-const track = <T extends (typeof opened)[number]>(resource: T): T => {
-  opened.unshift(resource);
-  return resource;
-};
-afterEach(async () => {
-  for (const resource of opened.splice(0)) await resource.close();
-});
+const track = closeAfterEach();
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
   const peer = await Peer.open({

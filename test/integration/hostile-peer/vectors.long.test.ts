@@ -55,14 +55,16 @@ describe('a hostile peer that sends fragmented version vectors', () => {
     await late.kill('SIGTERM');
   }
 
+  /** Makes the victim request a delta. Forgets the messages received so far. */
+  function advertiseNewWriter(): void {
+    const vector = buildVector([nanoid<WriterId>(), 1, MAX_SEQ]);
+    fixture.raw.received.length = 0;
+    fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, vector]] });
+  }
+
   test('delta responses that advertise many gaps do not stop the victim from syncing with new peers', async () => {
     for (let i = 0; i < RESPONSES && !fixture.raw.closed; i++) {
-      fixture.raw.received.length = 0;
-      fixture.raw.send({
-        type: 'vectors',
-        reply: false,
-        buckets: [[BUCKET, buildVector([nanoid<WriterId>(), 1, MAX_SEQ])]],
-      });
+      advertiseNewWriter();
       const { request } = await fixture.raw.waitFor('deltaRequest');
       fixture.raw.send({
         type: 'chunk',
@@ -83,12 +85,7 @@ describe('a hostile peer that sends fragmented version vectors', () => {
 
   test('GC watermarks with many gaps do not stop the victim from syncing with new peers', async () => {
     for (let i = 0; i < RESPONSES && !fixture.raw.closed; i++) {
-      fixture.raw.received.length = 0;
-      fixture.raw.send({
-        type: 'vectors',
-        reply: false,
-        buckets: [[BUCKET, buildVector([nanoid<WriterId>(), 1, MAX_SEQ])]],
-      });
+      advertiseNewWriter();
       const delta = await fixture.raw.waitFor('deltaRequest');
       fixture.raw.send({ type: 'repairRequired', request: delta.request });
       const { request } = await fixture.raw.waitFor('compare');

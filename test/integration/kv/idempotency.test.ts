@@ -11,6 +11,7 @@ import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { toArray } from '../../tools/to-array.js';
 
 const BUCKETS = {
   default: {},
@@ -31,12 +32,6 @@ interface RetryCase {
 /** Resolves with the result of a request, or with its error code. */
 const settle = (request: Promise<unknown>): Promise<unknown> =>
   request.catch((error: unknown) => (error as { code: string }).code);
-
-async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const all: T[] = [];
-  for await (const item of items) all.push(item);
-  return all;
-}
 
 describe('in buckets without a leader', () => {
   let folder: string;
@@ -178,8 +173,8 @@ describe('in buckets without a leader', () => {
   test('idempotency records do not appear in reads, feeds or counts', async () => {
     const expected = { default: ['absent', 'y'], fww: ['k', 'l', 'm'], counter: ['n'], set: ['s'] };
     for (const [bucket, keys] of Object.entries(expected)) {
-      expect(await collect(b.keys({ bucket }))).toEqual(keys);
-      expect(await collect(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
+      expect(await toArray(b.keys({ bucket }))).toEqual(keys);
+      expect(await toArray(b.keys({ bucket, reverse: true }))).toEqual(keys.toReversed());
     }
     expect((await b.status()).buckets['fww']).toMatchObject({ keys: 3, tombstones: 0 });
     const seen: string[] = [];
@@ -272,7 +267,7 @@ describe('in a leader bucket', () => {
     await leader.delete('seat');
     await leader.set('absent', 1);
     for (const peer of peers) expect(await attempt(peer)).toEqual(first);
-    expect(await collect(leader.keys({ consistency: 'linearizable' }))).toEqual(['absent', 'session']);
+    expect(await toArray(leader.keys({ consistency: 'linearizable' }))).toEqual(['absent', 'session']);
   });
 });
 

@@ -1,9 +1,8 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer, type ConfigInput, type PeerChange } from '../../../src/index.js';
+import { describe, expect, test } from '@jest/globals';
+import type { Peer, ConfigInput, PeerChange } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { toArray } from '../../tools/to-array.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 
 const BUCKETS = {
   orders: { policy: 'fww' },
@@ -12,39 +11,22 @@ const BUCKETS = {
   tags: { policy: 'set' },
 } as const;
 
-async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const list: T[] = [];
-  for await (const item of items) list.push(item);
-  return list;
-}
-
 /**
  * In-process peers with one bucket per policy. The peers accept writes while disconnected, and connect
  * afterwards.
  */
 describe('peers that write concurrently', () => {
-  let folder: string;
-  const open: Peer[] = [];
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rumeur-policies-'));
-  });
-  afterEach(async () => {
-    await Promise.all(open.splice(0).map((peer) => peer.close()));
-    rmSync(folder, { recursive: true, force: true });
-  });
+  const embedded = new EmbeddedPeers();
 
   /**
    * Starts a peer whose clock offset depends on its name: 0 ms for "a", 50 ms ahead for "b", 100 ms ahead for
    * "c", and so on. The offsets make the order of writes from different peers predictable.
    */
-  async function start(name: string, config: Partial<ConfigInput> = {}, now = Date.now): Promise<Peer> {
-    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
+  function start(name: string, config: Partial<ConfigInput> = {}, now = Date.now): Promise<Peer> {
     const gossip = { durableWatermarkIntervalMs: 50, antiEntropyMs: [50, 200] } as const;
     const ahead = 50 * (name.charCodeAt(0) - 'a'.charCodeAt(0));
     const clock = (): number => now() + ahead;
-    const peer = await Peer.open({ ...defaults, buckets: BUCKETS, gossip, ...config }, { clock });
-    open.push(peer);
-    return peer;
+    return embedded.start(name, { buckets: BUCKETS, gossip, ...config }, { clock });
   }
 
   async function synced(...peers: Peer[]): Promise<void> {

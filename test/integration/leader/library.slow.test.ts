@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
+import { toArray } from '../../tools/to-array.js';
 
 const LINEARIZABLE = { consistency: 'linearizable' } as const;
 let peers: Peer[];
@@ -15,12 +16,6 @@ beforeAll(async () => {
   [first, follower, , outsider] = peers as [Peer, Peer, Peer, Peer];
 });
 afterAll(() => Promise.all(peers.map((peer) => peer.close())));
-
-async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const found: T[] = [];
-  for await (const item of items) found.push(item);
-  return found;
-}
 
 test("the bucket's internal keys are hidden from all reads", async () => {
   await follower.set('a', 1, { idempotencyKey: 'own' });

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
 import { Peer, type Bucket, type StandardSchema } from '../../../src/index.js';
+import { toArray } from '../../tools/to-array.js';
 
 let peer: Peer;
 beforeAll(async () => {
@@ -8,12 +9,6 @@ beforeAll(async () => {
   peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
 });
 afterAll(() => peer.close());
-
-async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const list: T[] = [];
-  for await (const item of items) list.push(item);
-  return list;
-}
 
 const user = z.object({ name: z.string().trim(), age: z.int().default(0), born: z.coerce.date().optional() });
 

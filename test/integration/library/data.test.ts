@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Peer, type ScanOptions } from '../../../src/index.js';
+import { toArray } from '../../tools/to-array.js';
 
 let peer: Peer;
 beforeAll(async () => {
@@ -11,12 +12,6 @@ beforeAll(async () => {
   peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
 });
 afterAll(() => peer.close());
-
-async function toArray<T>(items: AsyncIterable<T>): Promise<T[]> {
-  const list: T[] = [];
-  for await (const item of items) list.push(item);
-  return list;
-}
 
 test.each([
   ['set', 'once', 'retry-1'],

@@ -1,19 +1,13 @@
-import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { describe, expect, jest, test } from '@jest/globals';
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  Peer,
-  RumeurError,
-  type ConfigInput,
-  type Json,
-  type OpenOptions,
-  type PeerChange,
-} from '../../../src/index.js';
+import { Peer, RumeurError, type Json, type PeerChange } from '../../../src/index.js';
 import { KvService } from '../../../src/services/kv/kv-service.js';
 import { Replica } from '../../../src/replica/replica.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
+import { toArray } from '../../tools/to-array.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 
 const MIB = 2 ** 20;
 /** With its two quotes, a string of this length reaches the size limit of a value. */
@@ -21,26 +15,8 @@ const MAX_STRING_LENGTH = MIB - 2;
 
 /** Tests the library API the way an application that embeds a peer would use it. */
 describe('Peer', () => {
-  let folder: string;
-  const open: Peer[] = [];
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rumeur-library-'));
-  });
-  afterEach(async () => {
-    await Promise.all(open.splice(0).map((peer) => peer.close()));
-    rmSync(folder, { recursive: true, force: true });
-  });
-
-  async function start(
-    name: string,
-    config: Partial<ConfigInput> = {},
-    options: OpenOptions = {},
-  ): Promise<Peer> {
-    const defaults = { port: 0, name, dataDir: join(folder, name), log: { level: 'fatal' } } as const;
-    const peer = await Peer.open({ ...defaults, ...config }, options);
-    open.push(peer);
-    return peer;
-  }
+  const embedded = new EmbeddedPeers();
+  const { start } = embedded;
 
   test('sets, gets and deletes values, and keeps them across a restart', async () => {
     const peer = await start('one');
@@ -173,7 +149,9 @@ describe('Peer', () => {
     await expect(peer.addPeer(peer.url)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.removePeer('localhost:9')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(Peer.open({ port: -1 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
-    await expect(Peer.open(join(folder, 'none.json'))).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
+    await expect(Peer.open(join(embedded.folder, 'none.json'))).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+    });
   });
 
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
@@ -202,9 +180,11 @@ describe('Peer', () => {
   test('a port or data directory in use fails with IN_USE and leaves nothing behind', async () => {
     const peer = await start('one');
     await expect(start('two', { port: peer.port })).rejects.toMatchObject({ code: 'IN_USE' });
-    const logFiles = readdirSync(join(folder, 'two')).filter((name) => name.endsWith('.log'));
+    const logFiles = readdirSync(join(embedded.folder, 'two')).filter((name) => name.endsWith('.log'));
     expect(logFiles).toEqual([]);
-    await expect(start('three', { dataDir: join(folder, 'one') })).rejects.toMatchObject({ code: 'IN_USE' });
+    await expect(start('three', { dataDir: join(embedded.folder, 'one') })).rejects.toMatchObject({
+      code: 'IN_USE',
+    });
     await start('two');
   });
 
@@ -221,7 +201,7 @@ describe('Peer', () => {
 
   test('a peer on port 0 without a name or dataDir uses memory storage', async () => {
     const peer = await Peer.open({ port: 0, log: { level: 'fatal' } });
-    open.push(peer);
+    embedded.peers.push(peer);
     expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
   });
 
@@ -331,12 +311,6 @@ describe('Peer', () => {
 async function drain(items: AsyncIterator<unknown>): Promise<void> {
   let result = await items.next();
   while (!result.done) result = await items.next();
-}
-
-async function toArray(items: AsyncIterable<unknown>): Promise<unknown[]> {
-  const read: unknown[] = [];
-  for await (const item of items) read.push(item);
-  return read;
 }
 
 /**

@@ -2,7 +2,7 @@
  * Tests that are specific to the remote client. test/integration/compliance/database.test.ts covers the API that the
  * client shares with `Peer`.
  */
-import { afterEach, describe, expect, test } from '@jest/globals';
+import { describe, expect, test } from '@jest/globals';
 import type * as Esbuild from 'esbuild';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -17,18 +17,12 @@ import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
 
-const opened: { close(): Promise<void> }[] = [];
-const track = <T extends (typeof opened)[number]>(resource: T): T => {
-  opened.unshift(resource);
-  return resource;
-};
-afterEach(async () => {
-  for (const resource of opened.splice(0)) await resource.close();
-});
+const track = closeAfterEach();
 
 async function openPeer(): Promise<Peer> {
   const [port = 0] = await findFreePorts(1);

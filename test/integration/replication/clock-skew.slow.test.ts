@@ -1,30 +1,17 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { Peer } from '../../../src/index.js';
+import { describe, expect, test } from '@jest/globals';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 
 const HOUR = 3_600_000;
-const log = { level: 'fatal' } as const;
 
 /** Peers with real sockets and disks, each with a clock that the test can skew. */
 describe('clock skew', () => {
-  let folder: string;
-  const peers: Peer[] = [];
-  beforeEach(() => {
-    folder = mkdtempSync(join(tmpdir(), 'rumeur-clocks-'));
-  });
-  afterEach(async () => {
-    await Promise.all(peers.splice(0).map((peer) => peer.close()));
-    rmSync(folder, { recursive: true, force: true });
-  });
+  const embedded = new EmbeddedPeers();
 
-  async function open(name: string, others: readonly Peer[], clock: () => number = Date.now): Promise<Peer> {
-    const config = { name, port: 0, peers: others.map((peer) => peer.url), dataDir: join(folder, name), log };
-    const peer = await Peer.open({ ...config, gossip: { antiEntropyMs: [50, 200], pingMs: 100 } }, { clock });
-    peers.push(peer);
-    return peer;
+  function open(name: string, others: readonly Peer[], clock: () => number = Date.now): Promise<Peer> {
+    const peers = others.map((peer) => peer.url);
+    return embedded.start(name, { peers, gossip: { antiEntropyMs: [50, 200], pingMs: 100 } }, { clock });
   }
 
   const waitForLinks = (peer: Peer, count: number): Promise<boolean> =>
@@ -38,7 +25,7 @@ describe('clock skew', () => {
 
   const converged = (): Promise<boolean> =>
     eventually('all peers have converged', async () => {
-      const statuses = await Promise.all(peers.map((peer) => peer.status()));
+      const statuses = await Promise.all(embedded.peers.map((peer) => peer.status()));
       const hashes = statuses.map(({ buckets }) => buckets['default']?.hash);
       return new Set(hashes).size === 1;
     });
@@ -124,6 +111,6 @@ describe('clock skew', () => {
     await waitForLinks(one, 1);
     await expect(one.set('k', 1)).resolves.toBeDefined();
     await two.close();
-    peers.splice(peers.indexOf(two), 1);
+    embedded.peers.splice(embedded.peers.indexOf(two), 1);
   });
 });

@@ -219,13 +219,7 @@ describe('an owner', () => {
   });
 
   test('that is killed causes no replay of a write that it may have forwarded', async () => {
-    host.configure({ buckets: { far: { policy: 'counter', on: ['zone=far'] } } });
-    const holder = await Peer.open({
-      ...host.config,
-      dataDir: join(host.dataDir, 'holder'),
-      labels: { zone: 'far' },
-    });
-    host.configure({ peers: [holder.url] });
+    const holder = await host.openFarHolder();
     const owner = await host.startWorker();
     const db = await host.open();
     const far = db.bucket('far');

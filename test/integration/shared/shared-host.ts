@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PeerProcess } from '../../../cli/demo/peer-process.js';
-import type { ConfigInput, Database, OpenSharedOptions } from '../../../src/index.js';
+import { type ConfigInput, type Database, type OpenSharedOptions, Peer } from '../../../src/index.js';
 import { openHandle } from '../../../src/node/shared/open-handle.js';
 import type { OwnerRecord } from '../../../src/node/shared/shared-directory.js';
 import { ROOT } from '../../tools/markdown.js';
@@ -39,6 +39,15 @@ export class SharedHost {
     const db = await openHandle(this.config, options, new Map());
     this.#databases.push(db);
     return db;
+  }
+
+  /** Declares the counter bucket `far`, and opens another peer as its only holder. The caller closes it. */
+  async openFarHolder(): Promise<Peer> {
+    this.configure({ buckets: { far: { policy: 'counter', on: ['zone=far'] } } });
+    const dataDir = join(this.dataDir, 'holder');
+    const holder = await Peer.open({ ...this.config, dataDir, labels: { zone: 'far' } });
+    this.configure({ peers: [holder.url] });
+    return holder;
   }
 
   async startWorker(): Promise<ChildProcess> {

@@ -11,7 +11,7 @@ import type { SessionData } from 'express-session';
 import Keyv from 'keyv';
 import { Server } from 'socket.io';
 import { createStorage } from 'unstorage';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database } from '../../../src/index.js';
 import { RumeurStore } from '../../../src/integrations/express-session.js';
 import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
 import { RumeurLevel } from '../../../src/integrations/level.js';
@@ -87,13 +87,7 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
   });
 
   test('calls reach the buckets of other hosts', async () => {
-    host.configure({ buckets: { far: { policy: 'counter', on: ['zone=far'] } } });
-    const holder = await Peer.open({
-      ...host.config,
-      dataDir: join(host.dataDir, 'holder'),
-      labels: { zone: 'far' },
-    });
-    host.configure({ peers: [holder.url] });
+    const holder = await host.openFarHolder();
     await start();
     const far = db.bucket('far');
     await eventually('the holder is reachable', () => far.incr('warm-up'));

@@ -51,3 +51,13 @@ export function parseWholeNumber(text: string): number {
   if (/^\d{1,12}$/.test(text)) return Number(text);
   throw new CommanderError(2, 'rumeur.number', `error: ${JSON.stringify(text)} is not a whole number\n`);
 }
+
+/** Applies `--mutants`. Its value is a comma-separated list of name prefixes, or `true` for all mutants. */
+export function selectMutants<M extends { readonly name: string }>(
+  mutants: readonly M[],
+  option: string | true,
+): readonly M[] {
+  if (option === true) return mutants;
+  const prefixes = option.split(',');
+  return mutants.filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
+}

@@ -1,7 +1,7 @@
 /* `npm run simulate -- transactions`: runs the transaction simulation for a range of seeds. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { parseWholeNumber } from '../long/options.js';
+import { parseWholeNumber, selectMutants } from '../long/options.js';
 import { SeedProgress } from '../long/progress.js';
 import { importPatched } from '../source-patches.js';
 import { MUTANTS, type TransactionMutant } from './mutants.js';
@@ -79,9 +79,5 @@ async function runMutant({ name, patches, expected }: TransactionMutant): Promis
 if (mutants === undefined) {
   runSeeds();
 } else {
-  // Without an argument, the option selects every mutant.
-  const prefixes = mutants === true ? [''] : mutants.split(',');
-  for (const mutant of MUTANTS) {
-    if (prefixes.some((prefix) => mutant.name.startsWith(prefix))) await runMutant(mutant);
-  }
+  for (const mutant of selectMutants(MUTANTS, mutants)) await runMutant(mutant);
 }

@@ -1,16 +1,14 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type * as Esbuild from 'esbuild';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import type { Browser, Page } from 'playwright-core';
 import { eventually } from '../../tools/eventually.js';
-import { ROOT } from '../../tools/markdown.js';
 import { Cluster, type TestPeer } from '../../tools/test-peer.js';
 import type { Ack } from '../../tools/socket-client.js';
 import { launchChromium } from './chromium.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
+import { serveClient } from './serve-client.js';
 
 /**
  * A page script that defines three globals: `socket` (a connected client with default options), `received`
@@ -186,22 +184,8 @@ describe('a client in a browser', () => {
 });
 
 test('the cluster client loads on demand in a page, discovers a peer and fails over to it', async () => {
-  const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
-  const { outputFiles } = await esbuild.build({
-    absWorkingDir: ROOT,
-    entryPoints: ['src/client/connect.ts'],
-    format: 'esm',
-    bundle: true,
-    splitting: true,
-    outdir: '/',
-    write: false,
-  });
-  const site = createServer(({ url }, response) => {
-    const script = outputFiles.find(({ path }) => path === url)?.text;
-    response.writeHead(200, { 'content-type': script ? 'text/javascript' : 'text/html' }).end(script ?? '');
-  });
-  await once(site.listen(0, '127.0.0.1'), 'listening');
-  const allowedOrigins = [`http://127.0.0.1:${(site.address() as AddressInfo).port}`];
+  const site = await serveClient();
+  const allowedOrigins = [site.origin];
   const cluster = new Cluster();
   const browser = await launchChromium();
   try {
@@ -209,7 +193,7 @@ test('the cluster client loads on demand in a page, discovers a peer and fails o
     const two = await cluster.start('two', { port: 0, allowedOrigins, peers: [one.url] });
     await one.connected(1);
     const page = await browser.newPage();
-    await page.goto(allowedOrigins[0] ?? '');
+    await page.goto(site.origin);
     await page.evaluate(`import('/connect.js').then(async ({ connect }) => {
       globalThis.db = await connect({ endpoints: ['${one.url}'], balance: 'round-robin' });
       globalThis.changes = db.watch();

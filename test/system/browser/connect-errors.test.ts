@@ -1,37 +1,18 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type * as Esbuild from 'esbuild';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { createRequire } from 'node:module';
-import type { AddressInfo } from 'node:net';
 import type { Browser } from 'playwright-core';
-import { ROOT } from '../../tools/markdown.js';
 import { Proxy } from '../../tools/proxy.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { launchChromium } from './chromium.js';
+import { type ClientSite, serveClient } from './serve-client.js';
 
 const peers = new SecurePeers();
-const site = createServer();
+let site: ClientSite;
 let browser: Browser;
 let origin: string;
 
 beforeAll(async () => {
-  const esbuild = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
-  const { outputFiles } = await esbuild.build({
-    absWorkingDir: ROOT,
-    entryPoints: ['src/client/connect.ts'],
-    format: 'esm',
-    bundle: true,
-    splitting: true,
-    outdir: '/',
-    write: false,
-  });
-  site.on('request', ({ url }, response) => {
-    const script = outputFiles.find(({ path }) => path === url)?.text;
-    response.writeHead(200, { 'content-type': script ? 'text/javascript' : 'text/html' }).end(script ?? '');
-  });
-  await once(site.listen(0, '127.0.0.1'), 'listening');
-  origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
+  site = await serveClient();
+  origin = site.origin;
   browser = await launchChromium();
 }, 60_000);
 

@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import { DEFAULT_BUCKET, type LinkId, type PeerId, type PeerSessionId } from '../../../src/model/base/ids.js';
-import { parseConfig } from '../../../src/config/config.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
@@ -15,6 +14,7 @@ import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { StallableDisk } from '../../tools/stallable-disk.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { REPLICA_SETTINGS } from './replica-settings.js';
 
 const LINK = 1 as LinkId;
 const ignore = (): void => undefined;
@@ -24,23 +24,7 @@ const loops: ReplicaLoop[] = [];
 async function startIncarnation(disk: StallableDisk) {
   const readable = await openMemory(nanoid, disk);
   const store = await readable.begin();
-  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
-  const settings = {
-    ...gossip,
-    name: 'a',
-    version: '0',
-    url: null,
-    cluster: cluster.name,
-    buckets,
-    leader,
-    peers: [],
-    links: 1,
-    addresses: 1,
-    deltaChunkBytes: 1024,
-    idempotencyBytes: 2 ** 20,
-    durable: true,
-  };
-  const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
+  const replica = new Replica(REPLICA_SETTINGS, store.initial, store.view, [1, 2, 3, 4]);
   const loop = new ReplicaLoop(replica, store, {
     durability: 'fsync',
     pendingWrites: 100,

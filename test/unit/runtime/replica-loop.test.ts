@@ -2,7 +2,6 @@ import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { RumeurError } from '../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET, type LinkId } from '../../../src/model/base/ids.js';
-import { parseConfig } from '../../../src/config/config.js';
 import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
 import { Replica } from '../../../src/replica/replica.js';
 import type { Durability } from '../../../src/config/config.js';
@@ -11,33 +10,18 @@ import { openMemory } from '../../../src/storage/open-store.js';
 import { eventually } from '../../tools/eventually.js';
 import { StallableDisk } from '../../tools/stallable-disk.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+import { REPLICA_SETTINGS } from './replica-settings.js';
 
 const rethrow = (error: RumeurError): void => {
   throw error;
 };
 
 async function start(pendingWrites: number, durability: Durability = 'fsync', onFailure = rethrow) {
-  const { gossip, buckets, cluster, leader } = parseConfig({ port: 0 });
   const disk = new StallableDisk();
   const readable = await openMemory(nanoid, disk);
   const store = await readable.begin();
   disk.hold();
-  const settings = {
-    ...gossip,
-    leader,
-    pingMs: 10,
-    name: 'a',
-    version: '0',
-    url: null,
-    cluster: cluster.name,
-    buckets,
-    peers: [],
-    links: 1,
-    addresses: 1,
-    deltaChunkBytes: 1024,
-    idempotencyBytes: 2 ** 20,
-    durable: true,
-  };
+  const settings = { ...REPLICA_SETTINGS, pingMs: 10 };
   const ignore = (): void => undefined;
   const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
   const loop = new ReplicaLoop(replica, store, {
