@@ -190,9 +190,13 @@ export interface Operation<R = Reply> extends OperationSpec {
 /** The type that an argument has after parsing. */
 type Parsed<A> = A extends Argument<infer T> ? T : never;
 
+/** Turns a tuple of argument definitions into the tuple of their parsed values. */
+type ParsedArguments<A extends readonly Argument[]> = { readonly [I in keyof A]: Parsed<A[I]> };
+
+/** Implements an operation. See `Definition` for the type parameters. */
 type Handler<A extends readonly Argument[], O extends OptionSet, R, S extends ServiceName> = (
   caller: Caller<NoInfer<S>>,
-  args: { readonly [I in keyof A]: Parsed<A[I]> },
+  args: ParsedArguments<A>,
   options: InferOptions<O>,
 ) => MaybePromise<R>;
 
@@ -201,13 +205,27 @@ export type HandlerReply<N extends OperationName> = N extends LookupName
   ? ReplyOf<N> | SiblingsReplyOf<N>
   : ReplyOf<N>;
 
-/** Adds no requirement if two types are equal. Otherwise no definition fits, and the compiler shows `Problem`. */
-type RequireEqual<A, B, Problem> = [A, B] extends [B, A] ? unknown : { readonly mismatch: Problem };
+/*
+ * The types from here to `CheckedDefinition` are compile-time checks of a definition against `OperationMap`.
+ * The type of the definition is intersected with the result of each check.
+ */
+
+/** The result of a check that passes. An intersection with `unknown` changes nothing. */
+type Pass = unknown;
+
+/** The result of a check that fails. No definition has this field, so the compiler reports `Message`. */
+interface Fail<Message> {
+  readonly mismatch: Message;
+}
+
+/** Passes if each of the two types is assignable to the other. */
+type RequireEqual<A, B, Message> = [A, B] extends [B, A] ? Pass : Fail<Message>;
 
 /** A list may be parsed into another type. Any other argument keeps its type, or gets a narrower one. */
-type ArgumentsFor<Args> = {
-  readonly [I in keyof Args]: Args[I] extends readonly unknown[] ? Argument : Argument<Args[I] | undefined>;
-};
+type ArgumentFor<Value> = [Value] extends [readonly unknown[]] ? Argument : Argument<Value | undefined>;
+
+/** Turns a tuple of argument values into the tuple of the definitions that parse them. */
+type ArgumentsFor<Args> = { readonly [I in keyof Args]: ArgumentFor<Args[I]> };
 
 /** The fields that all variants of a union have. A schema may describe a union as one object. */
 type CommonFields<Union> = Pick<Union, keyof Union>;
@@ -223,10 +241,11 @@ type ReplyValue<N extends OperationName> = HandlerReply<N>['value'];
 /** The schema of a reply must have the fields that the map requires. */
 type OutputFor<N extends OperationName> = ZodType<{ value: ShapeOf<ReplyValue<N>> }>;
 
-/** A definition without options has the default of `O`, whose keys are all strings. */
-type DeclaredOptions<O extends OptionSet> = string extends keyof O
-  ? object
-  : Required<OptionalFields<InferOptions<O>>>;
+/** The option set of a definition that declares no options: an object without keys. */
+type NoOptions = Pick<OptionSet, never>;
+
+/** The value of each declared option, by name. All are made required, to compare them with `ExpectedOptions`. */
+type DeclaredOptions<O extends OptionSet> = Required<OptionalFields<InferOptions<O>>>;
 
 /** No definition declares `session`, because the dispatcher accepts it for every operation. */
 type ExpectedOptions<N extends OperationName> = Required<Omit<OptionsOf<N>, 'session'>>;
@@ -257,6 +276,14 @@ type MatchesMap<
   O extends OptionSet,
 > = MatchesTypes<N> & MatchesArgumentCount<N, A> & MatchesOptions<N, O>;
 
+/** A definition of the operation named `N` that matches its entry in `OperationMap`. */
+type CheckedDefinition<
+  N extends OperationName,
+  A extends readonly Argument[],
+  O extends OptionSet,
+  S extends ServiceName,
+> = Definition<A, O, HandlerReply<NoInfer<N>>, S> & MatchesMap<N, A, O>;
+
 type Scan = Operation<Reply<readonly unknown[]>>;
 
 /** The reply of an `ndjsonVariant`: pages of rows. */
@@ -264,6 +291,13 @@ export interface RowsReply {
   readonly value: AsyncIterable<readonly unknown[]>;
 }
 
+/**
+ * Describes an operation and its handler. The compiler infers the type parameters from the definition.
+ * @typeParam A the argument definitions, in order
+ * @typeParam O the option definitions, by name
+ * @typeParam R the reply
+ * @typeParam S the names of the services that the handler uses
+ */
 export interface Definition<
   A extends readonly Argument[],
   O extends OptionSet,
@@ -278,7 +312,7 @@ export interface Definition<
   readonly handler: Handler<A, O, R, S>;
   /** Used instead of `handler` for HTTP requests. */
   readonly httpHandler?: Handler<A, O, R, S>;
-  /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. */
+  /** Set for a scan whose pages an HTTP client can request as one NDJSON stream. Its reply must be a list. */
   readonly streamsPages?: R extends Reply<readonly unknown[]> ? true : never;
   /** Replaces `Router.route` for this operation. */
   readonly route?: CallRouter<R>;
@@ -301,12 +335,12 @@ export interface Definition<
  * Any other handler receives the user's name, and must resolve it with the placement service.
  */
 export function defineOperation<
-  N extends OperationName,
-  const A extends readonly Argument[] = readonly [],
-  O extends OptionSet = Readonly<Record<string, never>>,
-  S extends ServiceName = never,
->(definition: Definition<A, O, HandlerReply<NoInfer<N>>, S> & MatchesMap<N, A, O>): Operation {
-  return buildOperation<A, O, HandlerReply<N>, S>(definition);
+  Name extends OperationName,
+  const Args extends readonly Argument[] = readonly [],
+  OptionDefinitions extends OptionSet = NoOptions,
+  UsedService extends ServiceName = never,
+>(definition: CheckedDefinition<Name, Args, OptionDefinitions, UsedService>): Operation {
+  return buildOperation<Args, OptionDefinitions, HandlerReply<Name>, UsedService>(definition);
 }
 
 const findLeaderBucket = (consensus: Services['consensus'], { bucket }: Options): string | undefined =>
@@ -315,7 +349,7 @@ const findLeaderBucket = (consensus: Services['consensus'], { bucket }: Options)
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
 export function buildOperation<
   const A extends readonly Argument[] = readonly [],
-  O extends OptionSet = Readonly<Record<string, never>>,
+  O extends OptionSet = NoOptions,
   R extends Reply = Reply,
   S extends ServiceName = never,
 >({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R, S>): Operation<R> {

@@ -33,8 +33,11 @@ const MAX_CONNECTION_PAUSE_MS = MAX_PAUSE_MS / 4;
  */
 const CHARGED_BYTES = new WeakMap<Socket, number>();
 
-const createRateBucket = (units: number): TokenBucket =>
-  new TokenBucket(performance.now(), { burst: 2 * units, perMs: units / 1000 });
+/** A caller may use the allowance of this many seconds at once. */
+const BURST_SECONDS = 2;
+
+const createRateBucket = (perSecond: number): TokenBucket =>
+  new TokenBucket(performance.now(), { burst: BURST_SECONDS * perSecond, perMs: perSecond / 1000 });
 
 /** The rate and concurrency limits of one token, or of one address without a token. */
 export class CallerQuota {

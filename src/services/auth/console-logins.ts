@@ -44,9 +44,10 @@ export class ConsoleLogins {
     for (const [key, login] of this.#logins) {
       if (login.principal.getEndReason?.()) this.#logins.delete(key);
     }
-    const own = [...this.#logins].filter(([, login]) => login.principal.id === principal.id);
-    const excess = Math.max(0, own.length + 1 - MAX_LOGINS);
-    for (const [key] of own.slice(0, excess)) this.#logins.delete(key);
+    const tokenLogins = [...this.#logins].filter(([, login]) => login.principal.id === principal.id);
+    const countWithNewLogin = tokenLogins.length + 1;
+    const excess = Math.max(0, countWithNewLogin - MAX_LOGINS);
+    for (const [key] of tokenLogins.slice(0, excess)) this.#logins.delete(key);
     const proof = createSecret();
     const cookie = createSecret();
     const expiresAt = this.#clock() + LOGIN_MS;

@@ -40,6 +40,10 @@ interface Rule {
  */
 const toKeys = (key: unknown): Keys => (typeof key === 'string' ? key : ALL_KEYS);
 
+/** The values of `needsRead`. A request whose outcome reveals stored data also needs the `read` grant. */
+const REVEALS_DATA = true;
+const REVEALS_NOTHING = false;
+
 function keyPermissions(
   { operation, options }: AccessRequest,
   key: unknown,
@@ -54,8 +58,8 @@ function keyPermissions(
  * `ifVersion` also requires `read`, because its outcome reveals the key's version.
  */
 function itemPermissions(request: AccessRequest, item: unknown): Permission[] {
-  if (typeof item !== 'object' || item === null) return keyPermissions(request, item, false);
-  if (Array.isArray(item)) return keyPermissions(request, item[0], false);
+  if (typeof item !== 'object' || item === null) return keyPermissions(request, item, REVEALS_NOTHING);
+  if (Array.isArray(item)) return keyPermissions(request, item[0], REVEALS_NOTHING);
   const { key, ifVersion } = item as Readonly<Record<string, unknown>>;
   return keyPermissions(request, key, ifVersion !== undefined);
 }
@@ -67,7 +71,7 @@ function itemPermissions(request: AccessRequest, item: unknown): Permission[] {
  */
 function listPermissions(request: AccessRequest): Permission[] {
   const { operation, subject = [], options } = request;
-  if (!Array.isArray(subject)) return keyPermissions(request, undefined, true);
+  if (!Array.isArray(subject)) return keyPermissions(request, undefined, REVEALS_DATA);
   const items = parseList(subject, 'keys').flatMap((item) => itemPermissions(request, item));
   return [[operation.access, getBucket(options), SOME_KEY], ...items];
 }
@@ -125,7 +129,7 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   },
   content: {
     on: 'the requested bucket and key',
-    permissions: (request) => keyPermissions(request, request.subject, true),
+    permissions: (request) => keyPermissions(request, request.subject, REVEALS_DATA),
   },
   keyList: {
     on: 'each of these keys of this bucket',
@@ -139,7 +143,7 @@ export const PERMISSION_RULES: Readonly<Record<Resource, Rule>> = {
   // A dry run also requires `read`. Otherwise a caller could discover the keys by repeating dry runs with
   // longer and longer prefixes.
   range: rangeRule(({ dryRun }) => dryRun === true),
-  rangeContent: rangeRule(() => true),
+  rangeContent: rangeRule(() => REVEALS_DATA),
   topic: {
     on: `this topic of ${TOPICS}`,
     permissions: ({ operation, subject }) => [[operation.access, TOPICS, toKeys(subject)]],

@@ -56,7 +56,9 @@ export class BackupDownloads {
       disconnected?.removeEventListener('abort', end);
       void bytes.return();
     };
-    const maxIdleMs = isPart && disconnected ? MAX_PART_IDLE_MS : MAX_IDLE_MS;
+    // The long timeout is safe only if a disconnect also ends the download.
+    const mayIdleLong = isPart && disconnected !== undefined;
+    const maxIdleMs = mayIdleLong ? MAX_PART_IDLE_MS : MAX_IDLE_MS;
     const idleTimer = setTimeout(end, maxIdleMs).unref();
     disconnected?.addEventListener('abort', end);
     this.#open.set(id, { bytes, idleTimer, end });

@@ -55,7 +55,8 @@ export async function catchUp(
   const isSelected: BucketFilter = (name) => selected?.includes(name) ?? true;
   const barriers = takeBarriers(dependencies, isSelected);
   // Transactions may be paused for this part of a backup, so it must not wait for unrelated peers.
-  if (selected?.every((name) => consensus.buckets.has(name))) return barriers;
+  const selectsOnlyLeaderBuckets = selected?.every((name) => consensus.buckets.has(name));
+  if (selectsOnlyLeaderBuckets) return barriers;
   const fetched = await fetchWrites(dependencies, isSelected);
   const early = await barriers;
   // This peer may have learned of more leader buckets in the meantime.
@@ -133,7 +134,8 @@ function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: 
   const names = [...vectors.keys()]
     .filter(isStoredName)
     .filter((name) => !isSystemBucket(name) && isSelected(name));
-  if (!hasMemberRole(engine, id) && !hasMemberRole(engine, engine.peerId)) return names;
+  const involvesMemberRole = hasMemberRole(engine, id) || hasMemberRole(engine, engine.peerId);
+  if (!involvesMemberRole) return names;
   const { placement } = engine;
   const defined = names.filter((name) => placement.catalog.findOwner(name));
   return defined.filter((name) => placement.listCopies(name).some(({ peer }) => peer === id));
@@ -149,11 +151,15 @@ function isUnknownToCatalog({ placement }: Engine, name: BucketName): boolean {
 export const isPlain = (engine: Engine, name: BucketName): boolean =>
   parseStoredName(name).id === CONFIG_ID && isUnknownToCatalog(engine, name);
 
+/** Whether a stored bucket needs a definition that this peer has not received. */
+const lacksDefinition = (engine: Engine, name: BucketName): boolean =>
+  parseStoredName(name).id !== CONFIG_ID && isUnknownToCatalog(engine, name);
+
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
 function isServed(engine: Engine, name: BucketName): boolean {
   if (engine.placement.getCopyState(name) !== 'serving') return false;
   if (isPrivate(engine, name)) return false;
-  return isPlain(engine, name) || !isUnknownToCatalog(engine, name);
+  return !lacksDefinition(engine, name);
 }
 
 /** The config buckets of a `member` do not replicate. A restore must not take them for those of the cluster. */
@@ -172,11 +178,7 @@ function isReplicated(engine: Engine, { status }: PeerResponse, name: BucketName
 
 /** Counts the writes of another peer that this peer lacks in one bucket. A missing definition counts as one. */
 function countMissingWrites(engine: Engine, peer: PeerResponse, name: BucketName): number {
-  if (!isReplicated(engine, peer, name)) {
-    const lacksDefinition = isUnknownToCatalog(engine, name) && !isPlain(engine, name);
-    // The definition of the bucket counts as one missing write.
-    return lacksDefinition ? 1 : 0;
-  }
+  if (!isReplicated(engine, peer, name)) return lacksDefinition(engine, name) ? 1 : 0;
   const { policy, vector } = engine.bucket(name);
   // A read barrier brings a leader bucket up to date.
   if (policy.usesConsensus) return 0;

@@ -17,7 +17,8 @@ const PAUSES_MS = [MAX_PREPARE_PAUSE_MS / 4, MAX_PREPARE_PAUSE_MS / 2, MAX_PREPA
 const RETRY_MS = 250;
 
 /**
- * The first snapshots pause nothing. They are final unless they show buckets that share transactions.
+ * Takes snapshots without a pause first. If they contain buckets that share transactions, takes them again
+ * while the transactions of those buckets are paused.
  * @throws RumeurError `BUCKET_UNAVAILABLE` unless `allowInconsistent` is set; `CATCHING_UP`
  */
 export async function takeConsistentCut(

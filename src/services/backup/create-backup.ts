@@ -21,6 +21,10 @@ import { type BackupSnapshots, type LocalSnapshot, takeSnapshots } from './take-
 /** How long the backup reads before it lets other work run, in milliseconds. */
 const SLICE_MS = 0.25;
 
+/** A group of entries ends with the first stored frame after the minimum size, or above the maximum size. */
+const MIN_GROUP_BYTES = TARGET_FRAME_BYTES / 2;
+const MAX_GROUP_BYTES = 2 * TARGET_FRAME_BYTES;
+
 export interface CreateOptions extends BackupOptions {
   /** Limits the backup to these stored buckets, and to the local copies. See `part-fetcher.ts`. */
   readonly buckets?: readonly string[];
@@ -101,7 +105,8 @@ function listStatements({ engine, config }: BackupDependencies): CatalogStatemen
     delete definition.formerOn;
     if (definition.voters === undefined) return definition;
     const holders = placement.listAssigned(toStoredName(definition)).length;
-    return { ...definition, initialVoters: Math.max(1, Math.min(definition.voters, holders)) };
+    const availableVoters = Math.min(definition.voters, holders);
+    return { ...definition, initialVoters: Math.max(1, availableVoters) };
   });
   // Without its delete, a bucket of the config would exist again after a rebuild. A sharded bucket has its
   // own id, and the configs of other peers may still declare the name without shards.
@@ -151,14 +156,14 @@ async function* readGroups(
           bytes += estimateSize(entry);
         }
         if (cell.length > 1 && performance.now() > sliceEndsAt) await pause();
-        if (bytes <= 2 * TARGET_FRAME_BYTES) continue;
+        if (bytes <= MAX_GROUP_BYTES) continue;
         yield { bucket, entries };
         entries = [];
         bytes = 0;
       }
       if (performance.now() > sliceEndsAt) await pause();
       // Prefer to end a group with a stored frame, because the writer can then reuse that frame's bytes.
-      if (bytes < TARGET_FRAME_BYTES / 2) continue;
+      if (bytes < MIN_GROUP_BYTES) continue;
       yield { bucket, entries };
       entries = [];
       bytes = 0;

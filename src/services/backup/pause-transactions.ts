@@ -28,7 +28,8 @@ export async function whilePaused<T>(
   const pauseFor = (durationMs: number): Promise<number[]> =>
     Promise.all(buckets.map((bucket) => sendPause(dependencies, bucket, id, durationMs)));
   const resume = (): Promise<number[]> => pauseFor(0);
-  // Find all leaders first, so that no bucket stays paused while another one holds an election.
+  // Nothing is paused yet, so this only waits until every bucket has a leader. Otherwise one bucket could stay
+  // paused while another one holds an election.
   await resume();
   try {
     const indexesBefore = await pauseFor(pauseMs);

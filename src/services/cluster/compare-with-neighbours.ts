@@ -18,10 +18,11 @@ export async function compareWithNeighbours(
     if (timedOut > 0) return { inSync: false, timedOut };
     if (direction === 'incoming') return { inSync: engine.inspector.isCaughtUp() };
     const { inSync } = engine.inspector.replication();
-    if (!inSync) return { inSync };
+    if (!inSync) return { inSync: false };
     // The replication status assumes that every sent write was received. Only a response from the neighbour
     // confirms that the writes arrived.
-    if (!isUnconfirmed) return { inSync };
+    if (isUnconfirmed) continue;
+    return { inSync: true };
   }
   return { inSync: false };
 }

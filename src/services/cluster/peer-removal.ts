@@ -73,7 +73,8 @@ export class PeerRemoval {
     if (key === undefined) {
       // The key of a replaced member may have been lost with its disk, before any other peer learned it.
       const { replacedMembers = [] } = inspector.replacedMembers();
-      if (!replacedMembers.some((member) => member.id === id)) admissions?.checkKeyIsOptional(name);
+      const isReplaced = replacedMembers.some((member) => member.id === id);
+      if (!isReplaced) admissions?.checkKeyIsOptional(name);
       return { id, name, key, row };
     }
     // A key that another peer uses must stay valid.
@@ -126,8 +127,8 @@ export class PeerRemoval {
   }
 
   /**
-   * Removes a peer whatever is lost with it, and returns a warning about that.
-   * @param reference what the caller has called the peer
+   * Removes a peer even if that loses data, and returns a warning that describes the loss.
+   * @param reference the id, name, url or fingerprint that the caller passed
    * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for a running voter
    */
   async evict(resolved: string, reference: string): Promise<LastCopyWarning | null> {
@@ -140,8 +141,10 @@ export class PeerRemoval {
       });
     }
     const survey = await this.#dependencies.survey();
-    // A fingerprint cannot select the wrong peer, and a thief must not block the eviction by staying a voter.
-    if (reference !== target.key) checkNoRunningVoter(target, survey);
+    // An eviction by fingerprint skips the check. It cannot select the wrong peer, and a compromised peer must
+    // not be able to block it by staying a voter.
+    const isByFingerprint = reference === target.key;
+    if (!isByFingerprint) checkNoRunningVoter(target, survey);
     const lastCopies = target.id ? findLastCopies(this.#engine.placement, target.id, target.name) : null;
     const warnings = [lastCopies?.warning, this.#describeVoidRecords(target, survey)];
     await this.remove(target);

@@ -34,7 +34,7 @@ export function resolvePeerTarget(
   if (reference === self.name) return self.id;
   const member = findMember(reference, members);
   if (member) return member;
-  if (PEER_NAME.test(reference)) {
+  if (isPeerName(reference)) {
     const hint = 'getPeers lists the known peers';
     throw new RumeurError('NOT_FOUND', `no peer is known as ${quote(reference)}`, { hint });
   }
@@ -62,9 +62,11 @@ function checkUnique(name: string, targets: readonly string[]): void {
   });
 }
 
-/**
- * Matches a peer name. It never matches an address, because an address is a port number or contains a colon.
- */
-const PEER_NAME = /^(?!\d+$)[^\s/:]{1,64}$/;
+/** 1 to 64 characters, without whitespace, slashes and colons. */
+const NAME_CHARACTERS = /^[^\s/:]{1,64}$/;
+const PORT_NUMBER = /^\d+$/;
+
+/** An address is never a peer name, because it is a port number or contains a colon. */
+const isPeerName = (text: string): boolean => NAME_CHARACTERS.test(text) && !PORT_NUMBER.test(text);
 
 export const getPeerTarget = ({ id, url, fingerprint }: PeerInfo): string => id ?? url ?? fingerprint ?? '';

@@ -125,4 +125,4 @@ export const isVoter = ({ voters, nextVoters = [] }: Leadership, peer: PeerId): 
   [...voters, ...nextVoters].some(({ id }) => id === peer);
 
 /** Whether more than half of `total` peers remain without the `absent` ones. */
-export const leavesMajority = (total: number, absent: number): boolean => 2 * absent < total;
+export const leavesMajority = (total: number, absent: number): boolean => total - absent > total / 2;

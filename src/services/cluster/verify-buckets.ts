@@ -39,7 +39,7 @@ export async function verifyBucket(
     shards.map(async (stored) => (isLocal(stored) ? undefined : probeHolder(caller, stored))),
   );
   const [firstError] = errors;
-  const isAnyReachable = errors.includes(undefined);
+  const isAnyReachable = errors.some((error) => error === undefined);
   if (firstError && !isAnyReachable) throw firstError;
   const comparisons: BucketComparison[] = [];
   for (const [index, stored] of shards.entries()) {
@@ -96,7 +96,8 @@ async function verifyAtHolder(caller: Caller, bucket: BucketName): Promise<Bucke
 
 function describeFailure({ services }: Caller<'engine'>, bucket: BucketName, error: Error): BucketComparison {
   const { placement, inspector, peerId } = services.engine;
-  const [peer = peerId] = placement.listAssigned(bucket);
+  const [firstHolder] = placement.listAssigned(bucket);
+  const peer = firstHolder ?? peerId;
   const result = { peer, bucket, outcome: 'linkDown', report: undefined } as const;
   return {
     ...toBucketComparison(result, undefined, inspector.identifyPeer(peer), []),

@@ -44,9 +44,10 @@ export class Checkups {
   async run(requester: PeerId): Promise<Checkup | undefined> {
     if (!trySpend(this.#budget, performance.now(), 1)) return undefined;
     const { engine, ownStatus } = this.#context.readState();
+    const isRequester = requester === engine.peerId;
     const dials = engine.inspector
       .advertisedAddresses()
-      .filter(({ peer }) => requester === engine.peerId || requester === peer)
+      .filter(({ peer }) => isRequester || peer === requester)
       .slice(0, MAX_LISTED_PEERS)
       .map(async ({ peer, url, isRemoteLoopback }) => {
         const error = isRemoteLoopback
@@ -68,7 +69,8 @@ export class Checkups {
     const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.secureChannels);
     if ('lastError' in fetched) return fetched.lastError;
     if (!isJson(fetched.text)) return DIAL_FAILURES.notAPeer;
-    const { id } = Object(JSON.parse(fetched.text)) as { id?: unknown };
+    const summary = JSON.parse(fetched.text) as { id?: unknown } | null;
+    const id = summary?.id;
     if (id === undefined) return DIAL_FAILURES.notAPeer;
     return id === peer ? undefined : 'a different peer responds at this address';
   }

@@ -139,10 +139,9 @@ export class ClusterQuery {
     this.#wantsCheckup = false;
     const startedAt = performance.now();
     const traced = builders.map((builder) => builder.traced);
-    const [round, checkup] = await Promise.all([
-      this.#gather(traced, checkupFor),
-      checkupFor && this.checkups.run(checkupFor),
-    ]);
+    const pendingRound = this.#gather(traced, checkupFor);
+    const pendingCheckup = checkupFor ? this.checkups.run(checkupFor) : undefined;
+    const [round, checkup] = await Promise.all([pendingRound, pendingCheckup]);
     const { expected, demo } = round;
     const local = this.#context.readState();
     const responses = round.responses.map((response) => omitLocalBuckets(local.engine.placement, response));
@@ -222,6 +221,7 @@ export class ClusterQuery {
       }, MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
         const isValid = collector.add(text);
+        // Each valid response restarts the quiet period.
         const extendedMs = Math.min(waitedMs + QUIET_MS, MAX_ROUND_MS);
         if (isValid) limitMs = Math.max(minWaitMs, extendedMs);
         if (collector.isComplete) resolve();

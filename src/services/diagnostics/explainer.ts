@@ -85,10 +85,11 @@ export class Explainer {
       const isVisible = visible.includes(entry);
       const content = isVisible ? describeValue(bucket, entry, maxValueBytes) : { value: null };
       const expiresAt = getExpiry(entry);
+      const hasTtl = expiresAt < EPHEMERAL_EXPIRY;
       const tags = entry.meta?.tags?.length ?? 0;
       return {
         ...content,
-        ...(expiresAt < EPHEMERAL_EXPIRY && {
+        ...(hasTtl && {
           expiresAt,
           ttlMs: Math.max(0, Math.ceil(expiresAt - this.#now())),
         }),
@@ -102,7 +103,8 @@ export class Explainer {
   #explainOwner(entry: Entry): Pick<ExplainedWrite, 'ephemeral'> {
     const [host] = entry.meta?.owner ?? [];
     if (host === undefined) return {};
-    const hostState = this.#now.liveHosts?.has(host) ? 'live' : 'unreachable';
+    const isHostLive = this.#now.liveHosts?.has(host);
+    const hostState = isHostLive ? 'live' : 'unreachable';
     const state = hasValue(entry) ? hostState : 'released';
     return { ephemeral: { host: this.#names.identifyPeer(getHostPeer(host)), state } };
   }

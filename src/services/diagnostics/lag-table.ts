@@ -84,7 +84,10 @@ export class LagTable {
     });
     const unresponsive = findMissing(responses, expected).map(
       ({ id, name, url, disconnectedMs, ...rest }): ClusterPeer => {
-        const { last, unresponsiveSince = now - disconnectedMs, watermarks = [] } = previous.get(id) ?? {};
+        const previousRow = previous.get(id);
+        const last = previousRow?.last;
+        const unresponsiveSince = previousRow?.unresponsiveSince ?? now - disconnectedMs;
+        const watermarks = previousRow?.watermarks ?? [];
         this.#rows.set(id, { last, unresponsiveSince, watermarks });
         const lag = last ? countLag(last, watermark) : {};
         const unresponsiveMs = Math.round(now - unresponsiveSince);
@@ -118,11 +121,14 @@ export function findMissing(
   expected: readonly ExpectedPeer[],
 ): ExpectedPeer[] {
   const seen = new Set(responses.flatMap(({ id, url }) => [id, url]));
-  return expected.filter(({ id, url }) => {
-    const isNew = !seen.has(id) && !seen.has(url ?? id);
-    seen.add(id).add(url ?? id);
-    return isNew;
-  });
+  const missing: ExpectedPeer[] = [];
+  for (const peer of expected) {
+    const address = peer.url ?? peer.id;
+    if (!seen.has(peer.id) && !seen.has(address)) missing.push(peer);
+    seen.add(peer.id);
+    seen.add(address);
+  }
+  return missing;
 }
 
 /** Returns a key that distinguishes buckets with the same name but a different policy or bootstrap config. */

@@ -65,14 +65,17 @@ export class MetricsRecorder {
     const before = this.#before;
     const { behind, unreachable } = this.#clusterLag ?? metrics;
     const arrived = received - before.received;
-    const useful = arrived - (duplicates - before.duplicates);
+    const redundant = duplicates - before.duplicates;
+    const useful = arrived - redundant;
+    const elapsedMs = Math.max(1, now - before.now);
+    // The counters reset when the replica restarts, so their differences can be negative.
+    const hasValidCounts = useful > 0 && redundant >= 0;
     const point = {
       ...metrics,
-      writesPerSecond: round((1000 * this.#writes) / Math.max(1, now - before.now)),
+      writesPerSecond: roundToHundredths((1000 * this.#writes) / elapsedMs),
       replicationLatency: summarizeLatency(this.#replicationLatency),
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
-      // The counters reset when the replica restarts, so these differences can be negative.
-      redundancy: useful > 0 && arrived >= useful ? round(arrived / useful) : null,
+      redundancy: hasValidCounts ? roundToHundredths(arrived / useful) : null,
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };
@@ -97,7 +100,7 @@ export class MetricsRecorder {
 
 const sumLag = ({ lag }: ClusterPeer): number => Object.values(lag).reduce((sum, count) => sum + count, 0);
 
-const round = (number: number): number => Math.round(100 * number) / 100;
+const roundToHundredths = (number: number): number => Math.round(100 * number) / 100;
 
 function summarizeLatency(times: readonly number[]): LatencySummary | null {
   if (times.length === 0) return null;

@@ -18,23 +18,27 @@ export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'clock'> {
  * peer's clock reading lies between `requestedAt` and `now`. Otherwise the offset is the distance from the
  * reading to the nearer of those two times. `requestedAt` and `now` are milliseconds since 1970.
  */
-const toResponse = (
+function toResponse(
   { clock, vectors, ...rest }: NodeSummary,
   requestedAt: number,
   now: number,
-): PeerResponse => ({
-  ...rest,
-  vectors: new Map(Object.entries(vectors).map(([bucket, rows]) => [bucket, new VersionVector(rows)])),
+): PeerResponse {
+  const decodedVectors = new Map<string, VersionVector>();
+  for (const [bucket, rows] of Object.entries(vectors)) decodedVectors.set(bucket, new VersionVector(rows));
   // Only the part of the difference that the round trip cannot explain counts as an offset.
-  clockOffsetMs: clock - Math.min(Math.max(clock, requestedAt), now),
-});
+  const clampedClock = Math.min(Math.max(clock, requestedAt), now);
+  return { ...rest, vectors: decodedVectors, clockOffsetMs: clock - clampedClock };
+}
 
 /** Validates the summary of another peer. Returns `undefined` if it is malformed. */
 export function parseResponse(json: unknown, requestedAt: number, now: number): PeerResponse | undefined {
   const first = nodeSummary.safeParse(json);
   if (first.success) return toResponse(first.data, requestedAt, now);
-  const isAdapted = first.error.issues.every((issue) => adaptLaterVersion(json, issue));
-  if (!isAdapted) return undefined;
+  // The peer may run a later version. Edit `json` in place to fit this version, and parse it again.
+  for (const issue of first.error.issues) {
+    const isAdapted = adaptLaterVersion(json, issue);
+    if (!isAdapted) return undefined;
+  }
   const { data } = nodeSummary.safeParse(json);
   return data && toResponse(data, requestedAt, now);
 }
@@ -44,14 +48,14 @@ export function parseResponse(json: unknown, requestedAt: number, now: number): 
  * @returns false if the issue has another cause
  */
 function adaptLaterVersion(json: unknown, issue: z.core.$ZodIssue): boolean {
-  const find = (path: readonly PropertyKey[]): object =>
+  const getObjectAt = (path: readonly PropertyKey[]): object =>
     path.reduce((parent, key) => Reflect.get(parent, key) as object, json as object);
   if (issue.code === 'unrecognized_keys') {
-    return issue.keys.every((key) => Reflect.deleteProperty(find(issue.path), key));
+    return issue.keys.every((key) => Reflect.deleteProperty(getObjectAt(issue.path), key));
   }
   const isErrorCode = issue.code === 'invalid_value' && issue.path.at(-1) === 'code';
   if (!isErrorCode) return false;
-  const error = find(issue.path.slice(0, -1));
+  const error = getObjectAt(issue.path.slice(0, -1));
   return Reflect.set(error, 'code', 'INTERNAL');
 }
 

@@ -36,14 +36,16 @@ export class TraceBuilder {
 
   /** @param index the position of this write in the status request, or `NOT_REQUESTED` */
   update(responses: readonly PeerResponse[], index: number): void {
-    this.isComplete = index !== NOT_REQUESTED;
+    let hasReachedAll = true;
     for (const peer of responses) {
       const vector = peer.vectors.get(this.name.bucket);
       // A peer that does not hold the bucket never receives the write.
       if (!vector) continue;
       if (vector.covers(this.traced)) this.addArrival(peer, peer.arrivals[index] ?? null);
-      else this.isComplete = false;
+      else hasReachedAll = false;
     }
+    const wasRequested = index !== NOT_REQUESTED;
+    this.isComplete = wasRequested && hasReachedAll;
   }
 
   /**
@@ -52,9 +54,9 @@ export class TraceBuilder {
    */
   addArrival({ id, clockOffsetMs }: PeerResponse, observation: WriteArrival | null): void {
     this.#key ??= observation?.key;
-    if (!this.#observations.get(id)) {
-      this.#observations.set(id, observation && { ...observation, at: observation.at - clockOffsetMs });
-    }
+    if (this.#observations.get(id)) return;
+    const inLocalTime = observation ? { ...observation, at: observation.at - clockOffsetMs } : null;
+    this.#observations.set(id, inLocalTime);
   }
 
   get trace(): Trace {

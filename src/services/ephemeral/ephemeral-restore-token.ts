@@ -11,7 +11,7 @@ import { dotFromText, dotToText, isDotText } from '../../model/vector/dot.js';
 export interface EphemeralRestoreToken {
   /** The stored name. A bucket that is deleted and created again has another one. */
   readonly bucket: string;
-  /** The write of the application, by which every restore ranks. */
+  /** The application's own write. In a conflict, a restore is ordered by this write's version. */
   readonly original: Version;
   /** The original write, or its latest restore. */
   readonly lastWrite: Version;

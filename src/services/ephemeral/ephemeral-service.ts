@@ -308,7 +308,8 @@ export class EphemeralService implements EngineListener {
     // This includes the hosts of earlier runs of this peer, whose owners are all gone.
     const isLocal = host === this.#hosts.self || getHostPeer(host) === this.#engine.peerId;
     const isRecent = now - stampMillis(entry.stamp) < HOST_TIMEOUT_MS;
-    this.#hosts.track(host, !isLocal && isRecent);
+    const countsAsHeartbeat = !isLocal && isRecent;
+    this.#hosts.track(host, countsAsHeartbeat);
     this.#index.add(added);
     const local = this.#findLocalOwner(owner);
     if (local) {
@@ -319,12 +320,17 @@ export class EphemeralService implements EngineListener {
     }
   }
 
+  /**
+   * @param entry the entry that now decides the key's value
+   * @param replaced the entry that decided it before
+   */
   #remove(removed: EphemeralKey, entry: Entry | undefined, replaced: Entry | undefined): void {
     this.#index.delete(removed);
     this.#releases.cancel(removed);
     const local = this.#findLocalOwner(removed.owner);
     if (!local) return;
-    if (local.keys.delete(removed)) this.#share.charge(local.callerId, -1);
+    const wasHeld = local.keys.delete(removed);
+    if (wasHeld) this.#share.charge(local.callerId, -1);
     const isTombstone = entry !== undefined && !hasValue(entry);
     const isRelease = isTombstone && this.#findLocalOwner(entry.meta?.owner) === local;
     if (!isRelease || !replaced?.value) {
@@ -358,7 +364,8 @@ export class EphemeralService implements EngineListener {
   /** After a disk failure, the reopened store may lack writes that the index has seen. */
   #reloadIfReopened(): void {
     const { state } = this.#engine;
-    if (state === this.#state || state.error || !state.isComplete) return;
+    if (state === this.#state) return;
+    if (state.error || !state.isComplete) return;
     this.#state = state;
     try {
       const indexed = [...this.#index.byHost.values()].flatMap((keys) => [...keys]);

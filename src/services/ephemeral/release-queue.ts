@@ -41,11 +41,17 @@ export class ReleaseQueue {
 
   async #writeRound(): Promise<void> {
     const batches: EphemeralKey[][] = [];
+    const latestBatches = new Map<string, EphemeralKey[]>();
     for (const key of this.#queued) {
-      const batch = batches.findLast(([first]) => first?.bucket === key.bucket);
-      if (batch && batch.length < MAX_KEYS_PER_COMMIT) batch.push(key);
-      else if (batches.length < MAX_COMMITS_PER_ROUND) batches.push([key]);
-      else break;
+      const batch = latestBatches.get(key.bucket);
+      if (batch && batch.length < MAX_KEYS_PER_COMMIT) {
+        batch.push(key);
+        continue;
+      }
+      if (batches.length >= MAX_COMMITS_PER_ROUND) break;
+      const newBatch = [key];
+      batches.push(newBatch);
+      latestBatches.set(key.bucket, newBatch);
     }
     await Promise.all(batches.map((batch) => this.#writeBatch(batch)));
   }

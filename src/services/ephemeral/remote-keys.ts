@@ -71,7 +71,8 @@ export class RemoteKeys {
 
   #remove(removed: RemoteKey): void {
     const keys = this.#byBucket.get(removed.bucket);
-    if (!keys?.delete(removed)) return;
+    if (!keys?.has(removed)) return;
+    keys.delete(removed);
     if (keys.size === 0) this.#byBucket.delete(removed.bucket);
     this.#byOwner.get(removed.owner)?.delete(toKeyId(removed));
     removed.owner.markLost(removed);

@@ -141,14 +141,16 @@ export class KvService implements Reads, EngineListener {
 
   scan(name: string, range: ScanRange): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
-    const read = (current = bucket): MaybePromise<Page<Row>> => {
+    const read = (current: BucketState): MaybePromise<Page<Row>> => {
       const building = range.conflicts ? undefined : this.#reads.whenOrdered(bucket.name);
       // Start over after the build, because a leader bucket may no longer be readable by then.
       if (building) return building.then(() => this.scan(name, range));
       return this.#reads.reader.scan(current, range);
     };
-    // A bulk delete shows no data, and must be able to free memory at a peer that cannot catch up.
-    return range.withExpired ? this.whenReadable(bucket, () => read()) : this.#readWhole(bucket, read);
+    // Only a bulk delete scans expired keys. It may see part of a batch, because it returns no data, and it
+    // must be able to free memory at a peer that cannot catch up.
+    if (range.withExpired) return this.whenReadable(bucket, () => read(bucket));
+    return this.#readWhole(bucket, read);
   }
 
   /** A set consists of several stored keys. */

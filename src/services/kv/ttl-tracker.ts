@@ -94,6 +94,7 @@ export class ExpiryQueue {
   }
 
   readTimes(bucket: BucketName): ExpiryTimes {
+    // The expiry at `nextAt` has not been emitted yet.
     let emittedUpTo = Math.min(this.#now(), this.nextAt - 1);
     let lastExpiredAt = this.#lastExpired.get(bucket) ?? 0;
     // The scan may still find values that expire after its start, and reports none that expired before.
@@ -136,7 +137,8 @@ export class ExpiryQueue {
   /** Stops tracking the values of a bucket. */
   forget(bucket: BucketName): void {
     this.#lastExpired.delete(bucket);
-    if (this.#expiryTimes.delete(bucket)) this.#rebuildQueue();
+    const wasTracked = this.#expiryTimes.delete(bucket);
+    if (wasTracked) this.#rebuildQueue();
   }
 
   clear(): void {
@@ -188,7 +190,8 @@ export class ExpiryQueue {
    * @throws the store's error if it cannot be read
    */
   async load(view: StoreView, buckets: Iterable<BucketState>, isClosed: () => boolean): Promise<void> {
-    const generation = ++this.#generation;
+    this.#generation++;
+    const generation = this.#generation;
     this.#loading = { since: Math.floor(this.#now()), reported: new Set() };
     // Clear the queue only if the store was reopened. On the first load, the queued expiries are still valid,
     // and clearing them would leave them untracked until the scan reaches their keys.

@@ -57,7 +57,8 @@ export function checkOwnCopies(engine: Engine, survey: Survey, self: NamedPeer):
     if (vector.size === 0 && !engine.placement.mayPeerHold(self.id, stored)) continue;
     const sharing = engine.placement.listCopies(stored).map(({ peer }) => peer);
     const others = survey.listServing(stored).filter(({ id }) => id !== self.id && sharing.includes(id));
-    if (!others.some(({ id }) => survey.isLinked(self.id, id))) throw createLastCopyError(self, stored);
+    const hasServingNeighbour = others.some(({ id }) => survey.isLinked(self.id, id));
+    if (!hasServingNeighbour) throw createLastCopyError(self, stored);
   }
 }
 
@@ -71,7 +72,8 @@ export function checkShardCanMove(
   const definition = placement.catalog.findOwner(stored);
   if (!definition) return;
   const candidates = placement.listShardCandidates(definition).map(({ peer }) => peer);
-  if (candidates.every((peer) => peer === self.id)) throw createLastCopyError(self, stored);
+  const hasOtherCandidate = candidates.some((peer) => peer !== self.id);
+  if (!hasOtherCandidate) throw createLastCopyError(self, stored);
   const absent = survey.silent.filter(({ id }) => candidates.includes(id));
   if (absent.length === 0) return;
   throw new RumeurError(
@@ -108,10 +110,12 @@ export function checkOtherAdmin(
   self: NamedPeer,
 ): void {
   const members = [...responsive, ...silent];
-  const hasMemberRole = members.some(({ id }) => placement.getRole(id) === 'member');
-  if (!hasMemberRole) return;
-  if (placement.getRole(self.id) !== 'admin') return;
-  if (responsive.some(({ id }) => id !== self.id && placement.getRole(id) === 'admin')) return;
+  const isAdmin = ({ id }: NamedPeer): boolean => placement.getRole(id) === 'admin';
+  const hasNonAdminMember = members.some(({ id }) => placement.getRole(id) === 'member');
+  if (!hasNonAdminMember) return;
+  if (!isAdmin(self)) return;
+  const hasOtherRunningAdmin = responsive.some((peer) => peer.id !== self.id && isAdmin(peer));
+  if (hasOtherRunningAdmin) return;
   throw new RumeurError('INVALID_STATE', `${self.name} is the last running admin of the cluster`, {
     hint: 'first start or invite another permanent peer with the role "admin"',
   });

@@ -100,8 +100,8 @@ export class BucketNames {
    * @throws `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`; `CROSS_SHARD` if the bucket has several shards
    */
   resolveOne(userName: string): BucketName {
-    const [stored, second] = this.resolve(userName).stored;
-    if (stored !== undefined && second === undefined) return stored;
+    const { stored } = this.resolve(userName);
+    if (stored.length === 1) return stored[0] as BucketName;
     throw new RumeurError('CROSS_SHARD', `this operation does not support the sharded bucket '${userName}'`, {
       hint: 'docs/guides/placement.md lists what works on a sharded bucket',
     });

@@ -91,7 +91,8 @@ async function waitUntilUsable(
       const error = engine.closedError ?? toRumeurError(thrown);
       // The bucket is served, but with discovery off this peer may never get a link to a holder.
       if (isServed && error.code === 'BUCKET_UNAVAILABLE') return true;
-      if (!error.retryable && error.code !== 'TIMEOUT') throw error;
+      const isTransient = error.retryable || error.code === 'TIMEOUT';
+      if (!isTransient) throw error;
       lastError = error;
       return false;
     }

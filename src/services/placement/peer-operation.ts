@@ -8,14 +8,17 @@ import type { BucketName } from '../../model/base/ids.js';
 import { type Caller, type Definition, buildOperation, type Operation } from '../define-operation.js';
 import type { ServiceName } from '../services.js';
 
-/** Add the result to `PEER_OPERATIONS`. */
+/** The fields of a `Definition` that a peer operation sets. The others matter only to clients. */
+type PeerOperationField = 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler';
+
+/** Like `defineOperation`. Add the result to `PEER_OPERATIONS`. See `Definition` for the type parameters. */
 export const definePeerOperation = <
   const A extends readonly Argument[] = readonly [],
   O extends OptionSet = Readonly<Record<string, never>>,
   R extends Reply = Reply,
   S extends ServiceName = never,
 >(
-  definition: Pick<Definition<A, O, R, S>, 'name' | 'args' | 'options' | 'access' | 'uses' | 'handler'>,
+  definition: Pick<Definition<A, O, R, S>, PeerOperationField>,
 ): Operation<R> =>
   buildOperation<A, O, R, S>({
     summary: definition.name,

@@ -55,7 +55,8 @@ export function* findPlacementWarnings(
     };
   }
   if (definition) yield* findFormerHolderWarnings(placement, definition, uniqueName);
-  const difference = declared && describeConfigDifference(placement, name, declared);
+  if (!declared) return;
+  const difference = describeConfigDifference(placement, name, declared);
   if (difference !== undefined) {
     yield {
       code: 'config-differs',

@@ -72,9 +72,9 @@ export const routeByKey: Router['route'] = (operation, caller, args, options, na
 export async function gather<R extends Reply>(
   caller: Caller<'sessions'>,
   options: Options,
-  isRead: boolean,
+  access: Operation['access'],
   calls: readonly ShardCall<R>[],
-): Promise<[replies: R[], sessionField: Pick<Reply, 'session'>]> {
+): Promise<{ replies: R[]; sessionField: Pick<Reply, 'session'> }> {
   const started = calls.map(async (call) => call());
   const replies: R[] = [];
   const outcomes = await Promise.allSettled(started);
@@ -84,14 +84,14 @@ export async function gather<R extends Reply>(
       continue;
     }
     // The replies of many shards can congest a link together. Reads are then repeated one at a time.
-    const mayRepeat = isRead && toRumeurError(outcome.reason).code === 'OVERLOADED';
+    const mayRepeat = access === 'read' && toRumeurError(outcome.reason).code === 'OVERLOADED';
     if (!mayRepeat) throw outcome.reason;
     const repeat = calls[i] as ShardCall<R>;
     replies.push(await repeat());
   }
   const { sessions } = caller.services;
   const tokens = replies.map(({ session }) => session).filter((token) => token !== undefined);
-  return [replies, sessions.merge(caller, options, tokens)];
+  return { replies, sessionField: sessions.merge(caller, options, tokens) };
 }
 
 /** Routes `getMany`. Each shard answers from one consistent state of its own. */
@@ -109,8 +109,7 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, 
   for (const [shard, shardKeys] of groups) {
     calls.push(() => caller.router.run(operation, caller, [shardKeys], sessions.narrow(options, shard)));
   }
-  const isRead = operation.access === 'read';
-  return gather(caller, options, isRead, calls).then(([replies, sessionField]) => {
+  return gather(caller, options, operation.access, calls).then(({ replies, sessionField }) => {
     const allRows = replies.flatMap(({ value }) => value);
     const rows = new Map(allRows.map((row) => [getKey(row), row]));
     const value = keys.map((key) => rows.get(key) as ValueOf<'getMany'>[number]);
@@ -124,6 +123,16 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, 
   });
 };
 
+/** The parameters of a `CallRouter`, by name. */
+interface BucketCall<R> {
+  readonly operation: Operation<R>;
+  readonly caller: Caller<'placement' | 'sessions'>;
+  readonly args: readonly unknown[];
+  readonly options: Options;
+  /** The user's name of the bucket. */
+  readonly name: string;
+}
+
 /** The caller and the options with which each shard runs its part of a call. */
 interface ShardShare {
   readonly caller: Caller;
@@ -135,7 +144,7 @@ interface ShardShare {
  * @param divide divides the limits of the call among the shards
  */
 function fanOut<R extends Reply>(
-  [operation, caller, args, options, name]: Parameters<CallRouter<R>>,
+  { operation, caller, args, options, name }: BucketCall<R>,
   combine: (replies: R[]) => R,
   divide?: (shardCount: number) => ShardShare,
 ): MaybePromise<R> {
@@ -150,23 +159,32 @@ function fanOut<R extends Reply>(
   for (const shard of shards) {
     calls.push(() => caller.router.run(operation, share.caller, args, sessions.narrow(share.options, shard)));
   }
-  const isRead = operation.access === 'read';
-  const gathered = gather(caller, options, isRead, calls);
-  return gathered.then(([replies, sessionField]) => ({ ...combine(replies), ...sessionField }));
+  const gathered = gather(caller, options, operation.access, calls);
+  return gathered.then(({ replies, sessionField }) => ({ ...combine(replies), ...sessionField }));
 }
 
 /** Routes a bulk delete, whose reply is a count. */
-export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (...call) =>
-  fanOut(call, (replies) => {
+export const routeCount: CallRouter<ReplyOf<'clear' | 'invalidate'>> = (
+  operation,
+  caller,
+  args,
+  options,
+  name,
+) =>
+  fanOut({ operation, caller, args, options, name }, (replies) => {
     const count = replies.reduce((sum, { value }) => sum + value.count, 0);
     return { value: { count } };
   });
 
 /** Routes a page of an ordered scan. */
 export function routeScan<Row extends Keyed>(
-  ...call: Parameters<CallRouter<Reply<Row[]>>>
+  operation: Operation<Reply<Row[]>>,
+  caller: Caller<'placement' | 'sessions'>,
+  args: readonly unknown[],
+  options: Options,
+  name: string,
 ): MaybePromise<Reply<Row[]>> {
-  const [, caller, , options] = call;
+  const call = { operation, caller, args, options, name };
   const { limit = DEFAULT_PAGE_ROWS, reverse = false } = options;
   const { maxPageBytes = MAX_PAGE_BYTES } = caller;
   const divide = (shardCount: number): ShardShare => {

@@ -29,7 +29,8 @@ export function planKey(
   replace: boolean,
 ): KeyPlan | undefined {
   // An ephemeral key belongs to a live client, so a restore neither replaces nor deletes it.
-  if (visible[0]?.meta?.owner) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
+  const isEphemeral = visible[0]?.meta?.owner !== undefined;
+  if (isEphemeral) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
   const current = toRestoreEntries(policy, visible);
   const [firstCurrent] = current;
   const [firstWanted] = wanted;
@@ -48,9 +49,9 @@ export function planKey(
   if (!firstWanted) return { outcome: 'deleted', ops: [remove] };
   if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
   // Avoid deleting a counter, because a concurrent increment at another peer would bring back that peer's
-  // whole total. However, only a delete changes the expiry of all totals, and removes any number of them.
-  const needsDelete =
-    firstWanted.expiresAt !== firstCurrent.expiresAt || listTotals(visible).length > MAX_RESET_TOTALS;
+  // whole total. A delete is still needed to change the expiry, or if one write cannot reset all totals.
+  const changesExpiry = firstWanted.expiresAt !== firstCurrent.expiresAt;
+  const needsDelete = changesExpiry || listTotals(visible).length > MAX_RESET_TOTALS;
   const ops = toOps(policy, wanted);
   return { outcome: 'replaced', ops: needsDelete ? [remove, ...ops] : ops };
 }

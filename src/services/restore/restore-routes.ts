@@ -25,7 +25,7 @@ export const routeCheck: CallRouter<ReplyOf<'checkRestore'>> = async (
   const calls = stored.map((bucket) => {
     return () => caller.router.run(operation, caller, args, { ...options, bucket });
   });
-  const [replies] = await gather(caller, options, false, calls);
+  const { replies } = await gather(caller, options, operation.access, calls);
   const checks = replies.map(({ value }) => value);
   const value = {
     ...(checks[0] as RestoreCheck),
@@ -55,7 +55,7 @@ export const routeEntries: CallRouter<ReplyOf<'restore'>> = async (
   const calls = [...groups].map(([bucket, group]) => {
     return () => caller.router.run(operation, caller, [group], { ...options, bucket });
   });
-  const [replies] = await gather(caller, options, false, calls);
+  const { replies } = await gather(caller, options, operation.access, calls);
   const outcomes: RestoreReport = {};
   for (const { value } of replies) addOutcomes(outcomes, value.outcomes);
   return { value: { outcomes } };

@@ -114,7 +114,9 @@ export class RestoreService {
       for (const entry of usable) getOrCreate(wanted, entry.key, () => []).push(entry);
       for (const [key, group] of wanted) {
         // The authorizer has checked only the prefix.
-        if (!key.startsWith(options.prefix ?? '') || key < bucket.policy.firstKey) {
+        const hasPrefix = key.startsWith(options.prefix ?? '');
+        const isReserved = key < bucket.policy.firstKey;
+        if (!hasPrefix || isReserved) {
           throw invalidArgument('each key must start with the prefix, and must not be reserved');
         }
         wanted.set(key, parseKeyEntries(bucket.policy, this.#peer.config.limits, group));

@@ -20,7 +20,7 @@ type Causes = Pick<ReadCauses, 'addWrite' | 'findAll'>;
 /** A plain client depends only on writes that this peer has, so it never waits for a cause. */
 export const NO_CAUSES: Causes = {
   addWrite(dots, { vector }, { writerId, seq }) {
-    // The writer's earlier writes keep the row short.
+    // Include the writer's earlier writes too, so that the token holds one interval instead of many.
     const earlier = atMost(vector.get(writerId), seq);
     dots.addAll(writerId, add(earlier, seq, seq));
   },
@@ -47,21 +47,26 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
  * cost.
  */
 export function findDependencies(
-  { operation, args: [subject], written }: CompletedCall,
+  { operation, args, written }: CompletedCall,
   bucket: BucketState,
   causes: Causes,
   readCell: (key: string) => Cell,
 ): VersionVector {
   if (operation.resource === 'range' || bucket.policy.storesSetMembers) return causes.findAll(bucket);
   const dots = new VersionVector();
+  const [subject] = args;
   const items = (Array.isArray(subject) ? subject : [subject]) as (string | { readonly key: string })[];
   let hasAbsentKey = false;
   for (const [i, item] of items.entries()) {
     const own = written[i];
-    if (own) causes.addWrite(dots, bucket, own);
-    if (own && operation.resource !== 'content') continue;
+    if (own) {
+      causes.addWrite(dots, bucket, own);
+      // A blind write does not depend on the stored entries. An increment, for example, does.
+      const isBlindWrite = operation.resource !== 'content';
+      if (isBlindWrite) continue;
+    }
     const cell = readCell(typeof item === 'string' ? item : item.key);
-    hasAbsentKey ||= cell.length === 0;
+    if (cell.length === 0) hasAbsentKey = true;
     // A later call may already have replaced this call's own entry. The session does not depend on that write.
     for (const entry of cell) {
       const write = entry.writerId === own?.writerId ? own : entry;

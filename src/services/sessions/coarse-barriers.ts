@@ -24,6 +24,7 @@ const REPEAT_AFTER_MS = 2_000;
 interface Barrier {
   /** The copies that are known to have the row's writes. */
   readonly passed: WeakSet<BucketState>;
+  /** The result of the last query: the writes of all peers, and whether they include those of the row. */
   found?: { readonly vectors: RowEvidence['vectors']; readonly covers: CoverageCheck };
   /** `Infinity` while the query runs. */
   repeatAt: number;
@@ -70,7 +71,8 @@ export class CoarseBarriers {
       (name) => coversBucket(row, name) && !catalog.isDeleted(parseStoredName(name)),
     );
     // The witnesses must have answered even if this peer knows none of the row's buckets.
-    if (!found?.covers(row.bucket as BucketName) || !names.every(found.covers)) {
+    const requiredNames = [row.bucket as BucketName, ...names];
+    if (!found || !requiredNames.every(found.covers)) {
       this.#queryIfDue(row, barrier);
       return false;
     }
@@ -98,7 +100,7 @@ export class CoarseBarriers {
     return row.writerId === toShortId(inspector.writerId);
   }
 
-  /** Whether this peer has what a witness of a pruned row has announced since. That saves most queries. */
+  /** Whether this peer has all writes that a witness announced after the pruning. That saves most queries. */
   #hasAnnouncedWrites(row: SessionRow, bucket: BucketState): boolean {
     if (!isPruned(row)) return false;
     const witnesses = new Set(listWitnesses(row));
@@ -139,5 +141,8 @@ export class CoarseBarriers {
 
 function hasFoundWrites({ found }: Barrier, { name, vector }: BucketState): boolean {
   if (!found?.covers(name)) return false;
-  return found.vectors.get(name)?.within(vector) ?? true;
+  const requiredWrites = found.vectors.get(name);
+  // No responding peer has the bucket, so there is nothing to wait for.
+  if (!requiredWrites) return true;
+  return requiredWrites.within(vector);
 }

@@ -52,7 +52,7 @@ export class ConnectionSession {
 
   /** Applies an untrusted `SessionUpdate` of the client. @throws `SESSION_INVALID` */
   receive(update: unknown): void {
-    const { added = '', removed } = Object(update) as SessionUpdate;
+    const { added = '', removed } = (update ?? {}) as SessionUpdate;
     if (removed !== undefined) {
       this.#forget(removed);
       return;
@@ -92,7 +92,8 @@ export class ConnectionSession {
     const rows = state.add(this.#sessions.parse(token));
     const remaining = this.#pruneIfDue();
     let removed: string | undefined;
-    if (remaining !== state) {
+    const wasPruned = remaining !== state;
+    if (wasPruned) {
       const stable = listDifference(state, remaining);
       state.remove(stable);
       const replacementRows = state.add(remaining);

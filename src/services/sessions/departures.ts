@@ -20,7 +20,7 @@ export interface DepartureRecord {
   readonly lastSeqs: readonly (readonly [bucket: string, seq: number])[];
 }
 
-/** The caller must refuse new writes first. It never rejects: without the record, sessions fail by name. */
+/** The caller must refuse new writes first. It never rejects: without the record, sessions get an error. */
 export async function recordDeparture(engine: Engine): Promise<void> {
   const written = writeRecords(engine).catch(() => undefined);
   await waitAtMost(written, MAX_WRITE_WAIT_MS);

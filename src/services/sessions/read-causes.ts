@@ -72,10 +72,11 @@ export class ReadCauses {
     for (const [writerId, seqs] of vector.entries()) {
       this.addWrite(dots, bucket, { writerId, seq: highest(seqs) });
     }
-    for (const [writerId, writes] of early ?? []) {
+    if (!early) return dots;
+    for (const [writerId, writes] of early) {
       const stillMissing = writes.missing.minus(vector);
       writes.missing = this.#withoutLost(bucket, { writerId, seq: writes.seq }, stillMissing);
-      if (writes.missing.size === 0) early?.delete(writerId);
+      if (writes.missing.size === 0) early.delete(writerId);
       dots.merge(writes.missing);
     }
     return dots;
@@ -119,7 +120,10 @@ export class ReadCauses {
         }
       }
       // Any write that this peer is known to lack may be a cause of the entries that were not read.
-      if (left < 0) this.#getEarly(name, { writerId, seq: highest(seqs) }).missing.merge(lacking);
+      if (left < 0) {
+        const unread = this.#getEarly(name, { writerId, seq: highest(seqs) });
+        unread.missing.merge(lacking);
+      }
     }
   }
 
@@ -149,10 +153,12 @@ export class ReadCauses {
     { after = [], inherited = 0 }: CausalMeta = {},
   ): VersionVector {
     const causes = addDependencies(new VersionVector(), after.slice(inherited));
-    if (inherited === 0 || !after[0]) return causes;
-    const [writerId, , seq] = after[0];
-    const ofValue = addDependencies(new VersionVector(), after.slice(0, inherited));
-    causes.merge(this.#withoutLost(bucket, write, ofValue, { writerId, seq }));
+    // In a renewal, the first `inherited` rows belong to the original write. The first row ends with that write.
+    const [originalRow] = after;
+    if (inherited === 0 || !originalRow) return causes;
+    const [writerId, , seq] = originalRow;
+    const inheritedCauses = addDependencies(new VersionVector(), after.slice(0, inherited));
+    causes.merge(this.#withoutLost(bucket, write, inheritedCauses, { writerId, seq }));
     return causes;
   }
 

@@ -18,6 +18,7 @@ import { findDeparture } from './departures.js';
 /** Whether the vectors of a query are known to include a row's writes in a bucket. */
 export type CoverageCheck = (bucket: BucketName) => boolean;
 
+/** `copies` lists only the copies that are joining or leaving. */
 const isServing = ({ vectors, copies }: PeerResponse, bucket: string): boolean =>
   vectors.has(bucket) && copies?.[bucket] === undefined;
 
@@ -102,7 +103,9 @@ export class RowEvidence {
     const lastSeqs = new Map(departure.lastSeqs);
     return (bucket) => {
       const found = this.vectors.get(bucket)?.get(departure.writerId) ?? [];
-      return prefix(found) >= (lastSeqs.get(bucket) ?? 0);
+      const contiguousUpTo = prefix(found);
+      const lastWrittenSeq = lastSeqs.get(bucket) ?? 0;
+      return contiguousUpTo >= lastWrittenSeq;
     };
   }
 

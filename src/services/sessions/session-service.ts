@@ -153,7 +153,9 @@ export class SessionService implements EngineListener {
     // A leader orders each write after all earlier ones. Such a write must wait only if it could otherwise
     // overtake a waiting call.
     const isOrderedByLeader = isWrite && policy.usesConsensus && isRecognized && this.#waiters.isEmpty;
-    if (isOrderedByLeader || options.consistency !== undefined) return execute();
+    if (isOrderedByLeader) return execute();
+    // A stale read gives up the guarantees, and a linearizable read has its own barrier.
+    if (options.consistency !== undefined) return execute();
     const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
     const tokenLength = options.session?.length ?? 0;
     const explicitWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
@@ -200,6 +202,7 @@ export class SessionService implements EngineListener {
     const holderWriterIds = records.flatMap((record) => record.writerIds.slice(0, 1));
     const writerIds = [inspector.writerId, ...holderWriterIds];
     this.#hasCoveredScan = true;
+    // A random id makes the row unique, so that no peer reuses its cached result for an earlier scan.
     const id = randomInt(1, MAX_COARSE_ID);
     const row = createCoarseRow(`${toUserName(bucket)}@*`, writerIds.map(toShortId), [id, id]);
     const { session } = this.#parse(token);
@@ -280,7 +283,7 @@ export class SessionService implements EngineListener {
   ): MaybePromise<R> {
     const { writerId } = this.#engine.inspector;
     const bucket = this.#engine.bucket(name);
-    // A coarse row may stand for any write that this peer has.
+    // A coarse row may represent any write that this peer has.
     const isCoarseBucket = coarseRows.some((row) => !isPruned(row) && coversBucket(row, name));
     const seen = isCoarseBucket ? this.#listRows(bucket, bucket.vector) : [...session.rows.values()];
     const rows = seen.filter((row) => row.bucket === name && row.writerId !== writerId);
@@ -331,7 +334,8 @@ export class SessionService implements EngineListener {
   #findStableView(): StableView | undefined {
     const { view } = this.#stableWrites;
     // This peer would reject its own token.
-    return view && this.#mustCatchUp(view.row) ? undefined : view;
+    if (view && this.#mustCatchUp(view.row)) return undefined;
+    return view;
   }
 
   #extendReply<R extends Reply>(
@@ -346,9 +350,10 @@ export class SessionService implements EngineListener {
     const isServing = findCopyError(this.#engine, name) === undefined;
     const bucket = isServing ? this.#engine.bucket(name) : before;
     // The leader may acknowledge a write before it reaches the vector of a leaving copy.
-    const hasGroup = bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
+    const isLeavingLeaderBucket =
+      bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
     const isPlain = plainWaitMs !== undefined;
-    const isReadable = isServing || hasGroup;
+    const isReadable = isServing || isLeavingLeaderBucket;
     const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
     const added = listUnseen(session, this.#listRows(bucket, dots));
     if (added.length === 0) return reply;

@@ -83,7 +83,10 @@ export class SessionWaiters {
   }
 
   rejectAll(error: RumeurError): void {
-    for (const waiter of this.#waiters) this.#remove(waiter).reject(error);
+    for (const waiter of this.#waiters) {
+      this.#remove(waiter);
+      waiter.reject(error);
+    }
   }
 
   #check(isSelected?: (waiter: Waiter) => boolean): void {
@@ -95,20 +98,23 @@ export class SessionWaiters {
         const hasTimedOut = now >= waiter.deadline;
         if (hasTimedOut) waiter.onTimeout?.();
         if (hasTimedOut || waiter.signal?.aborted) throw createBehindError(waiter);
-        if (waiter.isReady()) this.#remove(waiter).start();
+        if (!waiter.isReady()) continue;
+        this.#remove(waiter);
+        waiter.start();
       } catch (thrown) {
-        this.#remove(waiter).reject(toRumeurError(thrown));
+        this.#remove(waiter);
+        waiter.reject(toRumeurError(thrown));
       }
     }
   }
 
-  #remove(waiter: Waiter): Waiter {
-    if (this.#waiters.delete(waiter)) this.#share.charge(waiter.callerId, -waiter.weight);
+  #remove(waiter: Waiter): void {
+    const wasWaiting = this.#waiters.delete(waiter);
+    if (wasWaiting) this.#share.charge(waiter.callerId, -waiter.weight);
     if (this.isEmpty) {
       clearInterval(this.#timer);
       this.#timer = undefined;
     }
-    return waiter;
   }
 }
 

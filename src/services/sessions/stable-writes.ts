@@ -24,9 +24,9 @@ const MAX_PRUNED_WITNESSES = 100;
 interface WriteReport {
   readonly peer: string;
   readonly writerIds: readonly string[];
-  /** The peer's clock was not past this time when it made the report. In milliseconds since 1970. */
+  /** An upper bound on the peer's clock at the time of the report, in milliseconds since 1970. */
   readonly at: number;
-  readonly vectors: readonly (readonly [string, VersionVector])[];
+  readonly vectors: readonly (readonly [bucket: string, writes: VersionVector])[];
 }
 
 export interface StableView {
@@ -107,10 +107,11 @@ export class StableWrites {
     const ids = witnesses.map(({ peer }) => toShortId(peer));
     // The time covers every report, because the holders of a shard may not be among the witnesses.
     const reportTimes = reports.map(({ at }) => at);
-    const reportedBy = Math.ceil(Math.max(...reportTimes));
+    const latestReportAt = Math.ceil(Math.max(...reportTimes));
     const writerIds = new Set(reports.flatMap((report) => report.writerIds));
     this.#view = {
-      row: createCoarseRow(ALL_BUCKETS, [PRUNED_MARK, ...ids], [1, reportedBy]),
+      // The interval of a pruned row holds a time instead of sequence numbers.
+      row: createCoarseRow(ALL_BUCKETS, [PRUNED_MARK, ...ids], [1, latestReportAt]),
       vectors,
       writerIds,
     };

@@ -53,8 +53,12 @@ export class TokenScope {
   recognizes({ cluster }: Session): boolean {
     if (cluster === '') return true;
     const [nameHash, id] = cluster.split('_');
-    if (nameHash === this.#nameHash) return !id || this.#view.knownIds.has(id);
-    if (this.#engine.inspector.isUnjoined && this.#status.readiness().sync !== undefined) {
+    if (nameHash === this.#nameHash) {
+      // A cluster without members has no id.
+      if (!id) return true;
+      return this.#view.knownIds.has(id);
+    }
+    if (this.#engine.inspector.isUnjoined && !this.#passesSyncCheck()) {
       throw new RumeurError('SESSION_BEHIND', 'this peer has not joined its cluster yet', {
         hint: 'retry, or use another peer',
       });
@@ -83,13 +87,18 @@ export class TokenScope {
     return this.#snapshot;
   }
 
+  #passesSyncCheck(): boolean {
+    const syncProblem = this.#status.readiness().sync;
+    return syncProblem === undefined;
+  }
+
   #observe(): MembershipSnapshot {
     const { inspector, peerId } = this.#engine;
     const members = inspector.members().map(({ id }) => id);
     const [smallest] = members.sort();
     const isMember = members.includes(peerId);
-    this.#hasSynced ||= this.#status.readiness().sync === undefined;
-    // A write becomes stable only once every member has it. Nothing waits for another peer in that way.
+    this.#hasSynced ||= this.#passesSyncCheck();
+    // A write becomes stable only once every member has it. A peer that is no member may still lack it.
     const hasStableWrites = isMember && this.#hasSynced;
     const progress = hasStableWrites ? undefined : inspector.measureCatchUp();
     const isFetching = progress?.source !== undefined;

@@ -76,7 +76,8 @@ export function nameClusterStatus(
   const sizesByName = new Map(Object.entries(sizes));
   const rows = Object.entries(placed).map(([name, summary]) => {
     const shardSizes = sizesByName.get(name)?.sort((a, b) => a.shard - b.shard);
-    return [name, { ...summary, keys: keys.get(name) ?? 0, ...(shardSizes && { shardSizes }) }] as const;
+    const measured = { ...summary, keys: keys.get(name) ?? 0, ...(shardSizes && { shardSizes }) };
+    return [name, measured] as const;
   });
   return { ...named, placement: Object.fromEntries(rows) };
 }
@@ -129,17 +130,22 @@ export function nameWrite<T extends { readonly bucket: string }>(placement: Plac
   return { ...write, bucket: toDisplayName(placement, write.bucket), ...(shard !== undefined && { shard }) };
 }
 
-const nameRefusals = <T extends PeerSync | LinkSummary>(placement: PlacementView, row: T): T =>
-  row.refused ? { ...row, refused: groupByName(placement, row.refused, (first) => first) } : row;
+/** If several shards of a bucket are refused, the first one supplies the reason. */
+function nameRefusals<T extends PeerSync | LinkSummary>(placement: PlacementView, row: T): T {
+  if (!row.refused) return row;
+  const refused = groupByName(placement, row.refused, (first) => first);
+  return { ...row, refused };
+}
 
 /** Peers may hold different shards or definitions under one name, so a comparison needs each copy's hash. */
-const addCopyHashes = (buckets: Readonly<Record<string, BucketSummary>>): Record<string, BucketSummary> =>
-  Object.fromEntries(
-    Object.entries(buckets).map(([stored, summary]) => [
-      stored,
-      stored.includes('@') ? { ...summary, copyHashes: { [stored]: summary.hash } } : summary,
-    ]),
-  );
+function addCopyHashes(buckets: Readonly<Record<string, BucketSummary>>): Record<string, BucketSummary> {
+  const summaries = { ...buckets };
+  for (const [stored, summary] of Object.entries(buckets)) {
+    const isQualifiedName = stored.includes('@');
+    if (isQualifiedName) summaries[stored] = { ...summary, copyHashes: { [stored]: summary.hash } };
+  }
+  return summaries;
+}
 
 function mergeCounts(a: BucketSummary, b: BucketSummary): Omit<BucketSummary, 'hash'> {
   const conflicts = (a.conflicts ?? 0) + (b.conflicts ?? 0);

@@ -2,6 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PeerSync, Status } from '../../contract/schemas/status.js';
 
+/** Keeps the entries of the selected bucket. Returns `undefined` if there are none. */
 type Filter = <T>(byBucket?: Readonly<Record<string, T>>) => Record<string, T> | undefined;
 
 /**

@@ -80,8 +80,8 @@ const SAMPLE_RATE = 16;
  * The histogram bins are logarithmic, and each is about 12% wide. There are 20 bins per power of ten,
  * covering durations from one microsecond to three years.
  */
-const STEPS = 20;
-const POWERS = 14;
+const BINS_PER_DECADE = 20;
+const DECADES = 14;
 const MIN_MS = 0.001;
 
 interface Minute {
@@ -112,7 +112,7 @@ export class WindowedHistogram {
   add(ms: number, count: number): void {
     const { times } = this.#currentMinute();
     const powersOfTen = Math.log10(Math.max(ms, MIN_MS) / MIN_MS);
-    const step = Math.ceil(STEPS * powersOfTen);
+    const step = Math.ceil(BINS_PER_DECADE * powersOfTen);
     const index = Math.min(step, times.length - 1);
     times[index] = (times[index] ?? 0) + count;
   }
@@ -125,8 +125,8 @@ export class WindowedHistogram {
     const number = this.#minuteNumber();
     const last = this.#minutes.at(-1);
     if (last?.number === number) return last;
-    const minute = { number, times: new Float64Array(STEPS * POWERS), failed: 0 };
-    this.#minutes = [...this.#minutes.slice(1 - MINUTES), minute];
+    const minute = { number, times: new Float64Array(BINS_PER_DECADE * DECADES), failed: 0 };
+    this.#minutes = [...this.#minutes, minute].slice(-MINUTES);
     this.#seen = 0;
     return minute;
   }
@@ -141,7 +141,7 @@ export class WindowedHistogram {
     // Also skip minutes in the future, which exist if the clock was set back.
     const recent = this.#minutes.filter(({ number }) => number <= now && number > now - MINUTES);
     const failed = recent.reduce((sum, minute) => sum + minute.failed, 0);
-    const bins = Array.from({ length: STEPS * POWERS }, (_, step) =>
+    const bins = Array.from({ length: BINS_PER_DECADE * DECADES }, (_, step) =>
       recent.reduce((sum, { times }) => sum + (times[step] ?? 0), 0),
     );
     const succeeded = bins.reduce((sum, count) => sum + count, 0);
@@ -149,7 +149,7 @@ export class WindowedHistogram {
     const quantile = (share: number): number | null => {
       if (succeeded === 0) return null;
       const step = findBin(bins, share * succeeded);
-      const upperBoundMs = MIN_MS * 10 ** (step / STEPS);
+      const upperBoundMs = MIN_MS * 10 ** (step / BINS_PER_DECADE);
       return Number(upperBoundMs.toPrecision(2));
     };
     const times = {

@@ -10,6 +10,10 @@ const MAX_REPORTED_PEERS = 64;
 /** How long probes without a list of peers reuse one summary. Its cost grows with the number of peers. */
 const SUMMARY_TTL_MS = 100;
 
+/** The digits that describe the shards of a bucket. */
+const SERVED = '1';
+const NOT_SERVED = '0';
+
 interface Permissions {
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
 }
@@ -49,14 +53,15 @@ export class PeerReporter {
       auth.isAllowed('write', toUserName(bucket), SOME_KEY) ||
       auth.isAllowed('read', toUserName(bucket), SOME_KEY);
     const usable = placed.filter(([bucket]) => mayUse(bucket));
-    const copies = usable.filter(([, shards]) => shards.includes('1'));
-    const forwarded = usable.filter(([, shards]) => shards.includes('0')).map(([bucket]) => bucket);
+    const copies = usable.filter(([, shards]) => shards.includes(SERVED));
+    const forwarded = usable.filter(([, shards]) => shards.includes(NOT_SERVED)).map(([bucket]) => bucket);
     const leaders = new Map<string, ReportedLeader>();
     for (const [stored, { state }] of this.#consensus.buckets) {
       if (!mayUse(stored)) continue;
       const { leader, presumedLeader, term } = state.leadership;
+      const likelyLeader = leader ?? presumedLeader;
       leaders.set(toDisplayName(this.#engine.placement, stored), {
-        id: (leader ?? presumedLeader)?.id ?? null,
+        id: likelyLeader?.id ?? null,
         term,
       });
     }
@@ -76,6 +81,7 @@ export class PeerReporter {
   #summarize(): Summary {
     const { inspector, placement, peerId } = this.#engine;
     const { store, sync } = this.#readHealth();
+    // Without a bucket, this finds only the errors that affect the whole peer.
     const writeError = inspector.findWriteError('', undefined);
     const rows = inspector
       .peers()
@@ -90,6 +96,7 @@ export class PeerReporter {
     return {
       zone: placement.getLabels(peerId)['zone'],
       isServing: store === undefined && sync === undefined && writeError === undefined,
+      // Both counts include this peer.
       known: 1 + rows.length,
       reachable: 1 + reachable.length,
       peers: peers.slice(0, MAX_REPORTED_PEERS),
@@ -105,7 +112,7 @@ export class PeerReporter {
       const firstServed = stored.find((_, i) => serving[i]);
       const shard = firstServed ?? stored[0];
       if (shard === undefined || !placement.isPlaced(shard)) return [];
-      const digits = serving.map((isServing) => (isServing ? '1' : '0')).join('');
+      const digits = serving.map((isServing) => (isServing ? SERVED : NOT_SERVED)).join('');
       return [[toDisplayName(placement, shard), digits] as const];
     });
   }

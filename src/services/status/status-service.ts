@@ -111,6 +111,7 @@ export class StatusService {
     const { engine, ephemeral } = this.#dependencies;
     const stored = engine.inspector.replication();
     for (const [name, bucket] of Object.entries(stored.buckets)) {
+      // The replica counts values with a TTL as tombstones. The status counts them as keys.
       const expiring = ephemeral.countExpiring(name as BucketName);
       const counts = { keys: bucket.keys + expiring, tombstones: bucket.tombstones - expiring };
       Object.assign(bucket, counts, this.checkBucket(name));
@@ -120,7 +121,8 @@ export class StatusService {
     for (const warning of report.bucketWarnings ?? []) {
       const bucket = replication.buckets[warning.bucket];
       const writeError = toWriteError(warning);
-      if (bucket && writeError && !bucket.writeError) Object.assign(bucket, { writeError });
+      if (!bucket || !writeError) continue;
+      if (!bucket.writeError) Object.assign(bucket, { writeError });
     }
     return { ...replication, ...report };
   }

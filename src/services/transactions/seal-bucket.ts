@@ -76,8 +76,8 @@ async function sendSeal(
   if (reply === 'deleted') return [];
   if (!(reply instanceof RumeurError)) return reply.decisions ?? [];
   // If all holders were evicted, the decisions are lost already.
-  const isLost = engine.placement.listCopies(bucket).every(({ state }) => state === 'joining');
-  if (isLost && reply.code === 'BUCKET_UNAVAILABLE') return [];
+  const hasCompleteCopy = engine.placement.listCopies(bucket).some(({ state }) => state !== 'joining');
+  if (!hasCompleteCopy && reply.code === 'BUCKET_UNAVAILABLE') return [];
   return reply;
 }
 

@@ -55,9 +55,8 @@ export class TransactionRecovery {
   async #route(step: TransactionStep, ownBucket: string): Promise<StepReply> {
     const { placement, inspector } = this.#caller.services.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
-    if (!inspector.relayLinks.maySelfUse(step.bucket) && step.bucket !== ownBucket) {
-      return sendThroughAdmin(this.#caller, step);
-    }
+    const maySendDirectly = inspector.relayLinks.maySelfUse(step.bucket) || step.bucket === ownBucket;
+    if (!maySendDirectly) return sendThroughAdmin(this.#caller, step);
     const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });
     return reply;
   }

@@ -24,9 +24,9 @@ export interface BufferedChanges {
   readonly removals: readonly Removal[];
   /** Whether `removals` may be incomplete, because the watcher has just started or the buffer was full. */
   readonly hasGap: boolean;
-  /** The store keys of all changes, unless they are unknown. */
+  /** The store keys of all changes. Absent at the first read, or if too many keys have changed. */
   readonly keys?: ReadonlySet<string> | undefined;
-  /** All changes in order, unless they are unknown. */
+  /** All changes in order, only for a watch. Absent at the first read, or if they were too large. */
   readonly rows?: readonly RowChange[] | undefined;
 }
 

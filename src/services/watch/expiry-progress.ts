@@ -17,6 +17,7 @@ import type { BufferedChanges } from './change-buffer.js';
 const MAX_SCANNED_PER_PAGE = 1000;
 /** While nothing expires, the time in a cursor advances in steps, so that an idle cursor rarely changes. */
 const IDLE_STEP_MS = 10_000;
+const MAX_IDLE_LAG_MS = 2 * IDLE_STEP_MS;
 const FIRST_DOT: Dot = { writerId: '' as WriterId, seq: 1 };
 
 /** The state of a bucket. It is valid only until control returns to the event loop. */
@@ -29,8 +30,10 @@ export interface ExpiryState {
 
 /** Returns the time for the cursor of a reader that starts now. */
 export function findStartTime({ emittedUpTo, lastExpiredAt }: ExpiryTimes): number {
-  const lastStep = emittedUpTo - (emittedUpTo % IDLE_STEP_MS);
-  return Math.min(emittedUpTo, Math.max(lastStep, lastExpiredAt));
+  const roundedDown = Math.floor(emittedUpTo / IDLE_STEP_MS) * IDLE_STEP_MS;
+  // Rounding must not move the time before an expiry, or the feed would report that expiry.
+  const startTime = Math.max(roundedDown, lastExpiredAt);
+  return Math.min(emittedUpTo, startTime);
 }
 
 /** Advances the time in the cursor of one reader. */
@@ -58,7 +61,7 @@ export class ExpiryProgress {
     const hasExpiries = lastExpiredAt > upTo;
     if (hasGap && hasExpiries) this.#isScanDue = true;
     if (this.hasMore) return this.#scan(state, upTo, now);
-    const isOutdated = hasExpiries || emittedUpTo - upTo > 2 * IDLE_STEP_MS;
+    const isOutdated = hasExpiries || emittedUpTo - upTo > MAX_IDLE_LAG_MS;
     const nextUpTo = isOutdated ? Math.max(upTo, emittedUpTo) : upTo;
     this.position = { upTo: nextUpTo };
     return [];
@@ -66,7 +69,7 @@ export class ExpiryProgress {
 
   #scan(state: ExpiryState, after: number, now: number): Removal[] {
     const { scan } = this.position;
-    // An unfinished scan ends before the gap, so only a new scan closes it.
+    // A resumed scan keeps its original end time, so only a new scan finds the expiries that the buffer missed.
     if (!scan) this.#isScanDue = false;
     const upTo = Math.min(scan?.upTo ?? now, now);
     const expired: Removal[] = [];

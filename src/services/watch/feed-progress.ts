@@ -177,6 +177,7 @@ function addDelivered(
   for (const [writerId, set] of scan.vector.minus(covered).entries()) {
     const firstSeq = set[0] as number;
     const lastSeq = highest(set);
+    /** Skips sequence numbers from the end that the scan reaches last, and returns the next entry. */
     const findEntry = (skipped: number): Entry | undefined => {
       const [entry] = isNewestFirst
         ? view.dots(bucket.name, writerId, firstSeq + skipped, lastSeq, 'rising')

@@ -62,8 +62,8 @@ export class FeedReader {
   #vectorRollbacks: number | undefined;
   /** The `count` of the removal history at the last read. A reopened store has a new `BucketState`. */
   #lastRead: { readonly bucket: BucketState; readonly count: number } | undefined;
-  /** Whether the buffer has seen repair remove each value that the reader has received. */
-  #hasMissedNoRepair = false;
+  /** Whether the buffer has recorded every repair that removed a value which the reader had received. */
+  #hasSeenAllRepairs = false;
   /** Garbage-collected deletes that must be reported in a later page. */
   #deferredDeletes: readonly Removal[] = [];
 
@@ -244,14 +244,14 @@ export class FeedReader {
     const { covered, gcWatermark, initial } = this.#position;
     const lastCount = this.#lastRead?.bucket === bucket ? this.#lastRead.count : undefined;
     if (hasGap) {
-      // A gap hides no repair from a reader that has received no value yet.
+      // The buffer may have missed a repair. That is harmless only if the reader has not received any value.
       const isNewReader = !this.#isResumed && !this.#lastRead;
-      this.#hasMissedNoRepair = isNewReader || covered.size === 0;
+      this.#hasSeenAllRepairs = isNewReader || covered.size === 0;
     }
     const added = removals.after(lastCount ?? 0);
     const isHistoryComplete = lastCount !== undefined && removals.remembersAfter(lastCount);
     // This reader has followed every removal from this copy. It needs none from other copies.
-    if (this.#hasMissedNoRepair && isHistoryComplete) {
+    if (this.#hasSeenAllRepairs && isHistoryComplete) {
       return added.filter((removal) => !removals.isAdopted(removal));
     }
     const { dots, expiredUpTo } = removals.forgotten;

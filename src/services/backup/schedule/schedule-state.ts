@@ -27,7 +27,11 @@ const RECORDS = {
   failure: record.extend({ message: z.string().max(MAX_MESSAGE_LENGTH) }),
 };
 
-export type ScheduleRecords = { [Name in keyof typeof RECORDS]?: z.output<(typeof RECORDS)[Name]> };
+export interface ScheduleRecords {
+  lease?: z.output<typeof RECORDS.lease>;
+  success?: z.output<typeof RECORDS.success>;
+  failure?: z.output<typeof RECORDS.failure>;
+}
 
 /** Skips a record that is malformed or later than `latest`, so that it cannot postpone backups. */
 export function readRecords(view: StoreView, latest: number): ScheduleRecords {

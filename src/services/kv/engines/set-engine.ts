@@ -48,22 +48,23 @@ export class SetEngine implements BucketEngine {
   }
 
   async changeSetMembers(
-    { key: setKey, members, areIn }: SetMembersOp,
+    { key: setKey, members, areIn: isAdding }: SetMembersOp,
     idempotencyKey?: string,
   ): Promise<number> {
     // The configured limit applies only to additions, so that a longer element can still be removed.
-    const limits = areIn ? this.#dependencies.limits : undefined;
+    const limits = isAdding ? this.#dependencies.limits : undefined;
     const ops = members.map((member) => {
       const key = toSetMemberKey(setKey, member);
       checkKeyPart(key, 'the key together with the member', limits);
-      return { key, value: areIn ? PRESENT : null };
+      return { key, value: isAdding ? PRESENT : null };
     });
     const results = await this.#afterDeletes(() => {
       if (ops.length === 0) return [];
       return this.#commit(withIdempotencyKey(ops, idempotencyKey));
     });
     // An addition counts if the element was absent, and a removal if it was present.
-    return results.filter(({ found }) => found !== areIn).length;
+    const presentBefore = results.filter(({ found }) => found).length;
+    return isAdding ? results.length - presentBefore : presentBefore;
   }
 
   #afterDeletes<T>(run: () => MaybePromise<T>): MaybePromise<T> {
@@ -139,6 +140,7 @@ export async function deleteSet(
     const page = readSetMembers(range);
     batch.push(...page.rows);
     after = page.after;
+    // A page can end early, after many removed elements. Fill the batch before committing it.
     if (batch.length < SET_MEMBERS_PER_COMMIT && after !== undefined) {
       await nextTurn();
       continue;

@@ -43,7 +43,8 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
     const isRecent = engine.now() - renewedAt < REPORT_DELAY_MS;
     const hasArrivedSince = bucket.vector.covers(version);
     // A batch that can no longer arrive must not block reads forever.
-    if (source !== undefined || isRecent || hasArrivedSince) throw createPartialBatchError(bucket, source);
+    const mayStillArrive = source !== undefined || isRecent;
+    if (mayStillArrive || hasArrivedSince) throw createPartialBatchError(bucket, source);
   };
 }
 
@@ -51,8 +52,10 @@ export function createRenewalCheck(engine: Engine): RenewalCheck {
 export function findRepairError(engine: Engine, bucket: BucketState): RumeurError | undefined {
   // A leader bucket has its own rule, "gap-free reads".
   if (bucket.policy.usesConsensus) return undefined;
-  if (!bucket.mayHavePurged || !isBehindOwnWatermark(bucket)) return undefined;
-  const source = engine.inspector.findPeerWith(bucket, bucket.gcWatermark.minus(bucket.vector));
+  if (!bucket.mayHavePurged) return undefined;
+  if (!isBehindOwnWatermark(bucket)) return undefined;
+  const missingWrites = bucket.gcWatermark.minus(bucket.vector);
+  const source = engine.inspector.findPeerWith(bucket, missingWrites);
   return source === undefined ? undefined : createPartialBatchError(bucket, source);
 }
 

@@ -191,6 +191,7 @@ export class Reader {
     const visible = readVisibleValue(policy, cell, this.#now);
     // During recovery, throw instead of reporting that the key is missing. A client that sees a missing key
     // might write a default value, and so overwrite the value that recovery is about to find.
+    // Likewise, the sum of a counter could lack some increments.
     if (!visible || policy.aggregate) this.#checkComplete();
     return visible;
   }
@@ -241,7 +242,8 @@ export class Reader {
     const { from = '' } = range;
     // The keys below `firstKey` are reserved.
     if (from < firstKey) return this.#scanValues(bucket, { ...range, from: firstKey });
-    if (!storesSetMembers || range.conflicts) return this.#scanValues(bucket, range);
+    const listsSets = storesSetMembers && !range.conflicts;
+    if (!listsSets) return this.#scanValues(bucket, range);
     if (range.keysOnly) return this.#sets.keys(bucket, range);
     return this.#runSetRead(bucket, (sets) => sets.entries(bucket, range));
   }

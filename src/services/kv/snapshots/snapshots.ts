@@ -28,6 +28,13 @@ export interface SnapshotSource {
   bucket(name: string): BucketState;
 }
 
+/** Returns a clock that keeps the current time, and the current set of live hosts. */
+function freezeClock(clock: ReadClock): ReadClock {
+  const time = clock();
+  const liveHosts = new Set(clock.liveHosts);
+  return Object.assign(() => time, { liveHosts });
+}
+
 /** Creates snapshots, and tracks the open ones. */
 export class Snapshots {
   readonly #source: SnapshotSource;
@@ -58,7 +65,8 @@ export class Snapshots {
       const error = readErrors.get(name);
       if (error) throw error;
       const bucket = this.#source.bucket(name);
-      if (readErrors.has(name)) return bucket;
+      const existedAtSnapshot = readErrors.has(name);
+      if (existedAtSnapshot) return bucket;
       throw new RumeurError('BUCKET_UNKNOWN', `bucket '${toUserName(name)}' is newer than the snapshot`, {
         hint: 'take a new snapshot',
       });
@@ -73,8 +81,7 @@ export class Snapshots {
       return result;
     };
     const view = new SnapshotView(() => this.#source.view());
-    const at = this.#source.now();
-    const frozenClock = Object.assign(() => at, { liveHosts: new Set(this.#source.now.liveHosts) });
+    const frozenClock = freezeClock(this.#source.now);
     const vectors = new Map<string, VersionVector>();
     for (const name of readErrors.keys()) vectors.set(name, this.#source.bucket(name).vector.clone());
     const checkRenewal: RenewalCheck = (bucket, cell) =>

@@ -163,7 +163,8 @@ export class InvalidationRules {
   reserve(caller: string, bucket: BucketName, filter: RuleFilter): void {
     const existing = this.#rules.get(toRuleId(caller, bucket, filter));
     const wasPending = existing !== undefined && this.getPending(bucket).has(existing);
-    const rule = this.add(caller, bucket, filter, createStamp(0));
+    const beforeAllWrites = createStamp(0);
+    const rule = this.add(caller, bucket, filter, beforeAllWrites);
     if (wasPending) this.getPending(bucket).add(rule);
   }
 

@@ -73,7 +73,7 @@ export interface InvalidationRequest {
 
 /** Summarizes the rules of a bucket that did not fit in the index, and are only in the store. */
 interface RuleOverflow {
-  /** None of them has a later `before`. */
+  /** The latest `before` timestamp of these rules. */
   readonly before: Stamp;
   /** When the last of them expires. Monotonic time in milliseconds. */
   readonly expiresAt: number;
@@ -184,7 +184,8 @@ export class Invalidations {
     const observedSince = this.#observedSince.get(bucket);
     const hasObserved = observedSince !== undefined && time >= observedSince;
     // A rule may have expired before this peer started, or before it got its copy.
-    if (!hasObserved && this.readClock() - time >= RULE_LIFETIME_MS) return true;
+    const mayHaveMissedRule = !hasObserved && this.readClock() - time >= RULE_LIFETIME_MS;
+    if (mayHaveMissedRule) return true;
     // A rule applies only to earlier timestamps, and one from the same millisecond must count.
     return this.#rules.mayHaveApplied(bucket, key, tags, createStamp(time - 1));
   }
@@ -224,7 +225,8 @@ export class Invalidations {
 
   #findOverflow(bucket: BucketName): RuleOverflow | undefined {
     const overflow = this.#overflows.get(bucket);
-    if (!overflow || performance.now() < overflow.expiresAt) return overflow;
+    if (!overflow) return undefined;
+    if (performance.now() < overflow.expiresAt) return overflow;
     this.#overflows.delete(bucket);
     return undefined;
   }

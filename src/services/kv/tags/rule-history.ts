@@ -13,9 +13,9 @@ export interface PastRule {
 
 interface BucketRuleHistory {
   readonly rules: Set<PastRule>;
-  /** No rule, remembered or not, has a later `before`. */
+  /** The latest `before` timestamp of all rules, including the forgotten ones. */
   latest: Stamp;
-  /** No forgotten rule has a later `before`. */
+  /** The latest `before` timestamp of the forgotten rules. */
   forgottenUpTo: Stamp;
 }
 
@@ -53,7 +53,7 @@ export class RuleHistory {
   /** Whether a remembered rule applies to a write with this timestamp, or a forgotten rule might. */
   mayApplyTo(bucket: BucketName, key: string, tags: readonly string[], stamp: Stamp): boolean {
     const history = this.#buckets.get(bucket);
-    // This is the case of every load that takes less than the lifetime of a rule.
+    // The write is newer than every past rule. That is usual, because most loads end before any rule expires.
     if (!history || stamp >= history.latest) return false;
     if (stamp < history.forgottenUpTo) return true;
     for (const rule of history.rules) {

@@ -41,7 +41,8 @@ export function parseRule(bucket: BucketName, entry: Entry): InvalidationRule | 
   if (!stored) return undefined;
   const invalidatedAt = getExpiry(entry) - RULE_LIFETIME_MS;
   if (invalidatedAt < 0 || invalidatedAt === Infinity) return undefined;
-  // A peer that has the entry writes above its timestamp, so the rule never applies to those writes.
+  // Cap the rule at the entry's own timestamp. A peer that has received the entry gives its new writes later
+  // timestamps, so the rule cannot delete them.
   const beforeMs = Math.min(invalidatedAt, stampMillis(entry.stamp));
   return { ...stored, bucket, before: createStamp(beforeMs) };
 }

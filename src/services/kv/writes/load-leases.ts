@@ -133,13 +133,16 @@ export class LoadLeases {
     };
     const [current] = this.#reads.reader.cell(bucket, key);
     // The first tag of a placeholder is the lease of the running load.
-    const [running, ...runningTags] = current?.meta?.tags ?? [];
+    const [runningLease = '', ...runningTags] = current?.meta?.tags ?? [];
     const lease = PLACEHOLDER_TAG + nanoid();
     try {
       // Overlapping loads share a lease. Otherwise each would end the previous one, and none might be stored.
-      if (running?.startsWith(PLACEHOLDER_TAG) && isDeepStrictEqual(runningTags, [...tags])) {
-        const [renewed] = await write([{ ...placeholder, tags: [running, ...tags], ifTag: running }]);
-        if (renewed?.version !== undefined) return running;
+      const isLoadRunning = runningLease.startsWith(PLACEHOLDER_TAG);
+      if (isLoadRunning && isDeepStrictEqual(runningTags, [...tags])) {
+        const [renewed] = await write([
+          { ...placeholder, tags: [runningLease, ...tags], ifTag: runningLease },
+        ]);
+        if (renewed?.version !== undefined) return runningLease;
       }
       await write([{ ...placeholder, tags: [lease, ...tags] }]);
     } catch (error) {

@@ -184,7 +184,7 @@ export async function collectDots(
  * writes in that range.
  */
 async function collectSetDots(reader: Reader, bucket: BucketState, key: string): Promise<VersionVector> {
-  const spans = new Map<WriterId, [number, number]>();
+  const spans = new Map<WriterId, [low: number, high: number]>();
   let after: string | undefined;
   for (;;) {
     let count = 0;

@@ -137,10 +137,10 @@ export class Forwarder {
     if (isRouteOpen && inspector.relayLinks.isServing(route.link, stored)) {
       return this.channels.open(connection, route.link);
     }
-    // After a refusal, the holders take turns.
+    // After a refusal, try the next holder in round-robin order.
     const links = inspector.relayLinks.listServing(stored);
     const nextIndex = route ? links.indexOf(route.link) + 1 : 0;
-    const link = links[nextIndex % links.length];
+    const link = links[nextIndex] ?? links[0];
     const hasAlternative = link !== undefined && link !== route?.link;
     if (!hasAlternative) this.#dialHolders(stored);
     if (link === undefined) return undefined;

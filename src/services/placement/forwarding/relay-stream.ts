@@ -126,6 +126,7 @@ export class RelayStream {
       this.#partial = [];
       this.#partialBytes = 0;
       from = end + 1;
+      // A short line cannot exceed the limit, so it needs no scan.
       if (line.length > MAX_ELEMENTS && countStructuralBytes(line) > MAX_ELEMENTS) {
         throw new Error('the packet has too many elements');
       }

@@ -49,7 +49,7 @@ test('merged pages return every key once and in order, whatever the size of each
 });
 
 test('a read that finds the link of its shard congested is repeated, but a write is not', async () => {
-  const run = ({ isRead }: { isRead: boolean }): Promise<unknown> => {
+  const run = (access: 'read' | 'write'): Promise<unknown> => {
     const errors = [new RumeurError('OVERLOADED', 'congested')];
     const congested = (): Reply => {
       const error = errors.shift();
@@ -57,8 +57,8 @@ test('a read that finds the link of its shard congested is repeated, but a write
       return { value: 1 };
     };
     const caller = { services: { sessions: { merge: () => ({}) } } } as unknown as Caller<'sessions'>;
-    return gather(caller, {}, isRead, [congested, () => ({ value: 2 })]);
+    return gather(caller, {}, access, [congested, () => ({ value: 2 })]);
   };
-  expect(await run({ isRead: true })).toEqual([[{ value: 1 }, { value: 2 }], {}]);
-  await expect(run({ isRead: false })).rejects.toMatchObject({ code: 'OVERLOADED' });
+  expect(await run('read')).toEqual({ replies: [{ value: 1 }, { value: 2 }], sessionField: {} });
+  await expect(run('write')).rejects.toMatchObject({ code: 'OVERLOADED' });
 });
