@@ -29,6 +29,7 @@ export function extractServer(input: string | ConfigInput | AttachedServerConfig
   return { server, config: { ...config, port: 0, storage: config.storage ?? 'disk' } };
 }
 
+// In both checks, `Object()` prevents an exception if the input is a string, `null` or another primitive.
 const hasServer = (input: string | ConfigInput | AttachedServerConfig): input is AttachedServerConfig =>
   'server' in (Object(input) as object);
 

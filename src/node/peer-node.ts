@@ -295,8 +295,8 @@ export class PeerNode {
     await Promise.all([this.#socketIo.close(CLIENT_GRACE_MS), this.#router.drain()]);
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
-    const isPermanent = !this.config.temporary && this.config.storage !== 'memory';
-    if (!isPermanent && !handoverError) {
+    const leavesForGood = this.config.temporary || this.config.storage === 'memory';
+    if (leavesForGood && !handoverError) {
       this.#refuseWrites();
       await this.services.sessions.depart();
     }

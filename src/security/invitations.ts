@@ -37,6 +37,7 @@ export class Invitations {
   /**
    * Redeems an invitation. The same peer, identified by its public key, may redeem the invitation again,
    * because the first response may have been lost.
+   * @returns the reason for a refusal, or `undefined` on success
    */
   readonly redeem: InvitationRedeemer['redeem'] = (secret, key) => {
     const issued = this.#issued.get(computeDigest(secret));

@@ -101,7 +101,9 @@ export class IpRateLimiter {
     if (isAllowed) {
       failures.spend(now, 1);
     } else if (connects.readyAt(now) < now + MAX_PENALTY_MS) {
-      connects.spend(now, connectsPerSecond / failuresPerSecond);
+      // The bucket needs `1 / failuresPerSecond` seconds to refill this many tokens.
+      const penaltyTokens = connectsPerSecond / failuresPerSecond;
+      connects.spend(now, penaltyTokens);
     }
     return isAllowed;
   }

@@ -66,8 +66,9 @@ async function publishOnce(tempPath: string, path: string): Promise<void> {
 }
 
 /**
- * A rename replaces a file, but never a directory that has entries. So `claim` holds one candidate at a time,
- * and becomes free only when that candidate is published. Any process may publish it, also after a crash.
+ * Like `publishOnce`, for a file system without hard links. Each process puts its file in a directory, and
+ * tries to rename that directory to `claim`. Only one succeeds, because a rename never replaces a non-empty
+ * directory. Any process may then move the winner's file to `path`, so a crash of the winner blocks nothing.
  */
 async function publishWithoutLink(tempPath: string, path: string): Promise<void> {
   const offer = `${tempPath}.offer`;
@@ -79,7 +80,7 @@ async function publishWithoutLink(tempPath: string, path: string): Promise<void>
   const claimed = await readdir(claim).catch(ignoreLostRace);
   const candidate = claimed?.[0];
   if (candidate !== undefined) {
-    // The order matters: if the file is still absent after the listing, the candidate is the first one.
+    // Check `path` only after listing `claim`. If it is still absent, no earlier claim has won.
     const published = await readIfExists(path);
     if (published === undefined) await rename(join(claim, candidate), path).catch(ignoreLostRace);
   }

@@ -29,6 +29,9 @@ interface ConnectionUser {
   readonly isAnonymous: boolean;
 }
 
+/** The position of the socket's own remote address in a chain of proxies. */
+const NEAREST_HOP = 0;
+
 const normalizeAddress = (address = '?'): string => unmapIPv4(address);
 
 /**
@@ -63,7 +66,7 @@ export class SecureListener implements ConnectionFilter {
     this.#used.add(socket);
     const address = normalizeAddress(socket.remoteAddress);
     const scheme = 'encrypted' in socket ? 'https' : 'http';
-    if (!this.#isProxy(address, 0)) return { address, scheme };
+    if (!this.#isProxy(address, NEAREST_HOP)) return { address, scheme };
     // Use the last forwarded address that is not a trusted proxy. The client could have forged the earlier
     // entries.
     const forwarded = normalizeAddress(proxyAddress(request, this.#isProxy));
@@ -105,7 +108,7 @@ export class SecureListener implements ConnectionFilter {
 
   accept(plain: Socket, onReady: (socket: Socket) => void): boolean {
     const address = normalizeAddress(plain.remoteAddress);
-    const isCounted = !this.#isProxy(address, 0);
+    const isCounted = !this.#isProxy(address, NEAREST_HOP);
     const waitMs = isCounted ? this.rateLimiter.admit(address) : 0;
     if (waitMs === undefined) return false;
     let ready: Socket | undefined;

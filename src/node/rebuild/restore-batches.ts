@@ -76,6 +76,7 @@ export function buildFinalBatch(
   generationName?: string,
 ): StoreBatch {
   const id = toGenerationId(backupId, generationName);
+  // Every peer derives the same writer id. A backup id has the length of a writer id.
   const extraWriter = hash('sha256', id, 'base64url').slice(0, backupId.length) as WriterId;
   const vectors = buckets.flatMap((bucket) => buildVectorRows(bucket, extraWriter));
   const leaderBuckets = buckets

@@ -81,7 +81,8 @@ function parseOptions({ timeoutMs, onWarning = console.warn, ...unknown }: OpenS
     const hint = 'valid options: timeoutMs, onWarning';
     throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, { hint });
   }
-  return { timeoutMs: checkOptions({ timeoutMs, onWarning }), onWarning };
+  const effectiveTimeoutMs = checkOptions({ timeoutMs, onWarning });
+  return { timeoutMs: effectiveTimeoutMs, onWarning };
 }
 
 function createEntry(config: Config, timeoutMs: number): ClientEntry {

@@ -29,7 +29,7 @@ export interface OwnerElectionOptions {
 
 interface ElectedOwner {
   readonly record: OwnerRecord;
-  /** Absent if this process is the owner. */
+  /** Resolves when the owner has ended. Absent if this process is the owner. */
   readonly ended?: Promise<void>;
 }
 
@@ -42,7 +42,7 @@ export class OwnerElection {
   /** Why the current takeover has not succeeded yet. */
   #failure: RumeurError | undefined;
   #ownPeer: SharedPeerOwner | undefined;
-  #standby: Promise<void> | undefined;
+  #takeoverLoop: Promise<void> | undefined;
 
   constructor(config: Config, options: OwnerElectionOptions) {
     this.#config = config;
@@ -55,7 +55,7 @@ export class OwnerElection {
     this.#elected = await this.#elect();
     const mismatch = this.#compareConfig(this.#elected.record);
     if (mismatch) throw mismatch;
-    this.#standby = this.#standBy();
+    this.#takeoverLoop = this.#replaceEndedOwners();
   }
 
   /** @throws the reason why no process serves the peer now */
@@ -68,13 +68,16 @@ export class OwnerElection {
   /** @throws the errors of `Peer.close` */
   async leave(): Promise<void> {
     this.#leaving.abort();
-    await this.#standby;
+    await this.#takeoverLoop;
     await this.#ownPeer?.close();
   }
 
-  async #standBy(): Promise<void> {
-    while (this.#elected?.ended) {
-      await this.#elected.ended;
+  async #replaceEndedOwners(): Promise<void> {
+    for (;;) {
+      const ownerEnded = this.#elected?.ended;
+      // This process has become the owner, or is leaving.
+      if (!ownerEnded) return;
+      await ownerEnded;
       this.#elected = undefined;
       await this.#replaceOwner();
     }

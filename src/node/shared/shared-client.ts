@@ -22,7 +22,8 @@ const OUTAGE_HINT =
 /** The owner runs a call on its own copy, unless it has reported that it forwards the bucket. */
 const expectsOwnCopy: OwnCopyHint = ({ report }, { bucket = '' }) => {
   const forwardedBuckets = report?.forwarded;
-  return !forwardedBuckets?.includes(bucket);
+  if (!forwardedBuckets) return true;
+  return !forwardedBuckets.includes(bucket);
 };
 
 export interface SharedClient {

@@ -67,8 +67,9 @@ export class MembershipVerifier implements ServerVerifier {
 
   #remember(evictionsByDigest: ReadonlyMap<string, Eviction>): void {
     const evictions = [...evictionsByDigest.values()];
-    const digests = evictions.reduce((sum, { kept }) => sum + 1 + kept.length, 0);
-    if (digests <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByDigest;
+    const keptRecords = evictions.reduce((sum, { kept }) => sum + kept.length, 0);
+    const digestCount = evictions.length + keptRecords;
+    if (digestCount <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByDigest;
     for (const [socket, chain] of this.#chains) {
       if (isChainEvicted(chain, evictions)) socket.destroy();
     }

@@ -237,6 +237,7 @@ function buildResponseContext(
   const hasKey = subject !== undefined && accessesKeys(operation);
   const bucket = hasKey ? services.placement.resolve(getBucket(options)) : undefined;
   const policy = bucket?.policy;
+  // A set or a counter combines several writes, so no single version can be its ETag.
   const combinesWrites = Boolean(policy?.storesSetMembers) || Boolean(policy?.aggregate);
   const hasEtag = !combinesWrites;
   // The value follows the key.

@@ -18,8 +18,10 @@ const FILES: ReadonlyMap<string, string> = new Map([
   ['/console/worker.js', 'text/javascript'],
   ['/console/style.css', 'text/css'],
 ]);
-/** Matches `gzip` in `Accept-Encoding`, unless its weight is 0, as in `gzip;q=0`. */
-const ACCEPTS_GZIP = /\bgzip\b(?!;\s*q=0(\.0*)?(,|$))/;
+/** The weight with which a client refuses an encoding: `;q=0` or `;q=0.0`, at the end of a list item. */
+const ZERO_WEIGHT = String.raw`;\s*q=0(\.0*)?(,|$)`;
+/** Matches `gzip` in `Accept-Encoding`, unless a zero weight follows. */
+const ACCEPTS_GZIP = new RegExp(String.raw`\bgzip\b(?!${ZERO_WEIGHT})`);
 
 type Report = (error: RumeurError, operation: string) => void;
 

@@ -49,13 +49,13 @@ export function parseConditions(
   keepsSiblings: () => boolean,
 ): Condition {
   const match = headers['if-match'];
-  const noMatch = headers['if-none-match'];
-  if (match === undefined && noMatch === undefined) return {};
+  const ifNoneMatch = headers['if-none-match'];
+  if (match === undefined && ifNoneMatch === undefined) return {};
   if (!('ifVersion' in options)) {
     throw invalidCondition('this operation does not support If-Match or If-None-Match');
   }
-  if (noMatch !== undefined) {
-    if (noMatch !== '*' || match !== undefined) {
+  if (ifNoneMatch !== undefined) {
+    if (ifNoneMatch !== '*' || match !== undefined) {
       throw invalidCondition('a write accepts either If-Match or If-None-Match: *');
     }
     return { ifVersion: null };
@@ -67,7 +67,9 @@ export function parseConditions(
     throw invalidCondition(`If-Match must be *, or 1 to ${MAX_ETAGS} ETags in quotes`);
   }
   const versions = tags.filter((candidate) => isDot(candidate));
-  const hasContext = versions.length < tags.length && keepsSiblings();
+  // An ETag that is not a version can only be the causal context of siblings.
+  const hasOtherTag = versions.length < tags.length;
+  const hasContext = hasOtherTag && keepsSiblings();
   const allowsOneAttempt = hasContext || headers['idempotency-key'] !== undefined;
   if (tags.length > 1 && allowsOneAttempt) {
     throw invalidCondition(

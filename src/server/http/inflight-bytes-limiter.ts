@@ -75,6 +75,7 @@ export class InflightBytesLimiter {
     this.#reserved.set(response, (before ?? 0) + bytes);
     const caller = this.#findCaller(response);
     this.#shares.charge(caller, bytes);
+    // The first charge of a response has already added the listeners.
     if (before !== undefined) return;
     // The response and the socket may close in either order.
     const free = (): void => {

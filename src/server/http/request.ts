@@ -112,9 +112,9 @@ function parseIdempotencyKey(
 const createRepeatedError = (name: string): RumeurError =>
   invalidArgument(`the request specifies ${name} more than once`, 'specify it only once');
 
-/** Captures the name in a placeholder such as `{key}`, except in `{peer}`. */
-const ECHOED_PLACEHOLDER = /\{(?!peer)(\w+)\}/;
-/** Matches the last word of a text, and skips any punctuation after it. */
+/** Captures the name in a placeholder such as `{key}`. */
+const PLACEHOLDER = /\{(\w+)\}/;
+/** Matches the last word of an argument's name, such as `keys` in `[keys]`. */
 const LAST_WORD = /\w+(?=\W*$)/;
 
 const hasPathArgument = ({ http }: OperationSpec): boolean => http?.path.includes('{') ?? false;
@@ -122,7 +122,8 @@ const hasPathArgument = ({ http }: OperationSpec): boolean => http?.path.include
 /** Returns the name of the response field that echoes the path argument. A `peer` argument is not echoed. */
 export function getPathArgumentName({ http }: OperationSpec): string | undefined {
   if (!http) return undefined;
-  return ECHOED_PLACEHOLDER.exec(http.path)?.[1];
+  const name = PLACEHOLDER.exec(http.path)?.[1];
+  return name === 'peer' ? undefined : name;
 }
 
 /**

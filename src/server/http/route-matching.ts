@@ -78,7 +78,8 @@ export function findRoute(method: string, path: string): RouteMatch | undefined 
     }
     const prefixEndsSegment = rest === '' || rest.startsWith('/');
     if (prefixEndsSegment && rest.endsWith(suffix)) {
-      return { operation, argument: rest.slice(1, rest.length - suffix.length) };
+      const argument = rest.slice('/'.length, rest.length - suffix.length);
+      return { operation, argument };
     }
   }
   return undefined;

@@ -22,10 +22,14 @@ export function addSession(call: HttpCall, { access }: Action, request: FastifyR
   return { ...call, options: Object.assign({ session }, call.options) };
 }
 
+function fitInHeader(token: string): string {
+  if (token.length <= MAX_TOKEN_LENGTH) return token;
+  // Encoding the session again gives a coarser token that fits.
+  return toToken(parseSession(token));
+}
+
 /** Sends the new token, or repeats the request's token if the call has not changed it. */
 export function setSessionHeader(reply: FastifyReply, { session }: Pick<Reply, 'session'>): void {
-  let token = session ?? readSessionHeader(reply.request);
-  // Encoding the session again gives a coarser token that fits.
-  if (session !== undefined && session.length > MAX_TOKEN_LENGTH) token = toToken(parseSession(session));
+  const token = session === undefined ? readSessionHeader(reply.request) : fitInHeader(session);
   if (token !== undefined) reply.header(SESSION_HEADER, token);
 }

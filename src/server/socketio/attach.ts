@@ -22,6 +22,7 @@ const PATH = '/socket.io';
 const TCP_SOCKETS = new WeakMap<object, Writable>();
 
 export interface SocketIoOptions {
+  /** The limits that `DEFAULT_EVENT_LIMITS` contains are optional, and the others are required. */
   readonly limits: Omit<EventLimits, keyof typeof DEFAULT_EVENT_LIMITS> & Partial<EventLimits>;
   /**
    * The other origins whose web pages may connect; none by default. A request must first pass the HTTP

@@ -71,6 +71,8 @@ export class ConnectionLimiter {
 /** Closes the oldest idle connection and discards its backlog. Returns whether there was one. */
 function evictOldest(idle: IdleConnections<Connection>): boolean {
   const oldest = idle.takeOldest();
-  oldest?.close(true);
-  return oldest !== undefined;
+  if (!oldest) return false;
+  const discardsBacklog = true;
+  oldest.close(discardsBacklog);
+  return true;
 }

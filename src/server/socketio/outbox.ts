@@ -44,7 +44,8 @@ export class Outbox {
    */
   terminate(): void {
     const { socket } = this.#connection.transport as { socket?: { terminate?: () => void } };
-    this.#connection.close(true);
+    const discardsBacklog = true;
+    this.#connection.close(discardsBacklog);
     socket?.terminate?.();
   }
 }

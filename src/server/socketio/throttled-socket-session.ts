@@ -147,8 +147,9 @@ export class ThrottledSocketSession {
     this.#isEnded = true;
     // Close the session after a short grace period. The exception is an unauthenticated polling client, which
     // has until its handshake deadline to fetch the error.
-    const isUnauthenticatedPoller = !this.#client && this.#websockets.size === 0;
-    if (!isUnauthenticatedPoller) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
+    const isAuthenticated = this.#client !== undefined;
+    const closesSoon = isAuthenticated || this.#websockets.size > 0;
+    if (closesSoon) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
     if (!error) return;
     for (const websocket of this.#websockets) websocket.pause();
     this.#client?.emit('failed', { event: 'connect', error: error.toBody() });
@@ -158,7 +159,8 @@ export class ThrottledSocketSession {
   terminate(): void {
     this.#isEnded = true;
     clearTimeout(this.#deadline);
-    this.#connection?.close(true);
+    const discardsBacklog = true;
+    this.#connection?.close(discardsBacklog);
     for (const websocket of this.#websockets) websocket.terminate();
   }
 }

@@ -51,7 +51,10 @@ function getBaseUrl({ headers, protocol, raw }: FastifyRequest): string {
 }
 
 /** Removes the path `/rumeur`, but not the host name in `http://rumeur`. */
-const stripAttachedPrefix = (url: string): string => url.replace(/(?<=[^/])\/rumeur$/, '');
+function stripAttachedPrefix(url: string): string {
+  if (url.endsWith('//rumeur')) return url;
+  return url.replace(/\/rumeur$/, '');
+}
 
 const renderGreeting = (name: string, url: string): string => `\
 This is Rumeur, a peer-to-peer gossip database; this peer is called ${name}.

@@ -53,7 +53,7 @@ export const FIND_CURSOR = definePeerOperation({
     const bucket = getBucket(options);
     const { watch } = services;
     if (since === undefined) return { value: watch.startRoutedWatch(bucket, prefix) };
-    if (!isPosition(since)) return { value: since };
+    if (!isNowOrStart(since)) return { value: since };
     return watch.whenStartable(bucket, since, () => ({ value: watch.cursor(bucket, prefix, since) }));
   },
 });
@@ -71,6 +71,7 @@ export const PULL_FEED = definePeerOperation({
     const connection = caller.disconnectSignal?.() ?? AbortSignal.abort();
     const position = [bucket, prefix, since].join();
     let feed = openFeeds.get(connection);
+    // The open feed can continue only if this pull starts where the previous one ended.
     if (feed?.position !== position) {
       feed?.close();
       const ending = new AbortController();
@@ -93,7 +94,7 @@ export const PULL_FEED = definePeerOperation({
   },
 });
 
-const isPosition = (since: string): since is 'now' | 'start' => since === 'now' || since === 'start';
+const isNowOrStart = (since: string): since is 'now' | 'start' => since === 'now' || since === 'start';
 
 const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code === 'BUCKET_UNAVAILABLE';
 
@@ -213,7 +214,7 @@ async function* pullFeed(
   { bucket, prefix }: StreamScope,
   since: string,
   signal: AbortSignal,
-  { hasStarted } = { hasStarted: true },
+  { hasStarted = true } = {},
 ): AsyncGenerator<FeedBatch> {
   const shards = listShards(caller, bucket);
   const { watch } = caller.services;

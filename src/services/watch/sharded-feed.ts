@@ -106,8 +106,9 @@ export async function* mergeFeeds(
     const taken = reader.ready.splice(0, MAX_MERGED_BATCHES);
     for (const { shard, batch } of taken) {
       cursors[shard] = batch.cursor;
+      const waitsForHolder = !batch.isUpToDate && batch.rows.length === 0;
       if (batch.isUpToDate) behind.delete(shard);
-      else if (batch.rows.length === 0) behind.add(shard);
+      if (waitsForHolder) behind.add(shard);
       if (isPartialCursor(batch.cursor)) {
         behind.add(shard);
         // The reader needs a cursor as soon as the shard has completed its atomic batch.

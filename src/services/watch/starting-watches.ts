@@ -28,6 +28,7 @@ export class StartingWatches {
   add(cursor: string, prefix: string, watch: StartWatch): void {
     if (this.#count === MAX_STARTING_WATCHES) return;
     const buffer = new ChangeBuffer(watch);
+    // The first `take` starts the buffering.
     buffer.take('watch');
     const timer = setTimeout(() => this.take(cursor, prefix)?.close(), MAX_WAIT_MS).unref();
     const watches = getOrCreate(this.#byPosition, toPosition(cursor, prefix), () => []);

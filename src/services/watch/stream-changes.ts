@@ -81,34 +81,29 @@ async function* streamPages(
       continue;
     }
     aheadSince = undefined;
-    const isDurable = reader.kind === 'consumer';
+
     const { isPartial } = reader;
     // The page that completes a batch may have no change to carry its cursor, so `upToDate` must follow.
     if (isPartial) isBehind = true;
-    const isLastPage = page?.isLast ?? false;
-    const hasRows = page !== undefined && page.rows.length > 0;
-    const isIdle = isLastPage && !hasRows;
-    // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
-    const isAtEnd = isDurable ? isLastPage : isIdle;
-    const hasCaughtUp = isBehind && isAtEnd;
     const untilHeartbeatMs = HEARTBEAT_MS - (now - sentAt);
     const needsCursor = buffer.isCursorStale || untilHeartbeatMs <= 0;
-    const isHeartbeat = isIdle && needsCursor;
-    const isMarkerDue = hasCaughtUp || isHeartbeat;
-    const isUpToDate = isMarkerDue && !isPartial;
+    const needsMarker = page !== undefined && isMarkerDue(page, reader, isBehind, needsCursor);
+    // A reader that has only part of an atomic batch is not up to date, but it still gets heartbeats.
+    const isUpToDate = needsMarker && !isPartial;
+    const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
       await waitForChange(source, POLL_MS, signal);
-    } else if (hasRows || isUpToDate || isHeartbeat) {
+    } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
       buffer.isCursorStale = false;
       // A crash must not undo a write that a durable consumer has received.
-      if (isDurable) await source.whenFlushed?.();
+      if (reader.kind === 'consumer') await source.whenFlushed?.();
       // The cursor may refer to new writer tables. Wait until those tables are stored, because other peers
       // need them to decode the cursor.
       if (reader.storing) await reader.storing;
       yield { rows: page.rows, cursor: reader.cursor, isUpToDate };
       if (isUpToDate) isBehind = false;
       sentAt = performance.now();
-    } else if (isIdle) {
+    } else if (isIdle(page)) {
       const waitMs = isPartial ? POLL_MS : untilHeartbeatMs;
       // No change can be missed, because there is no `await` between the read and the start of this wait.
       await waitForChange(source, waitMs, signal);
@@ -119,6 +114,21 @@ async function* streamPages(
     if (remainingMs > 0) await sleep(remainingMs);
     else await nextTurn();
   }
+}
+
+/** Whether a read has found no change, and no further page follows. */
+const isIdle = (page: FeedPage): boolean => page.isLast && page.rows.length === 0;
+
+/**
+ * Whether the feed must send the `upToDate` marker with this page.
+ * @param isBehind whether the reader is waiting for a marker, as it is at the start
+ * @param needsCursor whether a heartbeat or a newer cursor is due
+ */
+function isMarkerDue(page: FeedPage, reader: FeedReader, isBehind: boolean, needsCursor: boolean): boolean {
+  if (isIdle(page)) return isBehind || needsCursor;
+  // Under continuous writes no read is empty, but a durable consumer must learn that its copy is complete.
+  if (reader.kind === 'consumer') return isBehind && page.isLast;
+  return false;
 }
 
 /**

@@ -86,6 +86,7 @@ export function decodeVector(text: string, table?: WriterTable): VersionVector |
   if (table) rows.shift();
   for (const row of rows) {
     const [writer = '', ...bounds] = row.split('.');
+    // The writer is either a full id, or an index into the table.
     const writerId = isId(writer) ? (writer as WriterId) : table?.writers[parseInt(writer, RADIX)];
     const set = bounds.map((bound) => parseInt(bound, RADIX));
     if (writerId === undefined || !isIntervals(set)) return undefined;

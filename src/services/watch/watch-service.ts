@@ -304,9 +304,10 @@ export class WatchService implements EngineListener {
     // when a write replaces a tombstone.
     const deletes = bucket.tombstones + bucket.removals.count;
     const previous = this.#deleteCounts.get(bucket) ?? 0;
-    const isDue = deletes - previous >= DELETES_PER_CURSOR;
-    if (isDue || deletes < previous) this.#deleteCounts.set(bucket, deletes);
-    if (isDue) this.#watchers.emitStaleCursor(bucket.name);
+    if (deletes < previous) this.#deleteCounts.set(bucket, deletes);
+    if (deletes - previous < DELETES_PER_CURSOR) return;
+    this.#deleteCounts.set(bucket, deletes);
+    this.#watchers.emitStaleCursor(bucket.name);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

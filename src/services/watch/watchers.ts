@@ -69,7 +69,8 @@ export class Watchers {
     return () => {
       const wasPresent = watchers.delete(watcher);
       // If `end` ran in the meantime, it has already reduced the count, so do not decrement it again.
-      if (wasPresent && this.#byBucket.get(bucket) === watchers) this.#count--;
+      const hasEnded = this.#byBucket.get(bucket) !== watchers;
+      if (wasPresent && !hasEnded) this.#count--;
     };
   }
 

@@ -139,7 +139,9 @@ export class WriterTables {
       vector.replaceRows(new VersionVector(rows));
       if (parent !== undefined) patchRows += rows.length + removed.length;
     }
-    if (name !== buildName(readGeneration(name), readDepth(name), vector)) return undefined;
+    // The name contains the hash of the vector, so rebuilding it verifies the table.
+    const expectedName = buildName(readGeneration(name), readDepth(name), vector);
+    if (name !== expectedName) return undefined;
     const table = new WriterTable(name, vector, patchRows);
     this.#cache.set(`${bucket}/${name}`, table);
     return table;
@@ -188,8 +190,8 @@ export class WriterTables {
     const now = this.#store.now();
     if (now < this.#retryAt) return undefined;
     const patch = vector.diff(base?.vector ?? new VersionVector());
-    const isRateLimited = base !== undefined && vector.size - base.vector.size < MIN_NEW_WRITERS;
-    if (isRateLimited) {
+    const countsAgainstRate = base !== undefined && vector.size - base.vector.size < MIN_NEW_WRITERS;
+    if (countsAgainstRate) {
       const updates = getOrCreate(this.#updates, bucket, () => new TokenBucket(now, UPDATE_RATE));
       if (updates.readyAt(now) > now) return undefined;
       updates.spend(now, 1);

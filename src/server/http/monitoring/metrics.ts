@@ -420,7 +420,8 @@ export function addMetrics(app: FastifyInstance, services: Services, options: Me
   const diskSpace = new DiskSpaceCache(options.diskSpace);
   let connectors: Scrape['connectors'] | null;
   app.get('/metrics', async (_request, reply) => {
-    [connectors] = await Promise.all([services.readConnectors(), diskSpace.refresh()]);
+    const [currentConnectors] = await Promise.all([services.readConnectors(), diskSpace.refresh()]);
+    connectors = currentConnectors;
     registry ??= openRegistry(options, () => ({
       ...collect(services, diskSpace),
       connectors: connectors ?? [],

@@ -80,8 +80,11 @@ class Html {
 type Part = string | Html | readonly Html[];
 
 /** A template tag that escapes every interpolated value, unless the value is `Html`. */
-const markup = (texts: TemplateStringsArray, ...parts: readonly Part[]): Html =>
-  new Html(String.raw({ raw: texts }, ...parts.map(toMarkup)));
+function markup(texts: TemplateStringsArray, ...parts: readonly Part[]): Html {
+  const escapedParts = parts.map(toMarkup);
+  // `String.raw` interleaves the literal texts with the values.
+  return new Html(String.raw({ raw: texts }, ...escapedParts));
+}
 
 const toMarkup = (part: Part): string => {
   if (typeof part === 'string') return escape(part);
