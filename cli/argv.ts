@@ -72,7 +72,11 @@ function splitWords(argv: readonly string[]): Words {
   const options = new Set<string>();
   for (let at = 0; at < argv.length; at++) {
     const word = argv[at] ?? '';
-    if (word === '--') return { positions: [...positions, ...range(at + 1, argv.length)], options };
+    if (word === '--') {
+      // Every word after `--` is positional.
+      const remaining = range(at + 1, argv.length);
+      return { positions: [...positions, ...remaining], options };
+    }
     if (!word.startsWith('-') || word === '-') {
       positions.push(at);
     } else {
@@ -95,13 +99,15 @@ export const containsInvitation = (word: string): boolean => /rumeurs?:\/\/[^#]*
  * could be printed in an error message or sent unencrypted.
  */
 function checkInvitation(argv: readonly string[], positions: readonly number[]): void {
-  const at = argv.findIndex(containsInvitation);
-  if (at < 0) return;
-  const commands = positions.map((position) => resolveCommand(argv[position] ?? ''));
-  const index = positions.indexOf(at);
-  if (commands[index - 1] === 'join') return;
-  // These commands take a key or a topic before their value.
-  if (commands[index - 2] === 'set' || commands[index - 2] === 'publish') return;
+  const positionals = positions.map((position) => argv[position] ?? '');
+  const invitationAt = argv.findIndex(containsInvitation);
+  if (invitationAt < 0) return;
+  const index = positions.indexOf(invitationAt);
+  // The form is `join <invitation>`.
+  if (resolveCommand(positionals[index - 1] ?? '') === 'join') return;
+  // The form is `set <key> <value>` or `publish <topic> <message>`.
+  const command = resolveCommand(positionals[index - 2] ?? '');
+  if (command === 'set' || command === 'publish') return;
   throw new RumeurError('ARGUMENT_INVALID', 'an invitation can only be passed to the "join" command', {
     hint: `the invitation is still valid; run ${PROGRAM_NAME} [config] join <invitation>`,
   });
@@ -144,7 +150,7 @@ export function parseArgv(
     if (!needsPeer(command, second) || options.has('--url')) return withoutConfig;
     const hasDefaultTarget = defaultUrl !== undefined || hasDefaultPeer;
     if (hasDefaultTarget && command !== 'start') return withoutConfig;
-    // If a second command follows, the first word is a config that has the name of a command.
+
     if (commandAfterConfig === undefined) {
       // `join` creates a config.
       if (command === 'join') return withoutConfig;
@@ -152,6 +158,7 @@ export function parseArgv(
       if (command === 'start' && second === undefined) return withoutConfig;
       throw missingConfigError(command);
     }
+    // A second command follows, so the first word is a config that has the name of a command.
   }
   if (second === undefined) {
     if (wantsHelp) return { kind: 'help', command: undefined };

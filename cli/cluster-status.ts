@@ -26,10 +26,10 @@ export async function fetchClusterStatus(
 ): Promise<ClusterStatus> {
   const query = async (): Promise<ClusterStatus> => (await client.call('clusterStatus', options)).value;
   const first = await query();
-  const isUnclear = listRespondingPeers(first).some(
+  const mayBeInTransit = listRespondingPeers(first).some(
     (peer) => countMissingWrites(peer) > 0 && !isBehind(peer),
   );
-  if (!isUnclear) return first;
+  if (!mayBeInTransit) return first;
   await sleep(LAG_THRESHOLD_MS);
   return query();
 }
@@ -38,14 +38,15 @@ export async function fetchClusterStatus(
 export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const groups = findPartitions(clusterStatus);
   const names = getNamesById(clusterStatus);
-  const ifZoned = (cell: string): string[] => (clusterStatus.peers.some(({ zone }) => zone) ? [cell] : []);
+  const hasZones = clusterStatus.peers.some(({ zone }) => zone);
+  const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
   const formatLinks = (links: readonly LinkSummary[]): string => {
     const neighbours = links.map(({ peer }) => names.get(peer) ?? peer);
     return neighbours.sort().join(' ');
   };
   const rows = sortByZone(clusterStatus.peers).map((peer) => [
     peer.name,
-    ...ifZoned(peer.zone ?? '-'),
+    ...zoneColumn(peer.zone ?? '-'),
     peer.url ?? '-',
     getPeerCondition(peer, clusterStatus, groups).note ?? 'in sync',
     peer.status ? formatLinks(peer.status.links) : '-',
@@ -55,6 +56,6 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     report += `${formatName(sentence)}\n`;
     if (hint !== undefined) report += `  ${formatName(hint)}\n`;
   }
-  const head = ['name', ...ifZoned('zone'), 'url', 'state', 'links'];
+  const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'links'];
   return `${report}\n${formatTable(head, rows)}`;
 }

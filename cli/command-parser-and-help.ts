@@ -78,18 +78,18 @@ interface HelpTexts {
 async function loadTexts(): Promise<HelpTexts> {
   const { OPERATIONS } = await import('../src/services/dispatcher.js');
   const options = OPERATIONS.flatMap((operation) => Object.entries(operation.options));
-  const quoted = (text = ''): string => text.replaceAll('`', '"');
-  const own: ReadonlyMap<string, { readonly summary?: string }> = new Map(listCommands());
+  const replaceBackticks = (text = ''): string => text.replaceAll('`', '"');
+  const commands: ReadonlyMap<string, { readonly summary?: string }> = new Map(listCommands());
   return {
     getSummary(name) {
       const operation = OPERATIONS.find((candidate) => candidate.name === name);
-      return own.get(name)?.summary ?? quoted(operation?.summary);
+      return commands.get(name)?.summary ?? replaceBackticks(operation?.summary);
     },
     describeOption(flags, text) {
       if (text !== undefined) return text;
       const [flag] = flags.split(' ');
       for (const [name, { description }] of options) {
-        if (flag === `--${name}`) return quoted(description);
+        if (flag === `--${name}`) return replaceBackticks(description);
       }
       return '';
     },

@@ -110,11 +110,15 @@ export const IF_VERSION = [
 /** Converts `--if-version` and `--if-absent` to the options of an operation. */
 export function parseConditionOptions(context: CommandContext): { ifVersion?: string | null } {
   const ifVersion = getTextOption(context, 'ifVersion');
-  if (context.options['ifAbsent'] !== true) return ifVersion === undefined ? {} : { ifVersion };
-  if (ifVersion === undefined) return { ifVersion: null };
-  throw new RumeurError('ARGUMENT_INVALID', 'cannot use both --if-version and --if-absent', {
-    hint: 'use only one of them',
-  });
+  const ifAbsent = context.options['ifAbsent'] === true;
+  if (ifAbsent && ifVersion !== undefined) {
+    throw new RumeurError('ARGUMENT_INVALID', 'cannot use both --if-version and --if-absent', {
+      hint: 'use only one of them',
+    });
+  }
+  // An absent key has the version `null`.
+  if (ifAbsent) return { ifVersion: null };
+  return ifVersion === undefined ? {} : { ifVersion };
 }
 
 export const TTL_FLAG = ['--ttl <time>', 'time to live: 30s, 10m, 2h, 7d (default: no expiry)'] as const;

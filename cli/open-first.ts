@@ -19,7 +19,8 @@ export async function openFirst(endpoints: readonly CliEndpoint[], timeoutMs: nu
     connections.push(connection);
     attempts.push(attempt);
     // The wait ends early when this attempt fails, or when any attempt succeeds.
-    const outcome = Promise.race([attempt, Promise.any(attempts)]).catch(() => undefined);
+    const anySuccess = Promise.any(attempts);
+    const outcome = Promise.race([attempt, anySuccess]).catch(() => undefined);
     await waitAtMost(outcome, ATTEMPT_DELAY_MS);
     if (connections.some(({ isOpen }) => isOpen)) break;
   }

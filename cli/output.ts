@@ -7,13 +7,17 @@ export async function print(text: string | Uint8Array): Promise<void> {
   if (!hasRoom) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
-/** Prints `value` as one line of JSON if the command has `--json`, and otherwise prints `text`. */
+/**
+ * Prints `value` as one line of JSON if the command has `--json`, and otherwise prints `text`. Pass a table
+ * or a report as a function, so that it is formatted only if it is printed.
+ */
 export function printResult(
   { json }: { readonly json: boolean },
   value: unknown,
-  text: string,
+  text: string | (() => string),
 ): Promise<void> {
-  return print(json ? `${JSON.stringify(value)}\n` : text);
+  if (json) return print(`${JSON.stringify(value)}\n`);
+  return print(typeof text === 'string' ? text : text());
 }
 
 /** Writes a line to stderr. Use it for everything that is not a result. */

@@ -81,7 +81,7 @@ export class PooledConnection {
       endpoint.silentMs = 0;
     });
     while (endpoint.connection === connection) {
-      // The peer is not to blame for the silence while the command reads nothing.
+      // No packet arrives while the command has paused reading, so that time does not count as silence.
       if (isReadingPaused(connection)) endpoint.silentMs = 0;
       await this.#pool.whenChanged();
     }

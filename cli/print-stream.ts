@@ -12,7 +12,7 @@ import type { ItemOf, StreamName } from '../src/contract/operations/operation-ma
 const MAX_BUFFERED_BYTES = 2 ** 20;
 
 export interface StreamOptions<N extends StreamName> {
-  /** The name of the Socket.IO event to print. */
+  /** The Socket.IO event to print: `change` for a watch, and `message` for a subscription. */
   readonly event: { watch: 'change'; subscribe: 'message' }[N];
   /** Starts the subscription. Called again after each reconnection. */
   readonly subscribe: (client: Connection) => Promise<void>;
@@ -55,8 +55,10 @@ export async function printStream<N extends StreamName>(
       if (isSubscribeDeferred) trySubscribe();
     });
     const trySubscribe = (): void => {
-      isSubscribeDeferred = resume !== undefined;
-      if (isSubscribeDeferred) return;
+      const isPaused = resume !== undefined;
+      // The `drain` listener subscribes when the pause ends.
+      isSubscribeDeferred = isPaused;
+      if (isPaused) return;
       subscribe(client).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         // `PEER_UNREACHABLE` means that the connection dropped before the response. Ignore it, because the
@@ -84,7 +86,7 @@ export async function printStream<N extends StreamName>(
       onRefused: reject,
     });
     const onStarted = (): void => {
-      // Otherwise `onReconnected` starts the stream.
+      // If the connection is already lost, `onReconnected` starts the stream.
       if (client.isOpen) listen();
     };
     started.then(onStarted, reject);

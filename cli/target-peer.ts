@@ -73,7 +73,7 @@ const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, val
 export function resolveUrlTarget(url: string): TargetPeer {
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often paste it.
-  // The lookbehind spares a host with that name, as in `http://rumeur`.
+  // The lookbehind prevents a match on the host name, as in `http://rumeur`.
   const address = url.replace(/(?<=[^/])\/rumeur\/?$/, '');
   return { url: parsePeerUrl(address), limits: MAX_LIMITS, isFromConfig: false };
 }
@@ -119,9 +119,12 @@ const OVERRIDING_VARIABLES = /^RUMEUR_(PORT$|HOST|SECURITY_|TRUSTED_PROXIES|TLS_
 
 function mayBeSecure(host: string, fields: Readonly<Record<string, unknown>>): boolean {
   const { security, trustedProxies, tls, cluster } = fields;
-  if ([trustedProxies, tls].some(Boolean) || typeof cluster === 'object') return true;
+  if (trustedProxies || tls) return true;
+  // Only the object form of `cluster` can name a secret.
+  if (typeof cluster === 'object') return true;
   if (security === undefined) return !isLoopbackHost(host);
-  return JSON.stringify(security) !== '{"mode":"off"}';
+  const isExplicitlyOff = JSON.stringify(security) === '{"mode":"off"}';
+  return !isExplicitlyOff;
 }
 
 function readListenConfig(path: string): ListenConfig | undefined {

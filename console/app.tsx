@@ -58,8 +58,8 @@ function Pages({ onRefused }: { readonly onRefused: (refusal: RumeurError) => vo
     }
   }, [error]);
   // A simulation runs in the browser, so it continues without the peer.
-  const needsPeer = id !== 'simulate' || !polled;
-  const isLost = error !== undefined && needsPeer;
+  const showsSimulation = id === 'simulate' && polled !== undefined;
+  const isLost = error !== undefined && !showsSimulation;
   return (
     <>
       <header class="top">
@@ -121,8 +121,9 @@ function useShortcuts(page: string, help: () => void): void {
     if (to !== page) location.assign(href([to]));
     setFocusSelector(field);
   };
+  const digitShortcuts = Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, go(id)]));
   useKeys({
-    ...Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, go(id)])),
+    ...digitShortcuts,
     w: go('network', '#write input'),
     '/': go('data', '#find'),
     '?': help,

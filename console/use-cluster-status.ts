@@ -25,6 +25,7 @@ interface PolledStatus {
  */
 export function useClusterStatus(at: string | undefined): PollResult<PolledStatus> {
   const last = useRef<PolledStatus | undefined>(undefined);
+  // The name of the peer that served the page.
   const home = useRef<string | undefined>(undefined);
   const [isStale, setStale] = useState(false);
   const fetchStatus = async (): Promise<PolledStatus> => {
@@ -69,7 +70,8 @@ function listRunningDemoPeers({ demo, peers }: ClusterStatus): DemoPeer[] {
 async function fetchFromAnyPeer([url, ...others]: readonly string[]): Promise<PolledStatus> {
   const client = ConsoleClient.at(url as string);
   try {
-    const { value } = await client.requestWithin(others.length > 0 ? TIMEOUT_MS : undefined, 'clusterStatus');
+    const timeoutMs = others.length > 0 ? TIMEOUT_MS : undefined;
+    const { value } = await client.requestWithin(timeoutMs, 'clusterStatus');
     return { client, clusterStatus: value };
   } catch (error) {
     if (others.length === 0) throw error;

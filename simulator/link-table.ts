@@ -13,7 +13,7 @@ export interface LinkEnd<Peer> {
   readonly incarnation: number;
   readonly link: LinkId;
   readonly random: Random;
-  readonly delayMs: readonly [number, number];
+  readonly delayMs: readonly [min: number, max: number];
   /** Whether the peer at this end considers the link open. */
   open: boolean;
   /** Arrival time of the last message in flight to this end. Later messages arrive after it. */
@@ -84,7 +84,9 @@ export class LinkTable<Peer> {
     this.#sides.delete(id);
     const link = this.#byEnd.get(id);
     this.#byEnd.delete(id);
-    if (!link || link.ends.some((end) => this.#sides.has(end.link))) return;
+    if (!link) return;
+    const hasOpenEnd = link.ends.some((end) => this.#sides.has(end.link));
+    if (hasOpenEnd) return;
     this.#all.delete(link);
     for (const { peer } of link.ends) this.#byPeer.get(peer)?.delete(link);
   }

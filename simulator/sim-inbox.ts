@@ -82,6 +82,7 @@ export class SimInbox {
 
   take(input: ReplicaInput): void {
     const { now } = this.#time;
+    // A slow process pauses again at the first event after each pause, until the slowdown ends.
     if (this.#slow && this.isAwake) {
       if (now < this.#slow.until) this.#stoppedUntil = now + this.#slow.everyMs;
       else this.#slow = undefined;

@@ -217,10 +217,11 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (message.type !== 'push') return;
     for (const { writerId, seq } of collectEntries(listFrames(message))) {
       const dot = `${message.frame.bucket} ${writerId}.${seq}`;
-      const asked = to.graftCounts.get(dot) ?? 0;
+      const openGrafts = to.graftCounts.get(dot) ?? 0;
       if (to.pushed.has(dot)) {
-        if (asked === 0) observer.pushedTwice(from, to.peer, dot);
-        to.graftCounts.set(dot, asked - 1);
+        // Each graft permits one repeated push.
+        if (openGrafts === 0) observer.pushedTwice(from, to.peer, dot);
+        to.graftCounts.set(dot, openGrafts - 1);
       }
       to.pushed.add(dot);
     }
@@ -259,6 +260,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
     }
     const { now } = this.#world;
     const message = { link: to.link, bytes };
+    // With `coalesces`, a message joins the packet that was sent at the same instant.
     if (to.packet?.sentAt === now) {
       to.packet.messages.push(message);
       return;
@@ -427,7 +429,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
   }
 
   #getPartitionMode(from: Peer, to: Peer): PartitionMode | undefined {
-    if (this.#half && this.#half.has(from) !== this.#half.has(to)) return 'drop';
+    const crossesSplit = this.#half !== undefined && this.#half.has(from) !== this.#half.has(to);
+    if (crossesSplit) return 'drop';
     return this.#partitions.size === 0 ? undefined : this.#partitions.get(getRouteKey(from, to));
   }
 

@@ -57,6 +57,7 @@ export class SimLog implements SimStore {
     this.#fs = new SimFileSystem(disk, schedule);
     this.#schedule = schedule;
     const found = replay(this.#fs, disk.isUnreliable);
+    // An untouched store keeps its writer id. The injected bug and an unnoticed rollback have that effect too.
     const isUntouched = found.isUntouched || keepsWriterId || disk.isRolledBack;
     const ids = chooseIds({ ...found, isUntouched }, newId);
     const failed = (error: unknown, isUnreliable: boolean): Error => {

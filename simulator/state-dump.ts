@@ -11,11 +11,9 @@ export const YEAR_2100 = 4.1e12;
 /** Serializes the state that must be equal on all replicas with the same version vector. */
 export function dumpState(peer: SimPeer, name: BucketName): string {
   const { vector, stateHash } = peer.getBucket(name);
-  const rows = [...peer.view.cells(name, {})].flatMap((cell) =>
-    // Skip values that may have expired, because peers garbage-collect them at different times.
-    filterVisible(cell, () => YEAR_2100).map(
-      ({ key, writerId, seq, value }) => `${key}=${String(value)}@${writerId}.${seq}`,
-    ),
-  );
+  const cells = [...peer.view.cells(name, {})];
+  // Skip values that may have expired, because peers garbage-collect them at different times.
+  const entries = cells.flatMap((cell) => filterVisible(cell, () => YEAR_2100));
+  const rows = entries.map(({ key, writerId, seq, value }) => `${key}=${String(value)}@${writerId}.${seq}`);
   return `${vector.toText()} ${stateHash.toText()} ${rows.join(' ')}`;
 }

@@ -17,6 +17,8 @@ export const BUCKET = DEFAULT_BUCKET;
 export const EPOCH = 1_700_000_000_000;
 
 const UINT32_RANGE = 2 ** 32;
+/** Fills the last of the four seed words of a stream. Changing it changes every simulation. */
+const STREAM_SEED_WORD = 2;
 const FNV_OFFSET_BASIS = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
@@ -68,7 +70,7 @@ export class World {
   stream(name: string): Random {
     const lowWord = this.seed >>> 0;
     const highWord = Math.floor(this.seed / UINT32_RANGE);
-    return new Random([lowWord, highWord, hashFnv1a(name), 2]);
+    return new Random([lowWord, highWord, hashFnv1a(name), STREAM_SEED_WORD]);
   }
 
   addPeer(options: Partial<SimPeerOptions> = {}): SimPeer {
@@ -142,7 +144,7 @@ export class World {
 
   /** Whether all peers are running, and all replicas of each bucket have the same version vector and data. */
   get isConverged(): boolean {
-    if (this.peers.some(({ isRecovered }) => !isRecovered)) return false;
+    if (!this.peers.every(({ isRecovered }) => isRecovered)) return false;
     return this.buckets.every((name) =>
       this.groupByPolicy(name).every((group) => haveSameState(name, group)),
     );

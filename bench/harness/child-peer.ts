@@ -39,7 +39,8 @@ export class ChildPeer {
     });
   }
 
-  call<M extends DriverMethod>(method: M, ...[argument]: ArgumentList<M>): Promise<DriverResult<M>> {
+  call<M extends DriverMethod>(method: M, ...args: ArgumentList<M>): Promise<DriverResult<M>> {
+    const [argument] = args;
     const call: DriverCall = { id: ++this.#lastId, method, argument };
     return new Promise((resolve, reject) => {
       this.#waiting.set(call.id, { resolve: (answer) => resolve(answer as DriverResult<M>), reject });

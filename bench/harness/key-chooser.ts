@@ -15,15 +15,18 @@ export const scatter = (position: number, count: number): number => (position * 
  * @param random returns a number from 0 up to, but not including, 1
  */
 export function createZipfian(count: number, random: () => number = Math.random): () => number {
+  // The names and formulas are those of the paper. `zeta` is the total weight of all ranks, and `zetaOfTwo`
+  // is the weight of the first two.
   let zeta = 0;
   for (let rank = 1; rank <= count; rank++) zeta += rank ** -ZIPFIAN_CONSTANT;
   const zetaOfTwo = 1 + 2 ** -ZIPFIAN_CONSTANT;
+  const alpha = 1 / (1 - ZIPFIAN_CONSTANT);
   const eta = (1 - (2 / count) ** (1 - ZIPFIAN_CONSTANT)) / (1 - zetaOfTwo / zeta);
   return () => {
     const uniform = random();
     if (uniform * zeta < 1) return 0;
     if (uniform * zeta < zetaOfTwo) return 1;
-    const rank = count * (eta * uniform - eta + 1) ** (1 / (1 - ZIPFIAN_CONSTANT));
+    const rank = count * (eta * uniform - eta + 1) ** alpha;
     return Math.min(count - 1, Math.floor(rank));
   };
 }

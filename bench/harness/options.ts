@@ -155,11 +155,13 @@ function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
   const names: readonly string[] = list?.split(',').filter((name) => name !== 'rumeur') ?? VARIANTS;
   const unknown = names.find((name) => !VARIANTS.includes(name as Variant));
   if (unknown !== undefined) throw new Error(`unknown system '${unknown}'`);
-  if (!hasBefore && list !== undefined && names.includes('before')) {
+  const asksForBefore = list !== undefined && names.includes('before');
+  if (asksForBefore && !hasBefore) {
     throw new Error("the system 'before' needs --before <folder>");
   }
   return VARIANTS.filter((name) => {
     if (name === 'before') return hasBefore;
+    // `fsync` is Rumeur with its defaults, which always runs.
     return name === 'fsync' || names.includes(name);
   });
 }

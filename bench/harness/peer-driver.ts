@@ -150,7 +150,7 @@ export class PeerDriver {
     let operations = 0;
     const begin = performance.now();
     const worker = async (): Promise<void> => {
-      for (let own = 1; performance.now() - begin < durationMs; own++) {
+      for (let workerOperations = 1; performance.now() - begin < durationMs; workerOperations++) {
         const index = from + choose();
         const key = buildKey(prefix, index);
         operations++;
@@ -160,7 +160,7 @@ export class PeerDriver {
           const value = (await peer.get(key)) as BenchValue | undefined;
           if (value?.id !== index) throw new Error(`${key} has an unexpected value`);
         }
-        if (own % OPERATIONS_PER_TURN === 0) await turn();
+        if (workerOperations % OPERATIONS_PER_TURN === 0) await turn();
       }
     };
     await Promise.all(Array.from({ length: inFlight }, worker));
@@ -172,7 +172,8 @@ export class PeerDriver {
     const step = overwriteStep ?? 1;
     const version = overwriteStep === undefined ? 1 : 2;
     for (let at = from; at < from + count; at += BATCH * step) {
-      const length = Math.min(BATCH, Math.ceil((from + count - at) / step));
+      const remainingKeys = Math.ceil((from + count - at) / step);
+      const length = Math.min(BATCH, remainingKeys);
       const rows = Array.from({ length }, (_, i) => {
         const index = at + i * step;
         return [buildKey(prefix, index), buildValue(index, 0, version)] as const;
@@ -193,7 +194,8 @@ export class PeerDriver {
   /** Reads a sample of the keys, and throws if a value differs from the written value. */
   async verify({ prefix, from, count, overwriteStep }: KeyLoad & { overwriteStep?: number }): Promise<void> {
     // An odd step samples both overwritten and original keys.
-    const step = Math.floor(count / SAMPLES) | 1;
+    let step = Math.floor(count / SAMPLES);
+    if (step % 2 === 0) step++;
     for (let index = from; index < from + count; index += step) {
       const isOverwritten = overwriteStep !== undefined && (index - from) % overwriteStep === 0;
       const version = isOverwritten ? 2 : 1;

@@ -20,9 +20,9 @@ export function planRun(
   scenarios: readonly BenchScenario[],
   { only, systems, check, targets }: Pick<BenchOptions, 'only' | 'systems' | 'check' | 'targets'>,
 ): PlannedScenario[] {
-  const isEverything = !check && !targets;
+  const wantsAllRows = !check && !targets;
   const wanted = ALL_ROWS.filter((row) => {
-    if (isEverything) return true;
+    if (wantsAllRows) return true;
     if (check && BUDGET_ROWS.includes(row)) return true;
     return targets && row.target !== undefined;
   });
@@ -31,12 +31,14 @@ export function planRun(
       (row) =>
         row.scenario === scenario.name && systems.includes(row.variant) && systems.includes(row.against),
     );
-    const isJudged = isEverything && scenario.judge !== undefined;
+    // A scenario with a `judge` reports its own verdict, even without a row.
+    const isJudged = wantsAllRows && scenario.judge !== undefined;
     const hasResults = rows.length > 0 || isJudged;
     const isDefault = hasResults && !scenario.isExtra;
     const isSelected = only.length > 0 ? only.includes(scenario.name) : isDefault;
     if (!isSelected) return [];
     const compared = rows.flatMap(({ variant, against }) => [variant, against]);
+    // `fsync` is Rumeur with its defaults, which always runs.
     const variants = systems.filter((name) => name === 'fsync' || compared.includes(name));
     return [{ scenario, variants }];
   });

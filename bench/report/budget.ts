@@ -49,7 +49,8 @@ export function listRegressions(rows: readonly ResultRow[], budget: Budget): str
     const budgeted = budget[label];
     if (budgeted === undefined) return [];
     const best = better === 'more' ? ratio.max : ratio.min;
-    const loss = better === 'more' ? budgeted / best - 1 : best / budgeted - 1;
+    const slowdownFactor = better === 'more' ? budgeted / best : best / budgeted;
+    const loss = slowdownFactor - 1;
     if (loss <= TOLERANCE) return [];
     const percent = Math.round(100 * loss);
     const ratios = `the best ratio is ${formatNumber(best)}, the budget is ${formatNumber(budgeted)}`;

@@ -9,7 +9,7 @@ export interface ComparedFigure extends Pick<RowSpec, 'scenario' | 'figure' | 'b
   readonly label: string;
   readonly against: readonly Variant[];
   /** The goal for the ratio to some of those systems. */
-  readonly target?: readonly [ratio: number, ...against: Variant[]];
+  readonly target?: { readonly ratio: number; readonly against: readonly Variant[] };
 }
 
 const RIVALS = ['redis', 'nats', 'etcd'] as const;
@@ -17,8 +17,11 @@ const ALL = ['before', ...RIVALS] as const;
 const REDIS = ['before', 'redis'] as const;
 const OTHER_REDIS = ['redis-auto', 'redis-everysec'] as const;
 const BEFORE = ['before'] as const;
-const CPU_TARGET = [0.6, 'before'] as const;
 
+const goal = (ratio: number, ...against: Variant[]): ComparedFigure['target'] => ({ ratio, against });
+const CPU_TARGET = goal(0.6, 'before');
+
+/** Returns a function that defines a figure. Its `path` has the form `<scenario>.<figure>`. */
 const define =
   (better: RowSpec['better']) =>
   (
@@ -34,7 +37,7 @@ const rate = define('more');
 const cost = define('less');
 
 export const FIGURES: readonly ComparedFigure[] = [
-  rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], [1.2, 'redis', ...OTHER_REDIS]),
+  rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], goal(1.2, 'redis', ...OTHER_REDIS)),
   cost('write.writerCpu', 'CPU us per set, writer', BEFORE, CPU_TARGET),
   cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE, CPU_TARGET),
   cost('write-ttl.writerCpu', 'CPU us per set with a TTL, writer', BEFORE, CPU_TARGET),
@@ -42,27 +45,27 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE, CPU_TARGET),
   cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
   cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
-  rate('read.gets', 'gets/s, {readKeys} keys', [...REDIS, 'redis-auto'], [2.5, 'redis', 'redis-auto']),
+  rate('read.gets', 'gets/s, {readKeys} keys', [...REDIS, 'redis-auto'], goal(2.5, 'redis', 'redis-auto')),
   rate('ycsb.a', 'YCSB A (50% reads), ops/s', RIVALS),
   rate('ycsb.b', 'YCSB B (95% reads), ops/s', RIVALS),
   rate('ycsb.c', 'YCSB C (only reads), ops/s', RIVALS),
   cost('latency.p50', 'idle replication delay, cold, p50 ms', ALL),
   cost('latency.p99', 'idle replication delay, cold, p99 ms', ALL),
-  cost('latency.warmP50', 'idle replication delay, warm, p50 ms', ALL, [0.8, 'redis']),
+  cost('latency.warmP50', 'idle replication delay, warm, p50 ms', ALL, goal(0.8, 'redis')),
   cost('latency.warmP99', 'idle replication delay, warm, p99 ms', ALL),
   cost('latency.warmNotified', 'delay without the value, warm, p50 ms', ['redis']),
   cost('latency.warmAcknowledged', 'acknowledgement, warm, p50 ms', ALL),
-  cost('catch-up.join', 'join of {keys} keys, ms', REDIS, [0.45, 'before']),
-  cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE, [0.45, 'before']),
-  cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS, [0.55, 'before']),
+  cost('catch-up.join', 'join of {keys} keys, ms', REDIS, goal(0.45, 'before')),
+  cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE, goal(0.45, 'before')),
+  cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS, goal(0.55, 'before')),
   cost('catch-up.rejoinFromLaunch', 'restart and rejoin with process start, ms', REDIS),
-  cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS, [1.1, 'redis']),
-  cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS, [1.1, 'redis']),
+  cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS, goal(1.1, 'redis')),
+  cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS, goal(1.1, 'redis')),
   rate('leader.writes1', 'leader writes/s, 1 client', ['etcd']),
-  rate('leader.writes16', 'leader writes/s, 16 clients', ['etcd'], [1, 'etcd']),
-  rate('leader.writes256', 'leader writes/s, 256 clients', ['etcd'], [1, 'etcd']),
+  rate('leader.writes16', 'leader writes/s, 16 clients', ['etcd'], goal(1, 'etcd')),
+  rate('leader.writes256', 'leader writes/s, 256 clients', ['etcd'], goal(1, 'etcd')),
   {
-    ...rate('scale.large', 'sets/s at {scaleKeys} keys, to those at {keys}', ['fsync'], [0.6, 'fsync']),
+    ...rate('scale.large', 'sets/s at {scaleKeys} keys, to those at {keys}', ['fsync'], goal(0.6, 'fsync')),
     baseFigure: 'small',
   },
 ];
@@ -80,8 +83,7 @@ export function toRow(compared: ComparedFigure, against: Variant): RowSpec {
     label: against === 'fsync' ? label : `${label}, to ${SYSTEM_NAMES[against]}`,
   };
   if (!target) return row;
-  const [ratio, ...targetSystems] = target;
-  return targetSystems.includes(against) ? { ...row, target: ratio } : row;
+  return target.against.includes(against) ? { ...row, target: target.ratio } : row;
 }
 
 export const COMPARED_ROWS: readonly RowSpec[] = FIGURES.flatMap((figure) =>

@@ -36,10 +36,11 @@ export async function createBackup(
   };
   handleInterrupts({ onStop, onForce: () => process.exit(FORCED_EXIT_CODE) });
   const bytes = showProgress('backup', download(client, id));
-  // `verify` sets it when the destination has read the last byte.
+  // `passVerified` yields its input unchanged, and returns the summary after the last byte.
   let summary!: BackupSummary;
   async function* verify(): AsyncIterable<Uint8Array> {
-    summary = yield* passVerified(key ? addPrivateKey(bytes, key) : bytes);
+    const content = key ? addPrivateKey(bytes, key) : bytes;
+    summary = yield* passVerified(content);
   }
   // The name gets the peer's time, because the cluster checks that clock, and nothing checks the local one.
   const location = await destination.write(verify(), startedAt);

@@ -3,7 +3,7 @@ import { toQualifiedName } from '../../src/model/placement/stored-names.js';
 import { type CommandContext, type CommandModule, getArgument, usageError } from '../command.js';
 import { EXIT } from '../exit-codes.js';
 import { formatBucketDetails, formatDeletePlan, formatWarning } from '../format/placement.js';
-import { print, printResult, printDiagnostic } from '../output.js';
+import { printResult, printDiagnostic } from '../output.js';
 
 /**
  * The options of each action. `update` passes `policy` and `shards` on, so that the peer explains its
@@ -68,8 +68,8 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     if (action === 'delete') return deleteBucket(context, client, name);
     const { value: details } = await client.call(`${action}Bucket`, name, options);
-    const text = action === 'show' ? formatBucketDetails(details) : 'OK\n';
-    await printResult(cliSession, details, text);
+    const formatText = (): string => (action === 'show' ? formatBucketDetails(details) : 'OK\n');
+    await printResult(cliSession, details, formatText);
     if (!cliSession.json) {
       for (const warning of details.warnings) printDiagnostic(formatWarning(warning));
     }
@@ -85,10 +85,11 @@ const isAction = (word: string): word is 'create' | 'show' | 'update' | 'delete'
  */
 function parseOptions({ options }: CommandContext, action: string): Record<string, unknown> {
   const allowed = OPTIONS.get(action) ?? [];
-  // The parser sets `forward` to true unless `--no-forward` is specified.
-  const specified = ALL_OPTIONS.filter((name) =>
-    name === 'forward' ? options[name] === false : options[name] !== undefined,
-  );
+  const specified = ALL_OPTIONS.filter((name) => {
+    // The parser sets `forward` to true unless `--no-forward` is specified.
+    if (name === 'forward') return options[name] === false;
+    return options[name] !== undefined;
+  });
   const misplaced = specified.find((name) => !allowed.includes(name));
   if (misplaced !== undefined) {
     const kebabCase = misplaced.replace(/[A-Z]/g, '-$&').toLowerCase();
@@ -112,8 +113,7 @@ async function deleteBucket(
   if (options['acceptDataLoss'] !== true) {
     await client.call('deleteBucket', name, { dryRun: true, force });
     const { value: details } = await client.call('showBucket', name, {});
-    if (cliSession.json) await print(`${JSON.stringify(details)}\n`);
-    else await print(formatDeletePlan(name, details));
+    await printResult(cliSession, details, () => formatDeletePlan(name, details));
     return EXIT.refused;
   }
   const { value: deleted } = await client.call('deleteBucket', name, { force });

@@ -16,7 +16,7 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     const { value } = await client.call('buckets', {});
     const rows = Object.entries(value).map(([name, info]) => [name, info.policy, formatKeyCount(info)]);
-    await printResult(cliSession, value, formatTable(['bucket', 'policy', 'keys'], rows));
+    await printResult(cliSession, value, () => formatTable(['bucket', 'policy', 'keys'], rows));
     return undefined;
   },
 };

@@ -45,11 +45,17 @@ export const command: CommandModule = {
       );
     }
     const actions = await import('../connector/actions.js');
-    if (action === 'run') await actions.run(cliSession, name, file);
-    else if (action === 'list' || action === 'status') await actions.show(cliSession, name, action);
-    else if (name === undefined) throw usageError('connector', `${action} needs the name of a connector`);
-    else if (action === 'verify') return actions.verify(cliSession, name, file, repair);
-    else await actions.request(cliSession, name, action);
+    if (action === 'run') {
+      await actions.run(cliSession, name, file);
+      return undefined;
+    }
+    if (action === 'list' || action === 'status') {
+      await actions.show(cliSession, name, action);
+      return undefined;
+    }
+    if (name === undefined) throw usageError('connector', `${action} needs the name of a connector`);
+    if (action === 'verify') return actions.verify(cliSession, name, file, repair);
+    await actions.request(cliSession, name, action);
     return undefined;
   },
 };

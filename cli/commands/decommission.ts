@@ -31,7 +31,8 @@ export const command: CommandModule = {
     const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
       const { url } = toRumeurError(error).details ?? {};
       if (typeof url !== 'string') throw error;
-      // The peer is running, so it must retire itself. The admin token of a config is valid at one peer only.
+      // A running peer must retire itself, and the error contains its URL. Connect without the config,
+      // because the config's admin token is valid only at the config's own peer.
       const direct = new CliSession(undefined, { ...cliSession.options, url }, undefined);
       try {
         // If the peer does not admit this command, report the first error.
@@ -62,7 +63,7 @@ async function retire(
     printDiagnostic(`${plan.name}: ${remaining[0]}`);
     const progress = await callUntilDone(connection, plan.id, {});
     if (progress.performed !== undefined) steps.push(progress.performed);
-    ({ remaining } = progress);
+    remaining = progress.remaining;
   }
   return { ...plan, remaining, steps };
 }

@@ -14,7 +14,7 @@ import { MAX_PORT } from '../../src/model/base/addresses.js';
 const PLAYGROUND = { defaultPeers: 3, firstPort: 3001 };
 const LEADER_DEMO = { peers: 3, firstPort: 4001 };
 /** `allRecords` is more than the data set has. */
-const RECOVERY_DEMO = { peers: 4, allRecords: 1e9, defaultSeconds: 120, maxSeconds: 86_400 };
+const RECOVERY_DEMO = { peers: 4, firstPort: 0, allRecords: 1e9, defaultSeconds: 120, maxSeconds: 86_400 };
 
 /** The arguments and options that each scenario accepts. */
 const ACCEPTED = new Map([
@@ -69,6 +69,12 @@ export const command: CommandModule = {
   },
 };
 
+interface IntegerRange {
+  readonly fallback: number;
+  readonly min: number;
+  readonly max: number;
+}
+
 async function runDemo(context: CommandContext): Promise<number> {
   const settings: Record<string, unknown> = { ...context.options, n: context.arguments[0] };
   const configs = settings['config'] as string[] | undefined;
@@ -84,10 +90,13 @@ async function runDemo(context: CommandContext): Promise<number> {
     throw usageError('demo', `${label(extra)} cannot be used with ${mode}`);
   }
 
-  const parse = (name: string, fallback: number, min: number, max: number): number =>
+  const parseSetting = (name: string, { fallback, min, max }: IntegerRange): number =>
     parseInteger('demo', label(name), settings[name] ?? String(fallback), min, max);
-  const findPorts = (count: number, first: number): Promise<number[]> =>
-    findFreePorts(count, parse('port', first, 0, MAX_PORT + 1 - count));
+  const findPorts = (count: number, defaultPort: number): Promise<number[]> => {
+    const maxFirstPort = MAX_PORT - count + 1;
+    const firstPort = parseSetting('port', { fallback: defaultPort, min: 0, max: maxFirstPort });
+    return findFreePorts(count, firstPort);
+  };
   const dataFolder = getTextOption(context, 'data');
   const cluster = new DemoCluster(dataFolder);
 
@@ -101,13 +110,14 @@ async function runDemo(context: CommandContext): Promise<number> {
   }
   if (scenario === 'recovery') {
     const { runRecoveryScenario } = await import('../demo/recovery/scenario.js');
+    const { peers, firstPort, allRecords, defaultSeconds, maxSeconds } = RECOVERY_DEMO;
     return runRecoveryScenario(cluster, {
-      maxRecords: parse('records', RECOVERY_DEMO.allRecords, 1, RECOVERY_DEMO.allRecords),
-      syncTimeoutMs: 1000 * parse('within', RECOVERY_DEMO.defaultSeconds, 1, RECOVERY_DEMO.maxSeconds),
-      ports: await findPorts(RECOVERY_DEMO.peers, 0),
+      maxRecords: parseSetting('records', { fallback: allRecords, min: 1, max: allRecords }),
+      syncTimeoutMs: 1000 * parseSetting('within', { fallback: defaultSeconds, min: 1, max: maxSeconds }),
+      ports: await findPorts(peers, firstPort),
     });
   }
-  const peerCount = parse('n', PLAYGROUND.defaultPeers, 1, MAX_DEMO_PEERS);
+  const peerCount = parseSetting('n', { fallback: PLAYGROUND.defaultPeers, min: 1, max: MAX_DEMO_PEERS });
   const ports = await findPorts(peerCount, PLAYGROUND.firstPort);
   const { runPlayground } = await import('../demo/playground/run-playground.js');
   const hasOperations = scenario === 'operations';

@@ -33,7 +33,7 @@ export const command: CommandModule = {
   },
 };
 
-/** Two columns more than the severity takes. */
+/** Indents the later lines of a finding by two columns more than the name of its check. */
 const CONTINUATION_INDENT = ' '.repeat(11);
 const COLORS = { error: pc.red, warning: pc.yellow, skipped: pc.dim };
 

@@ -59,7 +59,9 @@ export const command: CommandModule = {
         `security is off at ${config.name}: the peer uses this key only once security.mode is "required"`,
       );
     }
-    if (form === 'fingerprint' && !isForCluster && pin !== trustStore.self) {
+    const printedOwnFingerprint = form === 'fingerprint' && !isForCluster;
+    const certificateHasOtherKey = pin !== trustStore.self;
+    if (printedOwnFingerprint && certificateHasOtherKey) {
       printDiagnostic(
         `clients see the certificate in tls.certFile: verify it with its CA, or with --fingerprint ${pin}`,
       );

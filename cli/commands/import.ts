@@ -108,16 +108,16 @@ interface Routed {
 
 class Import {
   readonly #input: Input;
-  readonly #to: Destination;
+  readonly #destination: Destination;
   readonly #pipeline: CallPipeline;
   readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
   #invalidCount = 0;
   #expiredCount = 0;
 
-  private constructor(input: Input, to: Destination) {
+  private constructor(input: Input, destination: Destination) {
     this.#input = input;
-    this.#to = to;
-    this.#pipeline = createImportPipeline(to.cliSession.options.timeoutMs);
+    this.#destination = destination;
+    this.#pipeline = createImportPipeline(destination.cliSession.options.timeoutMs);
   }
 
   /** @throws RumeurError `BUCKET_UNKNOWN`, and the errors of `CliSession.connect` */
@@ -126,6 +126,7 @@ class Import {
     const client = await cliSession.connect();
     const buckets = new Map(await listBuckets(client));
     const to = cliSession.options.bucket;
+    // `--bucket` may be a qualified name, `name@id`, which the listing does not always contain.
     if (to !== undefined) buckets.set(to, requireBucket(buckets, to));
     const targets = new BucketMapper(buckets, { from: getTextOption(context, 'fromBucket'), to });
     const { limits } = await cliSession.target();
@@ -140,14 +141,14 @@ class Import {
    *   may not write to them
    */
   async check(isStrict: boolean): Promise<boolean> {
-    const { cliSession, client, targets } = this.#to;
+    const { cliSession, client, targets } = this.#destination;
     const progress = new TransferProgress({ label: 'check', total: this.#input.size });
-    const inventory = new CompletenessCheck();
+    const completeness = new CompletenessCheck();
     let lines = 0;
     try {
       for await (const { entries, position } of this.#read()) {
         for (const line of entries) {
-          inventory.add(line);
+          completeness.add(line);
           lines++;
           if (isStrict && !isManifest(line)) this.#route(line, progress);
         }
@@ -156,16 +157,19 @@ class Import {
     } finally {
       progress.end();
     }
-    inventory.checkComplete();
+    completeness.checkComplete();
     // Check the token's write permission on each bucket by sending an empty batch, which writes nothing.
-    for (const bucket of targets.check(inventory)) await client.call('setMany', [], { bucket });
+    for (const bucket of targets.check(completeness)) await client.call('setMany', [], { bucket });
     if (this.#invalidCount === 0) return true;
     printDiagnostic(`nothing was written: ${this.#formatInvalidCount()}`);
     if (cliSession.json) await print(`${JSON.stringify({ written: 0, bad: this.#invalidCount })}\n`);
     return false;
   }
 
-  /** @returns the exit code */
+  /**
+   * @param chunks the open input, if the caller has skipped `check`. By default, the file is read again.
+   * @returns the exit code
+   */
   async send(chunks?: AsyncIterable<Uint8Array>): Promise<number> {
     const progress = new TransferProgress({ label: 'import', total: this.#input.size });
     try {
@@ -174,7 +178,7 @@ class Import {
       progress.end();
       this.#summarize(progress.seconds);
     }
-    if (this.#to.cliSession.json) {
+    if (this.#destination.cliSession.json) {
       const seconds = Math.round(progress.seconds * 1000) / 1000;
       const result = {
         written: this.#written,
@@ -193,18 +197,18 @@ class Import {
    */
   #read(chunks?: AsyncIterable<Uint8Array>): ReturnType<typeof readInput> {
     const { file, format } = this.#input;
-    return readInput(file, format, { ...this.#to.limits, valueBytes: Infinity }, chunks);
+    return readInput(file, format, { ...this.#destination.limits, valueBytes: Infinity }, chunks);
   }
 
   #isExpired({ expiresAt }: ImportRecord): boolean {
-    return expiresAt !== undefined && expiresAt <= this.#to.clusterClock();
+    return expiresAt !== undefined && expiresAt <= this.#destination.clusterClock();
   }
 
   async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
-    const inventory = new CompletenessCheck();
+    const completeness = new CompletenessCheck();
     for await (const { entries, position } of this.#read(chunks)) {
       for (const line of entries) {
-        inventory.add(line);
+        completeness.add(line);
         if (isManifest(line)) continue;
         const routed = this.#route(line, progress);
         if (!routed) continue;
@@ -215,11 +219,11 @@ class Import {
     }
     for (const loader of this.#loaders.values()) await loader.flush();
     await this.#pipeline.drain();
-    inventory.checkComplete();
+    completeness.checkComplete();
     // An input file that has no header is not checked before the import starts. For such input, a mistyped
     // `--from-bucket` can be detected only here.
     const wasChecked = chunks === undefined;
-    if (!wasChecked && this.#invalidCount === 0) this.#to.targets.check(inventory);
+    if (!wasChecked && this.#invalidCount === 0) this.#destination.targets.check(completeness);
   }
 
   /**
@@ -231,7 +235,7 @@ class Import {
       this.#report(progress, line.number, line.problem);
       return undefined;
     }
-    if (!this.#to.targets.isSelected(line)) return undefined;
+    if (!this.#destination.targets.isSelected(line)) return undefined;
     const routed = this.#findTarget(line);
     if (!('problem' in routed)) return routed;
     this.#report(progress, line.number, routed.problem);
@@ -239,7 +243,7 @@ class Import {
   }
 
   #findTarget(record: ImportRecord): Routed | { readonly problem: string } {
-    const { targets, limits } = this.#to;
+    const { targets, limits } = this.#destination;
     const target = targets.resolve(record);
     if ('problem' in target) return target;
     // The value size limit does not apply to a record for a set bucket, because each member is written
@@ -251,7 +255,7 @@ class Import {
 
   #getLoader({ bucket, policy }: Routed, progress: TransferProgress): BulkLoader<ImportRecord> {
     return getOrCreate(this.#loaders, bucket, () => {
-      const writer = new ImportWriter(this.#to.client, bucket, policy);
+      const writer = new ImportWriter(this.#destination.client, bucket, policy);
       return new BulkLoader<ImportRecord>(this.#pipeline, writer, (record, error) => {
         this.#report(progress, record.number, `${error.message} (${error.code})`);
       });

@@ -5,7 +5,7 @@ import { type CommandModule, getArgument, getRestArguments, parseTtlOption } fro
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
 
-/** The grace period between SIGTERM and SIGKILL takes at most one part in this many of the lock's TTL. */
+/** The grace period between SIGTERM and SIGKILL is at most a fifth of the lock's TTL. */
 const GRACE_TTL_DIVISOR = 5;
 
 export const command: CommandModule = {
@@ -79,11 +79,10 @@ export const command: CommandModule = {
       process.on(signal, () => waiting.abort(getSignalExitCode(signal)));
     }
     try {
-      return await holder.hold((lock) =>
-        lock
-          ? runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal)
-          : Promise.reject(lockedError(name)),
-      );
+      return await holder.hold((lock) => {
+        if (!lock) return Promise.reject(lockedError(name));
+        return runWithLock(lock, holder, getRestArguments(context, 1), waiting.signal);
+      });
     } catch (reason) {
       // A signal aborts the wait with its exit code as the reason.
       if (typeof reason === 'number') return reason;

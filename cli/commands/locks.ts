@@ -20,7 +20,7 @@ export const command: CommandModule = {
       by,
       String(fencingToken ?? 'waiting'),
     ]);
-    await printResult(cliSession, value, formatTable(['lock', 'mode', 'peer', 'token'], rows));
+    await printResult(cliSession, value, () => formatTable(['lock', 'mode', 'peer', 'token'], rows));
     return undefined;
   },
 };

@@ -18,6 +18,7 @@ export const command: CommandModule = {
     const { cliSession } = context;
     const message = toJsonText(getArgument(context, 1), 'auto');
     const { limits } = await cliSession.target();
+    // Throws if the message exceeds the limits.
     encodeRaw(message, limits);
     const client = await cliSession.connect();
     await client.call('publish', getArgument(context, 0), message, { raw: true });

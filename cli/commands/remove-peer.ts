@@ -25,7 +25,11 @@ export const command: CommandModule = {
     const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
     await printResult(cliSession, json, 'OK\n');
     if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));
-    if (client.url.startsWith('https:')) printReminder(evict, (await cliSession.target()).secureConfig);
+    const isSecure = client.url.startsWith('https:');
+    if (isSecure) {
+      const { secureConfig } = await cliSession.target();
+      printReminder(evict, secureConfig);
+    }
     return undefined;
   },
 };

@@ -51,7 +51,7 @@ export const command: CommandModule = {
     if (!cliSession.json) {
       printDiagnostic(`reading ${source.location}, taken at ${new Date(header.createdAt).toISOString()}`);
     }
-    if (header.unreachable.length + header.unconfirmed.length > 0) {
+    if (header.unreachable.length > 0 || header.unconfirmed.length > 0) {
       printDiagnostic('warning: this backup may lack the latest writes; "backup verify" shows why');
     }
     if (header.inconsistent) printDiagnostic(`warning: ${INCONSISTENT_WARNING}`);
@@ -76,7 +76,7 @@ export const command: CommandModule = {
       ...summarize(job.reports),
       seconds,
     };
-    await printResult(cliSession, result, formatReports(job.reports));
+    await printResult(cliSession, result, () => formatReports(job.reports));
     if (!cliSession.json) {
       printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
     }

@@ -64,6 +64,7 @@ export const command: CommandModule = {
     const value = typeof input === 'string' ? toJsonText(input, mode) : input;
     const { limits } = await cliSession.target();
     checkKey(key, limits);
+    // Throws if the value is invalid or exceeds the limits.
     encodeRaw(value, limits);
     const tags = getTextOption(context, 'tags')?.split(',');
     const writeOptions = {
@@ -76,7 +77,8 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     const reply = await client.call('set', key, value, cliSession.rawOptions(writeOptions));
     await printResult(cliSession, reply.value, 'OK\n');
-    if (mode === 'auto' && isQuoted(value) && LOOKS_LIKE_JSON.test(String(input))) {
+    const fellBackToString = mode === 'auto' && isQuoted(value);
+    if (fellBackToString && LOOKS_LIKE_JSON.test(String(input))) {
       printDiagnostic(STORED_AS_TEXT);
     }
     return undefined;

@@ -47,7 +47,7 @@ export const command: CommandModule = {
     const clock = new SimulationProgress();
     const result = runExperiment(parseExperimentOptions(options), (progress) => clock.update(progress));
     clock.end();
-    await printResult(cliSession, result, formatReport(result));
+    await printResult(cliSession, result, () => formatReport(result));
     return result.convergenceMs === null ? EXIT.timedOut : EXIT.done;
   },
 };

@@ -43,13 +43,14 @@ export const command: CommandModule = {
     if (isCluster) {
       const { fetchClusterStatus, formatClusterStatus } = await import('../cluster-status.js');
       const cluster = await fetchClusterStatus(client);
-      await printResult(cliSession, cluster, formatClusterStatus(cluster));
+      await printResult(cliSession, cluster, () => formatClusterStatus(cluster));
       return undefined;
     }
     const { value: status } = await client.call('status', cliSession.eventOptions());
-    const hasMembers = status.fingerprint !== undefined && !cliSession.json;
-    const members = hasMembers ? (await client.call('getPeers', {})).value : [];
-    await printResult(cliSession, status, formatStatus(status, Date.now(), members));
+    // The text report of a secure peer also lists its unencrypted and refused links.
+    const needsMembers = status.fingerprint !== undefined && !cliSession.json;
+    const members = needsMembers ? (await client.call('getPeers', {})).value : [];
+    await printResult(cliSession, status, () => formatStatus(status, Date.now(), members));
     return undefined;
   },
 };
@@ -115,10 +116,9 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
  */
 function formatProblems(status: Status): string[] {
   const { buckets, readOnly, replacedMembers = [], refusedPeers = [], bucketWarnings = [] } = status;
-  const errors = Object.values(buckets)
-    .flatMap(({ writeError }) => writeError ?? [])
-    .filter(({ code }) => !readOnly && code !== 'MEMORY_FULL')
-    .map(formatFailure);
+  const writeErrors = Object.values(buckets).flatMap(({ writeError }) => writeError ?? []);
+  const isReportedSeparately = (code: string): boolean => readOnly || code === 'MEMORY_FULL';
+  const errors = writeErrors.filter(({ code }) => !isReportedSeparately(code)).map(formatFailure);
   return [
     ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),

@@ -114,7 +114,7 @@ async function list({ cliSession }: CommandContext): Promise<void> {
     formatExpiry(expiresAt),
     grants.join('; '),
   ]);
-  await printResult(cliSession, tokens, formatTable(['name', 'id', 'valid', 'grants'], rows));
+  await printResult(cliSession, tokens, () => formatTable(['name', 'id', 'valid', 'grants'], rows));
 }
 
 async function revoke({ cliSession }: CommandContext, name: string): Promise<void> {

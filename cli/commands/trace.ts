@@ -26,7 +26,7 @@ export const command: CommandModule = {
       client.call('trace', last.version, { bucket, shard }),
       client.call('clusterStatus', {}),
     ]);
-    await printResult(cliSession, trace.value, formatTrace(trace.value, clusterStatus.value));
+    await printResult(cliSession, trace.value, () => formatTrace(trace.value, clusterStatus.value));
     return undefined;
   },
 };

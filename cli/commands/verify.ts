@@ -20,7 +20,7 @@ export const command: CommandModule = {
     if (options['store'] === true) return verifyStore(cliSession, peer);
     const comparisons = await comparePeers(cliSession, peer);
     const isEqual = comparisons.every(({ result }) => result === 'equal');
-    await printResult(cliSession, { equal: isEqual, comparisons }, formatComparisons(comparisons));
+    await printResult(cliSession, { equal: isEqual, comparisons }, () => formatComparisons(comparisons));
     return isEqual ? EXIT.done : EXIT.refused;
   },
 };
@@ -33,6 +33,6 @@ async function verifyStore(cliSession: CliSession, peer: string | undefined): Pr
   const { checkStore, formatStoreReport } = await import('../verify/check-store.js');
   const report = await checkStore(cliSession);
   const isSound = report.problems.length === 0;
-  await printResult(cliSession, { sound: isSound, ...report }, formatStoreReport(report));
+  await printResult(cliSession, { sound: isSound, ...report }, () => formatStoreReport(report));
   return isSound ? EXIT.done : EXIT.refused;
 }

@@ -43,18 +43,18 @@ export const command: CommandModule = {
     const client = await cliSession.connect();
     if (acceptDataLoss) {
       const { value } = await client.call('recoverQuorum', { bucket, acceptDataLoss });
-      await printResult(cliSession, value, formatRecoveryResult(String(bucket), value));
+      await printResult(cliSession, value, () => formatRecoveryResult(String(bucket), value));
       return undefined;
     }
     if (isRecovery) {
       const { value } = await client.call('recoverQuorum', { bucket, dryRun: true });
-      await printResult(cliSession, value, formatRecoveryPlan(String(bucket), value));
+      await printResult(cliSession, value, () => formatRecoveryPlan(String(bucket), value));
       return EXIT.refused;
     }
     const reply =
       peers.length > 0 ? client.call('setVoters', peers, { bucket }) : client.call('voters', { bucket });
     const leadership = (await reply).value;
-    await printResult(cliSession, leadership, formatVoters(leadership));
+    await printResult(cliSession, leadership, () => formatVoters(leadership));
     return undefined;
   },
 };

@@ -23,8 +23,8 @@ export const command: CommandModule = {
     const [prefix = ''] = context.arguments;
     warnIfPattern(prefix);
     const sinceOption = getTextOption(context, 'since');
-    const first = sinceOption ?? 'now';
-    let since = first;
+    const initialSince = sinceOption ?? 'now';
+    let since = initialSince;
     // Buffer each change until the peer sends a cursor that points past that change. After a reconnect, the
     // watch resumes from the last cursor received, and the peer resends all later changes. Without the
     // buffer, those changes would be printed twice.
@@ -45,7 +45,8 @@ export const command: CommandModule = {
         const cursor = change.cursor ?? change.partialCursor;
         if (cursor === undefined) return '';
         since = cursor;
-        if (change.upToDate && cliSession.json && sinceOption !== undefined) {
+        const showsUpToDateMarker = cliSession.json && sinceOption !== undefined;
+        if (change.upToDate && showsUpToDateMarker) {
           pending += `${JSON.stringify({ upToDate: true, cursor: since })}\n`;
         }
         const text = pending;
@@ -55,13 +56,13 @@ export const command: CommandModule = {
       isFatal({ code }) {
         if (code !== 'CURSOR_EXPIRED') return true;
         // A restart from the same position would fail again.
-        if (since === first) return true;
+        if (since === initialSince) return true;
         // Restart the watch only if it began at the position `start` or `now`. A user who passed an explicit
         // cursor maintains state outside this command. That user needs to see the error in order to rebuild
         // the state.
-        if (first !== 'start' && first !== 'now') return true;
-        since = first;
-        if (first === 'now') {
+        if (initialSince !== 'start' && initialSince !== 'now') return true;
+        since = initialSince;
+        if (initialSince === 'now') {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
         } else {
           printDiagnostic('the peer cannot resume this watch: printing all values again');

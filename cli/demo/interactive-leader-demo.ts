@@ -9,7 +9,7 @@ const ERROR_OR_FATAL = /"level":(50|60)/;
 const NOT_JSON = /^[^{]/;
 const RELEVANT_LOGS = [LEADER_CHANGE, ERROR_OR_FATAL, NOT_JSON];
 /** For example `stop 1` or `kill node2`. */
-const TYPED_COMMAND = /^(stop|kill|start) +(?:node)?(\d)$/;
+const TYPED_COMMAND = /^(?<command>stop|kill|start) +(?:node)?(?<number>\d)$/;
 const COMMANDS =
   'Type stop 1, kill 1 or start 1 here (or 2, or 3). Ctrl-C stops all nodes and removes their data.';
 
@@ -60,7 +60,7 @@ export function runInteractiveLeaderDemo(cluster: DemoCluster, ports: readonly n
   return cluster.run(async () => {
     for (const node of nodes) void node.start();
     for await (const line of createInterface({ input: process.stdin, signal: cluster.signal })) {
-      const [, command, number] = TYPED_COMMAND.exec(line.trim()) ?? [];
+      const { command, number } = TYPED_COMMAND.exec(line.trim())?.groups ?? {};
       const node = nodes[Number(number) - 1];
       if (!node) console.log(COMMANDS);
       else if (command === 'stop') await node.stop('SIGTERM');

@@ -66,7 +66,8 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
       );
     }
     // A running peer reports the certificate that it serves.
-    if (!running || setting !== 'tls.certFile') {
+    const isReportedByPeer = running !== undefined && setting === 'tls.certFile';
+    if (!isReportedByPeer) {
       yield* checkExpiry(`the certificate in ${setting}`, setting, expiresAt, now);
     }
   }
@@ -219,7 +220,8 @@ function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
     if (!failure) continue;
     const isSilent = silent.some((silentPeer) => silentPeer.id === id);
     // A peer that responds again has recovered since the last dial, unless it refuses the link.
-    if (!isSilent && !isRefusal(failure)) continue;
+    const isStillFailing = isSilent || isRefusal(failure);
+    if (!isStillFailing) continue;
     reported.add(id);
     yield reportLink(peer, failure);
   }

@@ -31,11 +31,12 @@ function formatLinkTarget(connected: number, wanted: Status['activeView']): stri
 /** Formats a table of the other peers. Returns an empty string if none are known. */
 export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string {
   if (peers.length + unreachedSeeds.length === 0) return '';
-  const ifZoned = (cell: string): string[] => (peers.some(({ zone }) => zone) ? [cell] : []);
+  const hasZones = peers.some(({ zone }) => zone);
+  const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
   const rows: TableCell[][] = peers.map((peer) => [
     peer.url ?? '-',
     peer.name ?? '-',
-    ...ifZoned(peer.zone ?? '-'),
+    ...zoneColumn(peer.zone ?? '-'),
     peer.id,
     formatPeerState(peer.state),
     ...formatLagCells(peer),
@@ -43,14 +44,14 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
   const seeds: TableCell[][] = unreachedSeeds.map(({ url, state }) => [
     url,
     '-',
-    ...ifZoned('-'),
+    ...zoneColumn('-'),
     '-',
     formatPeerState(state),
     '',
     '',
   ]);
   return formatTable(
-    ['peer', 'name', ...ifZoned('zone'), 'id', 'state', 'missing here', 'missing there'],
+    ['peer', 'name', ...zoneColumn('zone'), 'id', 'state', 'missing here', 'missing there'],
     [...rows, ...seeds],
   ).trimEnd();
 }
@@ -65,16 +66,16 @@ function hasLagReport({ state, traffic, asOf }: PeerSync): boolean {
   return asOf !== undefined && state !== 'alive';
 }
 
-function formatLagCells(peer: PeerSync): [string, string] {
+function formatLagCells(peer: PeerSync): [missingHere: string, missingThere: string] {
   if (!hasLagReport(peer)) return ['', ''];
-  const { behind, ahead, unconfirmed = 0 } = peer;
-  if (unconfirmed === 0) return [formatWrites(behind), formatWrites(ahead)];
-  return [
-    formatWrites(behind),
-    ahead === 0
-      ? formatUpperBound(unconfirmed)
-      : `${formatNumber(ahead)} to ${formatWrites(ahead + unconfirmed)}`,
-  ];
+  return [formatWrites(peer.behind), formatMissingThere(peer)];
+}
+
+/** Unconfirmed writes may or may not have arrived, so they turn the count into a range. */
+function formatMissingThere({ ahead, unconfirmed = 0 }: PeerSync): string {
+  if (unconfirmed === 0) return formatWrites(ahead);
+  if (ahead === 0) return formatUpperBound(unconfirmed);
+  return `${formatNumber(ahead)} to ${formatWrites(ahead + unconfirmed)}`;
 }
 
 const SYSTEM_LABELS = new Map<string, string>([

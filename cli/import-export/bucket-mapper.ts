@@ -70,6 +70,7 @@ export class BucketMapper {
         hint: 'choose one with --from-bucket. To import all of them, omit --bucket',
       });
     }
+    // With `--bucket`, empty buckets have no target, and a difference is only a warning.
     const compared = to === undefined ? selected : sources;
     const differing = compared.filter((name) => !this.#matchesTarget(name, policies.get(name)));
     const describe = (name: string): string => this.#describeDifference(name, policies.get(name));

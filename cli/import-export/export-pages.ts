@@ -73,6 +73,7 @@ async function* readValues(source: Source, prefix: string): Records {
 async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
   for await (const keys of listPages(client, 'keys', [], { ...options, prefix })) {
     for (const key of keys) {
+      // Marks every line of a set after its first. `undefined` omits the field.
       let continued: true | undefined;
       for await (const members of listPages(client, 'smembers', [key], options)) {
         if (members.length === 0) continue;
@@ -92,7 +93,11 @@ async function formatRow({ client, options, bucket }: Source, row: EntryRow): Pr
   const { key } = row;
   if (row.siblings !== undefined) {
     const { value: values } = await client.call('get', key, { ...options, raw: true, siblings: true });
-    return values.map((value, i) => formatRecord({ bucket, key, beside: i === 0 ? undefined : true, value }));
+    return values.map((value, index) => {
+      // `beside` makes the import add a sibling instead of replacing the key's earlier values.
+      const beside = index > 0 ? true : undefined;
+      return formatRecord({ bucket, key, beside, value });
+    });
   }
   if (row.value !== undefined) {
     return [formatRecord({ bucket, key, expiresAt: row.expiresAt, tags: row.tags, value: row.value })];

@@ -45,7 +45,7 @@ export class LineSplitter {
     return lines;
   }
 
-  /** Returns the last line, which need not end in a line feed. */
+  /** Ends the buffered line and returns it. Call it after the last chunk, which may lack a line feed. */
   end(): InputLine[] {
     const lines: InputLine[] = [];
     if (this.#partialBytes > this.#maxBytes) {

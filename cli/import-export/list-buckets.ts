@@ -21,8 +21,8 @@ export async function listBuckets(client: Connection): Promise<BucketSummaries> 
 }
 
 /**
- * Finds a bucket by its plain or qualified name. A listing has ids only during a conflict, so otherwise the
- * peer checks the id at the first request.
+ * Finds a bucket by `name` or by `name@id`. The listing contains ids only for conflicting definitions. Any
+ * other id is ignored here, and the peer checks it at the first request.
  * @throws RumeurError `BUCKET_UNKNOWN`, `BUCKET_CONFLICT`
  */
 export function requireBucket(buckets: BucketSummaries, name: string): BucketListing {
@@ -45,7 +45,8 @@ export function requireBucket(buckets: BucketSummaries, name: string): BucketLis
  */
 export async function canListAllBuckets(client: Connection): Promise<boolean> {
   const { value } = await client.call('whoami', {});
-  return value.grants
-    .flatMap((text) => parseGrant(text) ?? [])
-    .some((grant) => covers(grant, 'read', CLUSTER, ALL_KEYS) || covers(grant, 'read', EVERYWHERE, SOME_KEY));
+  const grants = value.grants.flatMap((text) => parseGrant(text) ?? []);
+  const canReadCluster = grants.some((grant) => covers(grant, 'read', CLUSTER, ALL_KEYS));
+  const canReadInEveryBucket = grants.some((grant) => covers(grant, 'read', EVERYWHERE, SOME_KEY));
+  return canReadCluster || canReadInEveryBucket;
 }

@@ -63,12 +63,12 @@ export function validateRecord(record: ImportRecord, limits: ValueLimits): Parse
 
 type RecordFields = Omit<ImportRecord, 'number'>;
 
-const isTrue = (given: unknown): boolean => given === true;
-const isString = (given: unknown): boolean => typeof given === 'string';
-const isStringArray = (given: unknown): boolean => Array.isArray(given) && given.every(isString);
+const isTrue = (value: unknown): boolean => value === true;
+const isString = (value: unknown): boolean => typeof value === 'string';
+const isStringArray = (value: unknown): boolean => Array.isArray(value) && value.every(isString);
 
 /** The fields of a record other than its value, each with a validator and an error message. */
-const FIELDS = new Map<string, { isValid: (given: unknown) => boolean; problem: string }>([
+const FIELDS = new Map<string, { isValid: (value: unknown) => boolean; problem: string }>([
   ['bucket', { isValid: isString, problem: 'must be a string' }],
   ['key', { isValid: isString, problem: 'must be a string' }],
   ['beside', { isValid: isTrue, problem: 'must be true' }],

@@ -12,6 +12,7 @@ export interface ProcessInfo {
 
 /** The position of `starttime` among the fields of `/proc/<pid>/stat` that follow the command name. */
 const START_TIME_FIELD = 19;
+const MAX_PS_OUTPUT_BYTES = 64 * 2 ** 20;
 const HAS_PROC = existsSync('/proc/self/stat');
 
 /** Lists the running processes. Returns `undefined` on a system with neither `/proc` nor `ps` (Windows). */
@@ -27,7 +28,8 @@ function listFromProc(): ProcessInfo[] {
     const stat = Number.isInteger(pid) ? readProcFile(pid, 'stat') : '';
     // Parse from the last `)`, because the command name before it may contain spaces and parentheses. See
     // proc(5).
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    const fieldsStart = stat.lastIndexOf(')') + ') '.length;
+    const fields = stat.slice(fieldsStart).split(' ');
     const [state, parent, group] = fields;
     const isZombieOrDead = state === 'Z' || state === 'X';
     if (stat === '' || isZombieOrDead) return [];
@@ -50,7 +52,7 @@ export function listFromPs(): ProcessInfo[] | undefined {
   const columns = ['pid', 'ppid', 'pgid', 'stat', 'lstart'].flatMap((name) => ['-o', `${name}=`]);
   let text: string;
   try {
-    text = execFileSync('ps', ['-A', ...columns], { encoding: 'utf8', maxBuffer: 2 ** 26 });
+    text = execFileSync('ps', ['-A', ...columns], { encoding: 'utf8', maxBuffer: MAX_PS_OUTPUT_BYTES });
   } catch {
     return undefined;
   }

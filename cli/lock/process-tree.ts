@@ -78,6 +78,7 @@ export class ProcessTree {
     // A process can fork between the scan and the signal, so repeat until a scan finds no processes.
     const killEnd = performance.now() + MAX_KILL_WAIT_MS;
     for (let round = 0; running.length > 0 && performance.now() < killEnd; round++) {
+      // The first two rounds follow each other at once. Later rounds wait for slow processes to exit.
       if (round > 1) await sleep(EXIT_POLL_MS);
       for (const pid of running) sendSignal(pid, 'SIGKILL');
       running = this.#scan();

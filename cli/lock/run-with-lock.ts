@@ -59,6 +59,7 @@ export async function runWithLock(
       tree.track(pid);
     }
     const lost = once(lock.signal, 'abort').then(() => undefined);
+    // The exit code is `undefined` if the lock was lost while the program was running.
     const code = await Promise.race([exited, lost]);
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
     if (survivors.length > 0) {
@@ -86,6 +87,7 @@ function startProgram(
   const detached = process.platform !== 'win32' && !isatty(0);
   const child = spawn(program, args, { stdio: 'inherit', env: { ...process.env, ...variables }, detached });
   const forward = (signal: NodeJS.Signals): void => {
+    // A negative pid signals the whole process group.
     if (detached && child.pid !== undefined) sendSignal(-child.pid, signal);
     else child.kill(signal);
   };

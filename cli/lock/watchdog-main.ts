@@ -1,7 +1,10 @@
 // Entry point of the watchdog process that `startWatchdog` spawns.
 import { runWatchdog } from './watchdog.js';
 
+const USAGE_EXIT_CODE = 2;
+
 const marker = process.argv[2];
 // An empty marker would match every process.
-if (marker) await runWatchdog(marker);
-process.exit(marker ? 0 : 2);
+if (!marker) process.exit(USAGE_EXIT_CODE);
+await runWatchdog(marker);
+process.exit(0);

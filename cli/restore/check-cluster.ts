@@ -97,7 +97,8 @@ function selectSources(
 
 function isSelected(source: SourceBucket, bucket: string, target: string | undefined): boolean {
   if (bucket === toQualifiedName(parseStoredName(source.storedName))) return true;
-  // An id that exists in the cluster only chooses the target. The backup's bucket may have another id.
+  // `findTarget` returns `name@id` unchanged if the cluster has that definition. The id then identifies
+  // the destination, and the source is matched by name alone, because the backup may have another id.
   const existsInCluster = bucket === target;
   const wantedName = existsInCluster ? toUserName(bucket) : bucket;
   return source.displayName === wantedName;

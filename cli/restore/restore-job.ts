@@ -213,7 +213,8 @@ export class RestoreJob {
       const isReserved = key < policy.firstKey || isInternalRecordKey(key);
       if (isReserved || !key.startsWith(prefix)) continue;
       const visible = filterVisible(cell, now);
-      if (visible[0]?.meta?.owner) skipped.push({ key, reason: 'ephemeral' });
+      const ephemeralOwner = visible[0]?.meta?.owner;
+      if (ephemeralOwner) skipped.push({ key, reason: 'ephemeral' });
       else if (visible.length > 0) records.push({ key, entries: toRestoreEntries(policy, visible) });
       else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
     }

@@ -47,7 +47,9 @@ export async function redeemInvitation(cliSession: CliSession, invitation: strin
     return await joinRunningPeer(cliSession, invitation);
   } catch (error) {
     const isStopped = toRumeurError(error).details?.['absent'] === true;
-    if (!secureConfig || !isStopped) throw error;
+    if (!isStopped) throw error;
+    // Only the config leads to the keyring of a stopped peer.
+    if (!secureConfig) throw error;
   }
   const hasWrites = await hasStoredWrites(secureConfig.dataDir);
   const joined = await withKeyring(secureConfig, (keyring) =>
@@ -161,8 +163,9 @@ function toBucketConfig({ buckets }: JoinResult): Config['buckets'] {
  */
 function omitUnsafeVoters(bucket: Config['buckets'][string]): Config['buckets'][string] {
   const { voters, ...rest } = bucket;
-  const isUnsafe = typeof voters === 'object' ? voters.some(isLoopbackUrl) : voters === 1;
-  return isUnsafe ? rest : bucket;
+  const listsLoopback = typeof voters === 'object' && voters.some(isLoopbackUrl);
+  const expectsOneVoter = voters === 1;
+  return listsLoopback || expectsOneVoter ? rest : bucket;
 }
 
 function listConfigDifferences(localBuckets: Policies, joined: JoinResult): string[] {

@@ -31,6 +31,7 @@ export class SimulationProgress {
  * Formats the progress line, for example `43.2%, writes and faults, at 13.9 s of virtual time, 25 s left`.
  */
 export function formatProgress({ stage, share, virtualMs }: ExperimentProgress, ranSeconds: number): string {
+  // Round down to one decimal, so that 100% means finished.
   const percent = Math.floor(1000 * share) / 10;
   const virtualSeconds = virtualMs / 1000;
   const line = `${percent.toFixed(1)}%, ${STAGES[stage]}, at ${virtualSeconds.toFixed(1)} s of virtual time`;

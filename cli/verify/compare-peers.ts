@@ -40,8 +40,9 @@ export async function comparePeers(
         comparisons.push(...value);
       } catch (error) {
         const { code, message } = toRumeurError(error);
-        if (buckets.length === 1 || code !== 'BUCKET_UNAVAILABLE') throw error;
-        // A comparison with one peer covers only the local copies.
+        const canSkip = code === 'BUCKET_UNAVAILABLE' && buckets.length > 1;
+        if (!canSkip) throw error;
+        // A comparison with a named peer covers only local copies, so a skipped bucket needs no warning.
         if (peer === undefined) printDiagnostic(formatName(`warning: skipped ${bucket}: ${message}`));
       }
       done++;
@@ -106,11 +107,11 @@ function formatVerdict(comparisons: readonly BucketComparison[]): string {
   const different = comparisons.filter(({ result }) => result === 'lagging' || result === 'different').length;
   const equal = comparisons.filter(({ result }) => result === 'equal').length;
   const all = comparisons.length;
-  const left = all - equal - different;
-  if (left === 0) return different === 0 ? pc.green('nothing differs') : pc.yellow('something differs');
-  if (left === all) return pc.yellow(`none of ${all} could be compared`);
+  const skipped = all - equal - different;
+  if (skipped === 0) return different === 0 ? pc.green('nothing differs') : pc.yellow('something differs');
+  if (skipped === all) return pc.yellow(`none of ${all} could be compared`);
   const found = different === 0 ? 'nothing differs, but' : 'something differs, and';
-  return pc.yellow(`${found} ${left} of ${all} could not be compared`);
+  return pc.yellow(`${found} ${skipped} of ${all} could not be compared`);
 }
 
 function describeSkippedShards(comparisons: readonly BucketComparison[]): string[] {

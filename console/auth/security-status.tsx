@@ -22,7 +22,9 @@ export function InsecureWarning({ client }: { readonly client: ConsoleClient }):
 export function useFingerprint(client: ConsoleClient, peer: string): string | undefined {
   const fetchFingerprint = async (): Promise<string | undefined> => {
     const own = await client.call('status');
-    if (own.id === peer || own.fingerprint === undefined) return own.fingerprint;
+    const isSecurityOff = own.fingerprint === undefined;
+    if (isSecurityOff) return undefined;
+    if (own.id === peer) return own.fingerprint;
     const rows = await client.call('getPeers');
     return rows.find(({ id }) => id === peer)?.fingerprint ?? 'unknown';
   };

@@ -13,7 +13,7 @@ export interface ConsoleRoute {
 type Query = Readonly<Record<string, string | undefined>>;
 
 function readRoute(): ConsoleRoute {
-  const [path = '', ...query] = location.hash.slice(2).split('?');
+  const [path = '', ...query] = location.hash.slice('#/'.length).split('?');
   return {
     path: path.split('/').map(decodeSegment),
     query: Object.fromEntries(new URLSearchParams(query.join('?'))),

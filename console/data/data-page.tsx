@@ -25,9 +25,9 @@ export function DataPage(props: PageProps): VNode {
   const { client, clusterStatus, route } = props;
   const buckets = listOwnBuckets(clusterStatus);
   // A hand-typed URL may contain unescaped slashes in the key.
-  const [, named = '', ...key] = route.path;
-  const bucket = named || 'default';
-  const name = key.join('/');
+  const [, bucketSegment = '', ...keySegments] = route.path;
+  const bucket = bucketSegment || 'default';
+  const name = keySegments.join('/');
   const summary = buckets.get(bucket);
   const { view } = route.query;
   const showsKeys = view === undefined && summary !== undefined;
@@ -80,6 +80,7 @@ function formatHeading(view: string | undefined, bucket: string): string {
 
 function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRouteState): VNode {
   const unit = policy === 'set' ? 'member' : 'key';
+  const showsOnlyConflicts = Boolean(route.query['conflicts']);
   const verb = conflicts === 1 ? 'has' : 'have';
   return (
     <>
@@ -88,16 +89,15 @@ function Title({ bucket, route, summary: { policy, keys, conflicts } }: DataRout
           ? `${pluralize(conflicts, 'key')} in ${bucket} ${verb} more than one value`
           : `${pluralize(keys, unit)} in ${bucket}`}
       </h1>
-      {route.query['conflicts'] ? (
+      {showsOnlyConflicts && (
         <a class="btn" href={href(['data', bucket])}>
           Show all keys
         </a>
-      ) : (
-        conflicts && (
-          <a class="btn" href={href(['data', bucket], { conflicts: '1' })}>
-            Resolve
-          </a>
-        )
+      )}
+      {!showsOnlyConflicts && conflicts && (
+        <a class="btn" href={href(['data', bucket], { conflicts: '1' })}>
+          Resolve
+        </a>
       )}
     </>
   );

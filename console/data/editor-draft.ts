@@ -67,9 +67,12 @@ export const parseTags = ({ tags = '' }: EditorDraft): string[] =>
     .map((tag) => tag.trim())
     .filter(Boolean);
 
-export function getTtlMs({ seconds, keyState: { expiresAt } }: EditorDraft): number | undefined {
-  if (seconds === undefined) return expiresAt && Math.max(1, expiresAt - Date.now());
-  return seconds === '' ? undefined : 1_000 * Number(seconds);
+export function getTtlMs({ seconds, keyState }: EditorDraft): number | undefined {
+  if (seconds === '') return undefined;
+  if (seconds !== undefined) return 1_000 * Number(seconds);
+  // The user has not edited the TTL, so the old value's expiry applies.
+  const { expiresAt } = keyState;
+  return expiresAt === undefined ? undefined : Math.max(1, expiresAt - Date.now());
 }
 
 function toJson(content: DraftContent): string {

@@ -35,6 +35,7 @@ function useUnsaved(id: string): [EditorDraft | undefined, (change: DraftChange)
     const draft = change(unsaved.get(id));
     if (draft) unsaved.set(id, draft);
     else unsaved.delete(id);
+    // A new object always counts as a change of state.
     redraw({});
   };
   return [unsaved.get(id), update];

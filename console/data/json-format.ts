@@ -14,14 +14,17 @@ const MAX_DEPTH = 8;
 export function indentJson(json: string): string {
   if (json.length <= MAX_UNINDENTED_LENGTH) return json;
   let depth = 0;
-  const line = (step: number): string => {
-    depth += step;
-    return '\n' + '  '.repeat(Math.min(MAX_DEPTH, depth));
-  };
+  const newLine = (): string => '\n' + '  '.repeat(Math.min(MAX_DEPTH, depth));
   return compactJson(json).replace(TOKEN, (token) => {
-    if (token === '[' || token === '{') return token + line(1);
-    if (token === ']' || token === '}') return line(-1) + token;
-    if (token === ',') return token + line(0);
+    if (token === '[' || token === '{') {
+      depth++;
+      return token + newLine();
+    }
+    if (token === ']' || token === '}') {
+      depth--;
+      return newLine() + token;
+    }
+    if (token === ',') return token + newLine();
     return token === ':' ? ': ' : token;
   });
 }

@@ -31,9 +31,10 @@ export function KeyDetails(routeState: DataRouteState): VNode {
     return () => queueMicrotask(returnFocus);
   }, []);
   useWindowEvent('keydown', ({ key }) => {
-    if (key === 'Escape' && !document.querySelector('dialog, .unsaved, #find:focus')) {
-      location.assign(buildKeyLink(routeState, ''));
-    }
+    if (key !== 'Escape') return;
+    // A dialog or the search field handles Escape itself, and an unsaved draft must stay visible.
+    if (document.querySelector('dialog, .unsaved, #find:focus')) return;
+    location.assign(buildKeyLink(routeState, ''));
   });
   return (
     <section ref={pane} class="open-key" aria-label="Key details">

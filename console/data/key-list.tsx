@@ -42,8 +42,8 @@ async function fetchPage(routeState: DataRouteState): Promise<KeyPage> {
   // A page that ends at a cursor was fetched in reverse order.
   if (end) return { address, rows: rows.reverse(), before: further, after: firstFetchedKey };
   // The first page has no start cursor, and no page before it.
-  const before = start ? firstFetchedKey : start;
-  return { address, rows, before, after: further };
+  if (!start) return { address, rows, before: start, after: further };
+  return { address, rows, before: firstFetchedKey, after: further };
 }
 
 /** Shows one page of a bucket's keys. Only the current page is kept in memory. */

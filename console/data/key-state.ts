@@ -47,7 +47,8 @@ export async function fetchKeyState({ client, bucket, name }: DataRouteState): P
   });
   const values = explained.writes.filter(({ deleted, ttlMs }) => !deleted && ttlMs !== 0);
   const ttlMs = values[0]?.ttlMs;
-  return { ...explained, values, expiresAt: ttlMs && Date.now() + ttlMs };
+  const expiresAt = ttlMs === undefined ? undefined : Date.now() + ttlMs;
+  return { ...explained, values, expiresAt };
 }
 
 /**
@@ -104,6 +105,7 @@ export function formatPreview({
 }
 
 export function formatWriter({ peer, time }: ExplainedWrite): string {
+  // Only the writes of a leader bucket have no time.
   const fallback = time === null ? 'the leader' : 'an unknown peer';
   return peer?.name ?? fallback;
 }

@@ -57,6 +57,7 @@ export function SetMembers(props: KeyProps): VNode {
         onSend={({ member = '' }, form) =>
           write(async () => {
             await client.call('sadd', name, member, { bucket });
+            // Clear the field, unless the user has already typed the next member.
             if (new FormData(form).get('member') === member) form.reset();
           })
         }

@@ -7,7 +7,7 @@ const LANE = 16;
 const LABEL_GAP = 8;
 /** Room for the lower half of the lowest label. */
 const BOTTOM_MARGIN = 4;
-/** A linear axis ends at one of these tenths of a power of ten, so that its middle mark is round too. */
+/** A linear axis ends at a power of ten, or at these tenths of it: 20, 40, 100, 200, and so on. */
 const AXIS_TENTHS = [2, 4];
 
 /** The samples and the time axis that all charts share. */
@@ -79,6 +79,7 @@ export function LineChart({
           </text>
         </g>
       ))}
+      {/* The first series is drawn last, so that it is on top. */}
       {plot.series
         .map(({ label, style }, i) => (
           <path key={label} class={`series ${style}`} d={path(values[i] ?? [])} />
@@ -92,6 +93,7 @@ export function LineChart({
 export function LagLanes({ frame: { points, width, x } }: { readonly frame: ChartFrame }): VNode {
   const lagging = points.flatMap(({ behind, unreachable }) => [...Object.keys(behind), ...unreachable]);
   const names = [...new Set(lagging)].sort();
+  // Builds an SVG path with one horizontal line for each run of matching samples.
   const spans = (matches: (point: MetricsSample) => boolean): string =>
     points
       .map((point, i) => {

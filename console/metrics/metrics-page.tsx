@@ -23,6 +23,8 @@ const THUMB_WIDTH = 12;
 const POLL_INTERVAL_MS = 2_000;
 const PLOTS_ABOVE_LAG = 3;
 const MAX_LISTED_LAGGING = 3;
+/** Keeps the height of a legend entry that has no value. */
+const ZERO_WIDTH_SPACE = '\u200b';
 
 const PLOTS: Readonly<Record<string, ChartSpec>> = {
   'Writes per second': {
@@ -90,22 +92,26 @@ interface ChartsProps {
 }
 
 function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNode {
-  const [box, whole] = useWidth();
-  const [pointed, setPointed] = useState<number | undefined>(undefined);
-  const width = whole - GUTTER;
+  const [box, boxWidth] = useWidth();
+  const [hovered, setHovered] = useState<number | undefined>(undefined);
+  const width = boxWidth - GUTTER;
   const last = points.length - 1;
-  const window = WINDOWS.find((count) => count > last) ?? points.length;
-  const frame: ChartFrame = { points, width, x: (index) => width * (1 - (last - index) / window) };
+  const windowSize = WINDOWS.find((size) => size >= points.length) ?? points.length;
+  // The latest sample is at the right edge. The left edge is before the first sample.
+  const leftIndex = last - windowSize;
+  const sampleWidth = width / windowSize;
+  const frame: ChartFrame = { points, width, x: (index) => (index - leftIndex) * sampleWidth };
   const chosen = points.findIndex(({ at }) => at === chosenAt);
   const selected = chosen < 0 ? last : chosen;
-  const index = Math.max(0, Math.min(last, pointed ?? selected));
+  const index = Math.max(0, Math.min(last, hovered ?? selected));
   const point = points[index] as MetricsSample;
   const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
   const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;
   const follow = ({ clientX }: PointerEvent): void => {
     const left = box.current?.getBoundingClientRect().x ?? 0;
-    const share = (clientX - left) / width;
-    setPointed(share < 0 ? undefined : Math.round(last - (1 - share) * window));
+    const pointerX = clientX - left;
+    const nearestIndex = leftIndex + Math.round(pointerX / sampleWidth);
+    setHovered(pointerX < 0 ? undefined : nearestIndex);
   };
   const select = (to: number): void => {
     const sample = points[Math.max(0, to)];
@@ -128,10 +134,10 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
       <div class="metric ruler">
         <p class="soft">Values {when}</p>
         <div ref={box}>
-          <small>{formatDuration(window * intervalMs)} ago</small>
+          <small>{formatDuration(windowSize * intervalMs)} ago</small>
           <input
             type="range"
-            min={last - window}
+            min={leftIndex}
             max={last}
             value={index}
             aria-label="Time"
@@ -141,14 +147,10 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
           />
         </div>
       </div>
-      <div onPointerMove={follow} onPointerLeave={() => setPointed(undefined)}>
+      <div onPointerMove={follow} onPointerLeave={() => setHovered(undefined)}>
         {rows.slice(0, PLOTS_ABOVE_LAG)}
         <section class="metric" aria-label="Lagging peers">
-          <div>
-            <h2>Lagging peers</h2>
-            <p>{formatList(listLaggingPeers(point), MAX_LISTED_LAGGING) || 'none'}</p>
-            <small>solid: missing writes; striped: unreachable</small>
-          </div>
+          <LagSummary point={point} />
           <div class="chart">
             <LagLanes frame={frame} />
             {cursor}
@@ -159,6 +161,14 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
     </>
   );
 }
+
+const LagSummary = ({ point }: { readonly point: MetricsSample }): VNode => (
+  <div>
+    <h2>Lagging peers</h2>
+    <p>{formatList(listLaggingPeers(point), MAX_LISTED_LAGGING) || 'none'}</p>
+    <small>solid: missing writes; striped: unreachable</small>
+  </div>
+);
 
 const listLaggingPeers = (point: MetricsSample): string[] => [
   ...point.unreachable.map((name) => `${name} unreachable`),
@@ -174,7 +184,7 @@ const Legend = ({ plot, point }: { readonly plot: ChartSpec; readonly point: Met
           <svg width="16" height="8" aria-hidden="true">
             <path class={`series ${style}`} d="M1 4h14" />
           </svg>
-          <b>{value === undefined ? '\u200b' : plot.format(value)}</b> <small>{label}</small>
+          <b>{value === undefined ? ZERO_WIDTH_SPACE : plot.format(value)}</b> <small>{label}</small>
         </li>
       );
     })}

@@ -6,22 +6,29 @@ interface Props {
   readonly demo: DemoTopology;
 }
 
-const STEPS: readonly (readonly [title: string, how: string, isSeen: (props: Props) => boolean])[] = [
-  [
-    'Write',
-    'Press Write and watch the write spread. Each peer stores its own copy.',
-    ({ clusterStatus }) => clusterStatus.writes.length > 0,
-  ],
-  [
-    'Partition the network',
-    'Drag across links to cut them, or open a peer. Write the same key in carts on both sides, then heal the links.',
-    ({ demo }) => demo.links.some(({ cut }) => cut),
-  ],
-  [
-    'Stop a peer',
-    'Open a peer and kill it. Write more keys, restart the peer, and watch it catch up.',
-    ({ demo }) => demo.peers.some(({ state }) => state === 'stopped' || state === 'killed'),
-  ],
+interface Step {
+  readonly title: string;
+  readonly instructions: string;
+  readonly isPerformed: (props: Props) => boolean;
+}
+
+const STEPS: readonly Step[] = [
+  {
+    title: 'Write',
+    instructions: 'Press Write and watch the write spread. Each peer stores its own copy.',
+    isPerformed: ({ clusterStatus }) => clusterStatus.writes.length > 0,
+  },
+  {
+    title: 'Partition the network',
+    instructions:
+      'Drag across links to cut them, or open a peer. Write the same key in carts on both sides, then heal the links.',
+    isPerformed: ({ demo }) => demo.links.some(({ cut }) => cut),
+  },
+  {
+    title: 'Stop a peer',
+    instructions: 'Open a peer and kill it. Write more keys, restart the peer, and watch it catch up.',
+    isPerformed: ({ demo }) => demo.peers.some(({ state }) => state === 'stopped' || state === 'killed'),
+  },
 ];
 
 /** The completed steps. They are stored at module level so that they survive navigation to another page. */
@@ -32,15 +39,15 @@ const done = new Set<string>();
  * terminal.
  */
 export function DemoChecklist(props: Props): VNode | null {
-  for (const [title, , isSeen] of STEPS) {
-    if (isSeen(props)) done.add(title);
+  for (const { title, isPerformed } of STEPS) {
+    if (isPerformed(props)) done.add(title);
   }
   if (done.size === STEPS.length) return null;
   return (
     <section aria-label="Things to try">
       <h2>Try</h2>
       <ol class="steps">
-        {STEPS.map(([title, how], i) => (
+        {STEPS.map(({ title, instructions }, i) => (
           <li key={title}>
             <span class="soft">
               {done.has(title) ? (
@@ -52,7 +59,7 @@ export function DemoChecklist(props: Props): VNode | null {
               )}
             </span>
             <p>
-              <b>{title}</b> <span class="soft">{how}</span>
+              <b>{title}</b> <span class="soft">{instructions}</span>
             </p>
           </li>
         ))}

@@ -39,7 +39,8 @@ export function listLinks(clusterStatus: ClusterStatus): NamedLink[] {
   const findId = (name: string): string | undefined =>
     clusterStatus.peers.find((peer) => peer.name === name)?.id;
   for (const { ends, cut, delayMs } of clusterStatus.demo?.links ?? []) {
-    const [a, b] = ends.map(findId);
+    const a = findId(ends[0]);
+    const b = findId(ends[1]);
     if (a === undefined || b === undefined) continue;
     if (cut) put(a, b, 'cut', 'cut');
     else if (delayMs > 0) put(a, b, 'slow', `slowed by ${formatDuration(delayMs)}`);

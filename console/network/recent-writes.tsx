@@ -84,7 +84,8 @@ function WriteForm({ clusterStatus, client, onWritten }: Props): VNode {
     const writer = url ? ConsoleClient.at(url) : client;
     const { version } = await writer.call('set', key, text, options);
     const isSharded = typeof clusterStatus.placement?.[bucket]?.shards === 'number';
-    const { shard } = isSharded ? await client.call('explain', key, { bucket }) : {};
+    const explanation = isSharded ? await client.call('explain', key, { bucket }) : undefined;
+    const shard = explanation?.shard;
     onWritten({ bucket, version, ...(shard !== undefined && { shard }) });
   };
   return (

@@ -53,7 +53,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const [followed, setFollowed] = useState({ id: latest, since: performance.now() });
   useEffect(() => {
     if (latest === undefined || latest === followed.id) return;
-    const isOver = head.position === 1 && performance.now() - followed.since > DWELL_MS;
+    const hasPlayedToEnd = head.position === 1;
+    const shownMs = performance.now() - followed.since;
+    const isOver = hasPlayedToEnd && shownMs > DWELL_MS;
     if (followed.id === undefined || isOver) {
       setFollowed({ id: latest, since: performance.now() });
     }
@@ -63,9 +65,9 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
     async (): Promise<Trace | undefined> => {
       if (id === undefined) return undefined;
       const previous = last.current;
-      if (previous && formatWriteId(previous) === id && isEverywhere(previous, clusterStatus)) {
-        return previous;
-      }
+      const isSameWrite = previous !== undefined && formatWriteId(previous) === id;
+      // A write that has reached every holder needs no further polls.
+      if (isSameWrite && isEverywhere(previous, clusterStatus)) return previous;
       // The version is the last two parts: a writer id and a sequence number.
       const parts = id.split('.');
       const version = parts.slice(-2).join('.');
@@ -78,16 +80,15 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
     POLL_INTERVAL_MS,
     [id],
   );
+  // After a failed poll, `value` can still be the trace of the write that was selected before.
   const isOfAnotherWrite = value !== undefined && formatWriteId(value) !== id;
   const trace = error && isOfAnotherWrite ? undefined : value;
   const last = useLatest(trace);
   const arrivals = trace?.arrivals.map(toArrival) ?? [];
   // Replay when the write reaches more peers, for example after a partition heals.
-  useAutoplay(
-    head,
-    trace && `${formatWriteId(trace)} ${trace.replicas}`,
-    arrivals.flatMap(({ ms }) => ms ?? []),
-  );
+  const playbackKey = trace && `${formatWriteId(trace)} ${trace.replicas}`;
+  const arrivalTimes = arrivals.flatMap(({ ms }) => ms ?? []);
+  useAutoplay(head, playbackKey, arrivalTimes);
   const show = (write: WriteId): void => {
     setFollowed({ id: formatWriteId(write), since: performance.now() });
     updateQuery({ write: undefined });

@@ -45,6 +45,7 @@ export function useSimulation(scenario: BroadcastScenario): Run & { readonly ret
       if (idle.current !== worker) worker.terminate();
     };
   }, [JSON.stringify(scenario), attempt]);
+  // The cleanup function terminates the idle worker when the page unmounts.
   useLayoutEffect(() => () => idle.current?.terminate(), []);
   return { ...run, retry: () => setAttempt(attempt + 1) };
 }

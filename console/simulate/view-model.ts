@@ -50,10 +50,13 @@ export function buildViewModel({ scenario, links, half, flood, tree }: Broadcast
     ...sides,
     peers: ids.map((id) => ({ id, name: id, state: 'sync' })),
     linksWhile: (isCut) =>
-      links.map(([a, b]) => ({
-        ends: [formatPeerName(a), formatPeerName(b)],
-        state: isCut && a < half && b >= half ? 'cut' : 'up',
-      })),
+      links.map(([earlier, later]) => {
+        const joinsHalves = earlier < half && later >= half;
+        return {
+          ends: [formatPeerName(earlier), formatPeerName(later)],
+          state: isCut && joinsHalves ? 'cut' : 'up',
+        };
+      }),
     layout: ids.length > MAX_NAMED_PEERS ? largeLayout : undefined,
     moments: [healedMs, ...all.map(({ ms }) => ms)],
     healedMs,

@@ -30,12 +30,14 @@ export function DuplicateMarkers({ segments, head, where, radius }: Props): VNod
     const [x0, y0] = where(from ?? peer);
     const [x1, y1] = where(peer);
     const linkLength = Math.hypot(x1 - x0, y1 - y0);
+    // The dot stops just outside the circle of the receiving peer.
     const clearance = radius + 2 + size;
     const endFraction = Math.max(MIN_END_FRACTION, 1 - clearance / linkLength);
     const progress = Math.min(1, (head.position - start) / (end - start));
     const share = endFraction * progress;
     const tip = `M${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`;
     trails += `${tip}L${x0} ${y0}`;
+    // A line of length zero with round caps is drawn as a dot.
     dots += `${tip}h0`;
   }
   return (

@@ -60,17 +60,18 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
   const ringCount = inTree.length < ids.length ? deepest + 1 : deepest;
   const radius = (hops: number): number => (hops / Math.max(1, ringCount)) ** RING_EXPONENT;
   const at = new Map<string, Point>();
-  const put = (id: string, hops: number, from: number, width: number): void => {
-    at.set(id, polar(from + width / 2, radius(hops)));
-    let next = from;
+  // Angles are in turns. A peer is in the middle of its wedge, and its children divide that wedge.
+  const placeBranch = (id: string, hops: number, startAngle: number, angle: number): void => {
+    at.set(id, polar(startAngle + angle / 2, radius(hops)));
+    let childStart = startAngle;
     for (const child of children.get(id) ?? []) {
-      const share = (width * countLeaves(child)) / countLeaves(id);
-      put(child, hops + 1, next, share);
-      next += share;
+      const childAngle = (angle * countLeaves(child)) / countLeaves(id);
+      placeBranch(child, hops + 1, childStart, childAngle);
+      childStart += childAngle;
     }
   };
   // Leave a gap at the top for the ring labels.
-  put(root.peer, 0, LABEL_GAP, 1 - 2 * LABEL_GAP);
+  placeBranch(root.peer, 0, LABEL_GAP, 1 - 2 * LABEL_GAP);
   const others = ids.filter((id) => !at.has(id));
   const wedge = 1 / others.length;
   for (const [i, id] of others.entries()) at.set(id, polar(i * wedge + wedge / 2, 1));

@@ -226,9 +226,10 @@ function WriteMarkers(
   const { position } = head;
   // Once playback has finished, hide the parts of the write's path that use a stopped peer or a cut link.
   // Otherwise the path would be drawn over those faults.
-  const stopped = position < 1 ? [] : peers.filter(({ state }) => state === 'down');
+  const isFinished = position >= 1;
+  const stopped = isFinished ? peers.filter(({ state }) => state === 'down') : [];
   const down = new Set<string | null>(stopped.map(({ id }) => id));
-  const cuts = position < 1 ? [] : links.filter(({ state }) => state === 'cut');
+  const cuts = isFinished ? links.filter(({ state }) => state === 'cut') : [];
   const isBroken = ({ from, peer }: HopSegment): boolean => {
     if (down.has(from)) return true;
     const isEndOfHop = (id: string): boolean => id === from || id === peer;
@@ -270,7 +271,7 @@ function WriteMarkers(
 
 /** Lets the user drag across links to cut them. Touch input scrolls instead. */
 function CutGesture({ onCut }: { readonly onCut: (from: Point, to: Point) => void }): VNode {
-  const [stroke, setStroke] = useState<readonly [Point, Point] | undefined>(undefined);
+  const [stroke, setStroke] = useState<readonly [from: Point, to: Point] | undefined>(undefined);
   const toPoint = ({ offsetX, offsetY }: PointerEvent): Point => [offsetX, offsetY];
   return (
     <>

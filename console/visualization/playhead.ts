@@ -78,6 +78,7 @@ export class Playhead {
 
 export function usePlayhead(durationMs: number): Playhead {
   const head = useMemo(() => new Playhead(durationMs), [durationMs]);
+  // The cleanup function stops the animation when the component unmounts.
   useLayoutEffect(() => () => head.seek(1), [head]);
   return head;
 }

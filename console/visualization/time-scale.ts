@@ -34,24 +34,33 @@ export class TimeScale {
 
   constructor(times: readonly number[]) {
     this.moments = [...new Set([0, ...times])].sort((a, b) => a - b);
-    const steps = this.moments.map((ms, i) => ms - (this.moments[i - 1] ?? 0));
-    let busy = 0;
-    const areGaps = steps.map((step) => {
-      const isGap = step > Math.max(MIN_GAP_MS, 2 * busy);
-      if (!isGap) busy += step;
-      return isGap;
+    const steps: { ms: number; isGap: boolean }[] = [];
+    let uncompressedMs = 0;
+    let previousMoment = 0;
+    for (const moment of this.moments) {
+      const ms = moment - previousMoment;
+      const isGap = ms > Math.max(MIN_GAP_MS, 2 * uncompressedMs);
+      if (!isGap) uncompressedMs += ms;
+      steps.push({ ms, isGap });
+      previousMoment = moment;
+    }
+
+    // Each gap is drawn half as long as all uncompressed steps together.
+    const gapLength = Math.max(1, uncompressedMs / 2);
+    const offsets: number[] = [];
+    let usedLength = 0;
+    for (const { ms, isGap } of steps) {
+      usedLength += isGap ? gapLength : ms;
+      offsets.push(usedLength);
+    }
+    // The length is a divisor, so it must not be zero.
+    if (usedLength === 0) usedLength = 1;
+    this.length = usedLength / (1 - MARGIN);
+    this.positions = offsets.map((offset) => offset / this.length);
+    this.gaps = steps.flatMap(({ ms, isGap }, i) => {
+      if (!isGap) return [];
+      return { from: this.positions[i - 1] ?? 0, to: this.positions[i] ?? 0, ms };
     });
-    let end = 0;
-    const gapLength = Math.max(1, busy / 2);
-    const ends = steps.map((step, i) => {
-      end += areGaps[i] ? gapLength : step;
-      return end;
-    });
-    this.length = (end || 1) / (1 - MARGIN);
-    this.positions = ends.map((at) => at / this.length);
-    this.gaps = steps.flatMap((ms, i) =>
-      areGaps[i] ? { from: this.positions[i - 1] ?? 0, to: this.positions[i] ?? 0, ms } : [],
-    );
   }
 
   /** Converts a time to a position. An unknown time (`null`) maps to the end of the timeline. */

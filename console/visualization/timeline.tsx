@@ -47,6 +47,7 @@ export function Timeline({ peers, arrivals, head, children }: Props): VNode {
     head.scale,
   );
   const reached = segments.map(({ peer }) => peer);
+  // The reached peers come first, so `segments[i]` is the arrival at `order[i]`.
   const order = [...new Set([...reached, ...names.keys()])];
   const isFew = order.length <= MAX_NAMED_PEERS;
   const { lane, left, right } = computeSizes(peers, width);
@@ -253,16 +254,16 @@ function Handle(props: PlaybackProps): VNode {
 
 function Buttons({ head }: { readonly head: Playhead }): VNode {
   usePlayheadPosition(head, () => head.isPlaying);
+  const pause = { label: 'Pause', onClick: head.toggle, iconPath: 'M3 2h3v10H3zm5 0h3v10H8z' };
+  const play = { label: 'Play', onClick: head.toggle, iconPath: 'M3 1v12l9-6z' };
   const buttons = [
-    ['Previous arrival', head.stepBack, 'M9 2 4 7l5 5 1-1-4-4 4-4z'],
-    head.isPlaying
-      ? (['Pause', head.toggle, 'M3 2h3v10H3zm5 0h3v10H8z'] as const)
-      : (['Play', head.toggle, 'M3 1v12l9-6z'] as const),
-    ['Next arrival', head.stepForward, 'm5 2 5 5-5 5-1-1 4-4-4-4z'],
-  ] as const;
+    { label: 'Previous arrival', onClick: head.stepBack, iconPath: 'M9 2 4 7l5 5 1-1-4-4 4-4z' },
+    head.isPlaying ? pause : play,
+    { label: 'Next arrival', onClick: head.stepForward, iconPath: 'm5 2 5 5-5 5-1-1 4-4-4-4z' },
+  ];
   return (
     <span class="buttons">
-      {buttons.map(([label, onClick, iconPath], i) => (
+      {buttons.map(({ label, onClick, iconPath }, i) => (
         <button key={i} class="icon" aria-label={label} onClick={onClick}>
           <svg width="14" height="14" aria-hidden="true">
             <path d={iconPath} />

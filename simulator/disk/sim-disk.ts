@@ -76,6 +76,12 @@ export class SimFile {
   }
 }
 
+interface DirectoryChange {
+  readonly name: string;
+  /** `undefined` if the file was removed. */
+  readonly file: SimFile | undefined;
+}
+
 /** One peer's data directory. File contents and directory entries become durable independently. */
 export class SimDisk {
   #files = new Map<string, SimFile>();
@@ -84,7 +90,7 @@ export class SimDisk {
    * have not been flushed yet.
    */
   #durableFiles = new Map<string, SimFile>();
-  #changes: (readonly [name: string, file: SimFile | undefined])[] = [];
+  #changes: DirectoryChange[] = [];
   #time = 0;
   /**
    * While this field is set, the disk behaves as if it were full. With `'refuses'`, appends fail. With
@@ -122,14 +128,15 @@ export class SimDisk {
     this.#changeEntry(name, undefined);
   }
 
-  #changeEntry(...change: readonly [name: string, file: SimFile | undefined]): void {
-    setName(this.#files, change);
+  #changeEntry(name: string, file: SimFile | undefined): void {
+    const change = { name, file };
+    applyChange(this.#files, change);
     this.#changes.push(change);
   }
 
   /** Flushes the oldest `count` directory changes, so that they survive a power loss. */
   flushDirectory(count = this.#changes.length): void {
-    for (const change of this.#changes.splice(0, count)) setName(this.#durableFiles, change);
+    for (const change of this.#changes.splice(0, count)) applyChange(this.#durableFiles, change);
   }
 
   get unflushedChanges(): number {
@@ -201,7 +208,7 @@ export class SimDisk {
   }
 }
 
-function setName(names: Map<string, SimFile>, [name, file]: readonly [string, SimFile | undefined]): void {
+function applyChange(names: Map<string, SimFile>, { name, file }: DirectoryChange): void {
   if (file) names.set(name, file);
   else names.delete(name);
 }

@@ -15,6 +15,7 @@ export class SimFileSystem implements FileSystem {
   readonly #schedule: DiskScheduler;
   /** Pending operations, oldest first. */
   readonly #tasks = new Set<() => void>();
+  /** The files of the last `remove` call, which can still be read. */
   #removed = new Map<string, SimFile>();
   #hasEnded = false;
 

@@ -22,7 +22,7 @@ const DOWN_MS = 5_000;
 const TIMEOUT_MS = 600_000;
 /** The number of points in the chart that shows how writes spread over time. */
 const POINTS = 12;
-/** The chart starts at the first of this many quantiles of the delivery times. */
+/** The chart starts when a twentieth of the deliveries has happened. */
 const CHART_QUANTILES = 20;
 /** The smallest ratio between the times of two adjacent points. */
 const MIN_POINT_RATIO = 1.2;
@@ -202,6 +202,7 @@ function buildChart(sorted: Float32Array, expectedDeliveries: number): { afterMs
   if (last === undefined || last === 0) return [];
   const firstIndex = Math.floor(sorted.length / CHART_QUANTILES);
   const first = Math.max(1, sorted[firstIndex] ?? 1);
+  // With this ratio between adjacent points, `POINTS` points lead exactly from `first` to `last`.
   const evenRatio = (last / first) ** (1 / (POINTS - 1));
   const ratio = Math.max(MIN_POINT_RATIO, evenRatio);
   const points: { afterMs: number; share: number }[] = [];

@@ -99,7 +99,8 @@ export function runCrash(options: CrashOptions): CrashResult {
   const healed = trace.begin();
   write(writers, 'healed');
   runUntil(world.now + AFTER_MS);
-  const pushed = healed.newByPush / Math.max(1, writers.length * (survivors.length - 1));
+  const expectedDeliveries = writers.length * (survivors.length - 1);
+  const pushed = healed.newByPush / Math.max(1, expectedDeliveries);
   return {
     survivors: survivors.length,
     ...recovery,
@@ -119,8 +120,9 @@ function measureRecovery(
   let allMs: number | null = null;
   while (world.now < at + HEAL_MS) {
     step();
-    const afterMs = SAMPLE_AT_MS[reached.length] ?? Infinity;
-    if (world.now >= at + afterMs) reached.push({ afterMs, share: crashed.share });
+    const nextSampleMs = SAMPLE_AT_MS[reached.length];
+    const isSampleDue = nextSampleMs !== undefined && world.now >= at + nextSampleMs;
+    if (isSampleDue) reached.push({ afterMs: nextSampleMs, share: crashed.share });
     if (allMs === null && crashed.share === 1) allMs = Math.round(world.now - at);
   }
   return { reached, allMs };

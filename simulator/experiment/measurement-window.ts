@@ -117,6 +117,7 @@ export class MeasurementWindow {
     this.received++;
     if (isGrown) this.grown.received++;
     if (hops[to.index] !== NOT_ARRIVED) return;
+    // A sender whose own arrival was not recorded counts as the writer.
     const senderHops = Math.max(AT_WRITER, hops[from.index] ?? NOT_ARRIVED);
     hops[to.index] = Math.min(MAX_HOPS, senderHops) + 1;
     afterMs[to.index] = this.#world.now - madeAt;

@@ -45,11 +45,12 @@ export function compareBroadcasts(
   const graph = buildRandomGraph(scenario);
   const play = (kind: BroadcastMode['kind'], finishedRuns: number): WriteSpread => {
     const world = createWorld(scenario, graph, { kind });
-    const reportProgress: Progress = (share) => progress((finishedRuns + share) / 2);
-    warmUp(world, (share) => reportProgress(PROGRESS_WARMED_UP * share));
-    return traceWrite(world, scenario, graph, (share) =>
-      reportProgress(PROGRESS_WARMED_UP + (1 - PROGRESS_WARMED_UP) * share),
-    );
+    // Each of the two runs is half of the work.
+    const reportRun: Progress = (share) => progress((finishedRuns + share) / 2);
+    const reportWarmUp: Progress = (share) => reportRun(PROGRESS_WARMED_UP * share);
+    const reportTrace: Progress = (share) => reportRun(PROGRESS_WARMED_UP + (1 - PROGRESS_WARMED_UP) * share);
+    warmUp(world, reportWarmUp);
+    return traceWrite(world, scenario, graph, reportTrace);
   };
   return { scenario, ...graph, flood: play('flood', 0), tree: play('tree', 1) };
 }

@@ -74,7 +74,9 @@ export class WriteTracer {
 }
 
 function containsWrite(bytes: Uint8Array): boolean {
-  if (getMessageType(bytes) !== 'chunk') return getMessageType(bytes) === 'push';
+  const type = getMessageType(bytes);
+  if (type === 'push') return true;
+  if (type !== 'chunk') return false;
   const message = decodeMessage(bytes);
   return message.type === 'chunk' && message.frames.length > 0;
 }

@@ -10,6 +10,7 @@ export type BucketSource = Database | Bucket<unknown, never>;
  * @throws `ARGUMENT_INVALID`
  */
 export function toBucket<T>(source: BucketSource): Bucket<T> {
+  // `Object` turns `null` and `undefined` into an empty object, so that they also get the error below.
   const candidate = Object(source) as Partial<Database>;
   if (typeof candidate.bucket === 'function') return candidate.bucket<T>('default');
   if (typeof candidate.getMany === 'function') return source as Bucket<T>;

@@ -130,7 +130,8 @@ export class RumeurStore extends Store {
   /** express-session calls this method to convert the result of `get` into `request.session`. */
   override createSession(...args: Parameters<Store['createSession']>): ReturnType<Store['createSession']> {
     const session = super.createSession(...args);
-    return this.#markStored(session.id, session);
+    this.#markStored(session.id, session);
+    return session;
   }
 
   async #load(id: string): Promise<SessionData | null> {
@@ -140,9 +141,12 @@ export class RumeurStore extends Store {
         this.#bucket.getMany([active], this.#readOptions),
         this.#bucket.entry(data, this.#readOptions),
       ]);
-      return activeValues.includes(undefined) ? undefined : entry;
+      const hasEnded = activeValues.includes(undefined);
+      return hasEnded ? undefined : entry;
     });
-    return session && this.#markStored(id, session as SessionData);
+    if (!session) return null;
+    this.#markStored(id, session as SessionData);
+    return session as SessionData;
   }
 
   async #save(id: string, session: SessionData): Promise<void> {
@@ -160,7 +164,8 @@ export class RumeurStore extends Store {
       return;
     }
     // If the key has only the hash of the id, a listing reads the id from the value.
-    const value = encodeId(id) === id ? true : id;
+    const isIdHashed = encodeId(id) !== id;
+    const value = isIdHashed ? id : true;
     await this.#bucket.batch([{ key: active, value, ttlMs }, write]);
     this.#markStored(id, session);
   }
@@ -193,9 +198,10 @@ export class RumeurStore extends Store {
     const sessions = [];
     for await (const entry of scan(this.#dataPrefix)) {
       const id = idsByDataKey.get(entry.key);
-      if (id !== undefined) {
-        sessions.push(this.#markStored(id, { ...(fromRecord(entry) as SessionData), id }));
-      }
+      if (id === undefined) continue;
+      const session = { ...(fromRecord(entry) as SessionData), id };
+      this.#markStored(id, session);
+      sessions.push(session);
     }
     return sessions;
   }
@@ -213,16 +219,16 @@ export class RumeurStore extends Store {
     return maxAgeMs > 0 ? toTtl(maxAgeMs) : this.#records.getTtl(session);
   }
 
-  #markStored<S extends Partial<SessionData>>(id: string, session: S): S {
+  #markStored(id: string, session: Partial<SessionData>): void {
     this.#storedIds.set(session, id);
     if (session.cookie) this.#storedIds.set(session.cookie, id);
-    return session;
   }
 }
 
 /** Fastify copies what it loads, so every save would look like a new session, and could undo a logout. */
 function rejectFastifySession(session: object): void {
-  if (!('encryptedSessionId' in session && 'isModified' in session)) return;
+  const isFastifySession = 'encryptedSessionId' in session && 'isModified' in session;
+  if (!isFastifySession) return;
   const message = 'rumeur/express-session cannot store the sessions of @fastify/session';
   throw new RumeurError('ARGUMENT_INVALID', message, {
     hint: 'use RumeurSessionStore of rumeur/fastify-session',

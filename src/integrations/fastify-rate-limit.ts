@@ -103,10 +103,10 @@ class WindowStore implements FastifyWindowStore {
 
   child(settings: Settings): FastifyWindowStore {
     const { routeInfo, max, timeWindow } = settings;
-    // All processes must derive the same name. A limiter without a route has only its settings for that.
+    // All processes must derive the same name. It comes from the route if there is one, or from the settings.
     const parts = routeInfo?.url === undefined ? [max, timeWindow] : [routeInfo.method, routeInfo.url];
     const name = JSON.stringify(parts.map(String));
-    // Only their order distinguishes limiters with equal settings, or with closures of the same function.
+    // Several limiters can have the same name, so the id also includes the order of their creation.
     const index = this.#childCounts.get(name) ?? 0;
     this.#childCounts.set(name, index + 1);
     const childId = hashId(`${name}${index}`);
@@ -120,6 +120,7 @@ class WindowStore implements FastifyWindowStore {
     const usage = await this.#counters.add(key, 1, windowMs);
     const excess = usage.totalHits - max;
     if (!extendsWindows || excess <= 0) return toWindow(usage);
+    // `continueExceeding` restarts the window. `exponentialBackoff` doubles it with each further request.
     const ttl = continueExceeding ? windowMs : toTtl(windowMs * 2 ** (excess - 1));
     await this.#counters.extend(key, ttl);
     return { current: usage.totalHits, ttl };
@@ -129,6 +130,7 @@ class WindowStore implements FastifyWindowStore {
   async #requireLeaderBucket(): Promise<void> {
     if (this.#isLeaderBucket) return;
     try {
+      // Only a leader bucket accepts a linearizable read. The key does not have to exist.
       await this.#bucket.has(`${this.#prefix}policy`, { consistency: 'linearizable' });
       this.#isLeaderBucket = true;
     } catch (cause) {

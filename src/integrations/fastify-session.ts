@@ -37,7 +37,7 @@ interface RevisedRecord extends WebSession {
 /** What the store knows about a session object that it has loaded or saved. */
 interface StoredState {
   readonly id: string;
-  /** Whether this object has started its generation. */
+  /** True if this object comes from a login, which created or regenerated the session. False if it was loaded. */
   readonly isLogin: boolean;
   revision: number;
   /** The result of `describeContent` at the last load or save. */
@@ -142,6 +142,7 @@ export class RumeurSessionStore {
     const { id, revision: cookieRevision } = parseStoreId(storeId);
     const isRegenerated = getGeneration(id, session) !== expected;
     const state = this.#findState(id, session) ?? { id, isLogin: isRegenerated, revision: cookieRevision };
+    // Only a login raises the revision: when it regenerates the session, and when it saves a change.
     let { revision } = state;
     if (isRegenerated) revision += 1;
     else if (state.isLogin) revision = getNextRevision(session, revision);

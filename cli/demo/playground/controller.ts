@@ -105,10 +105,10 @@ export class PlaygroundController {
 
   async #apply(fault: Fault, receiver: string, respondEarly: () => void): Promise<void> {
     if (this.#cluster.signal.aborted) throw new RumeurError('PEER_UNREACHABLE', 'the demo is ending');
-    if (fault.do === 'slow') return this.#setDelays(fault.links, { delayMs: fault.delayMs });
+    if (fault.do === 'slow') return this.#updateLinks(fault.links, { delayMs: fault.delayMs });
     if (!('peer' in fault)) {
       const change = fault.do === 'cut' ? { cut: true } : HEALTHY;
-      return this.#setDelays(fault.links, change);
+      return this.#updateLinks(fault.links, change);
     }
     const peer = this.#findPeer(fault.peer);
     const isRunning = peer.state === 'running';
@@ -141,7 +141,7 @@ export class PlaygroundController {
     return peer.start(urls, this.#getDelays(peer));
   }
 
-  async #setDelays(pairs: readonly LinkEnds[] | undefined, change: Partial<DemoLink>): Promise<void> {
+  async #updateLinks(pairs: readonly LinkEnds[] | undefined, change: Partial<DemoLink>): Promise<void> {
     const selected = pairs?.map((pair) => this.#findLink(pair)) ?? this.#links;
     this.#links = this.#links.map((link) => (selected.includes(link) ? { ...link, ...change } : link));
     await Promise.all(this.#running.map((peer) => peer.setDelays(this.#getDelays(peer))));
@@ -149,9 +149,12 @@ export class PlaygroundController {
 
   #getDelays({ name }: ManagedPeer): LinkDelays {
     const uncut = this.#links.filter(({ ends, cut }) => !cut && ends.includes(name));
-    return Object.fromEntries(
-      uncut.map(({ ends, delayMs }) => [this.#findPeer(getOtherEnd(ends, name)).url, delayMs]),
-    );
+    const delays: Record<string, number> = {};
+    for (const { ends, delayMs } of uncut) {
+      const neighbour = this.#findPeer(getOtherEnd(ends, name));
+      delays[neighbour.url] = delayMs;
+    }
+    return delays;
   }
 
   #findPeer(name: string): ManagedPeer {

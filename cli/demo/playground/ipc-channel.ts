@@ -40,7 +40,10 @@ interface Port extends Pick<EventEmitter, 'on'> {
   send?: ((message: object, done: (error: Error | null) => void) => boolean) | undefined;
 }
 
-/** Bidirectional RPC between a process and its child. */
+/**
+ * Bidirectional RPC between a process and its child. `Local` declares the methods that this process serves,
+ * and `Remote` those that it can call. Each method takes one argument.
+ */
 export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>> {
   readonly #port: Port;
   readonly #remoteName: string;
@@ -71,10 +74,11 @@ export class IpcChannel<Local extends Calls<Local>, Remote extends Calls<Remote>
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       const message = `${this.#remoteName} did not respond within ${timeoutMs} ms`;
-      const timer = setTimeout(
-        () => this.#pending.get(id)?.({ error: { code: 'TIMEOUT', message } }),
-        timeoutMs,
-      );
+      const onTimeout = (): void => {
+        const settle = this.#pending.get(id);
+        settle?.({ error: { code: 'TIMEOUT', message } });
+      };
+      const timer = setTimeout(onTimeout, timeoutMs);
       this.#pending.set(id, ({ value, error }) => {
         clearTimeout(timer);
         this.#pending.delete(id);

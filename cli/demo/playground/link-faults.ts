@@ -39,6 +39,7 @@ interface OutboundLink {
 class FaultyTransport implements Transport {
   readonly #inner: Transport;
   readonly #events: TransportEvents;
+  /** Returns `undefined` if the link to the URL is cut. */
   readonly #delayTo: (url: string) => number | undefined;
   readonly #dialled = new Map<LinkId, OutboundLink>();
   #isStopping = false;
@@ -65,7 +66,8 @@ class FaultyTransport implements Transport {
 
   closeCutLinks(): void {
     for (const [link, dialled] of this.#dialled) {
-      if (dialled.isCut || this.#delayTo(dialled.url) !== undefined) continue;
+      const isReachable = this.#delayTo(dialled.url) !== undefined;
+      if (isReachable || dialled.isCut) continue;
       dialled.isCut = true;
       dialled.line.flush();
       this.#inner.close(link, CUT);

@@ -30,18 +30,21 @@ const formatName = (index: number): string => `peer${index + 1}`;
  */
 export function buildLinks(count: number): LinkEnds[] {
   const indexes = Array.from({ length: count }, (_, i) => i);
-  // The first and third peers are voters, so they need a direct link. For both peers, that link serves as
-  // their shortcut across the ring. Exclude these two peers when assigning the remaining shortcuts.
-  const others = indexes.filter((index) => index !== 0 && index !== VOTERS - 1);
-  const halfway = Math.floor(others.length / 2);
-  const across = new Map(others.map((index, i) => [index, others[i + halfway]]));
+  // A shortcut links a peer to the opposite side of the ring. The first and the last voter need none,
+  // because the direct link between them is already a shortcut.
+  const shortcutPeers = indexes.filter((index) => index !== 0 && index !== VOTERS - 1);
+  const halfway = Math.floor(shortcutPeers.length / 2);
+  const oppositePeers = new Map(
+    shortcutPeers.map((peer, position) => [peer, shortcutPeers[position + halfway]]),
+  );
   const isMesh = count <= MAX_MESH_PEERS;
   const links: LinkEnds[] = [];
   for (let a = 0; a < count; a++) {
     for (let b = a + 1; b < count; b++) {
       const areVoters = b < VOTERS;
-      const areRingNeighbours = b - a === 1 || b - a === count - 1;
-      const isShortcut = across.get(a) === b;
+      const closesRing = a === 0 && b === count - 1;
+      const areRingNeighbours = b === a + 1 || closesRing;
+      const isShortcut = oppositePeers.get(a) === b;
       if (isMesh || areVoters || areRingNeighbours || isShortcut) links.push([formatName(a), formatName(b)]);
     }
   }

@@ -94,8 +94,16 @@ export class SyncMonitor {
       if (!sample) throw new Error(`${name} never reported its status`);
       const { bytesReceived = 0, deltaBytesReceived: pulled = 0 } = sample.counters;
       const time = `${(Math.max(0, sample.since - startedAt) / 1000).toFixed(1)} s`;
-      const bytes = [pulled, bytesReceived - pulled].map(formatBytes);
-      return [name, formatCount(sample.keys), sample.hash, time, ...bytes, role];
+      const pushed = bytesReceived - pulled;
+      return [
+        name,
+        formatCount(sample.keys),
+        sample.hash,
+        time,
+        formatBytes(pulled),
+        formatBytes(pushed),
+        role,
+      ];
     });
     return `${formatTable(REPORT_HEAD, rows)}
 In sync after: time since the last write, or since the peer's last start if that is later.

@@ -53,7 +53,8 @@ const loadFromApp = (serverDistDir: string, name: string): unknown =>
  */
 export function stampBuild({ serverDistDir }: NextHandlerContext): void {
   const { version } = loadFromApp(serverDistDir, 'next/package.json') as { version: string };
-  if (version.localeCompare(MIN_NEXT_VERSION, 'en', { numeric: true }) < 0) {
+  const isTooOld = version.localeCompare(MIN_NEXT_VERSION, 'en', { numeric: true }) < 0;
+  if (isTooOld) {
     throw new RumeurError('ARGUMENT_INVALID', `rumeur/next does not support Next.js ${version}`, {
       hint: `upgrade to Next.js ${MIN_NEXT_VERSION} or later`,
     });

@@ -40,6 +40,7 @@ const MIN_REVALIDATE_SECONDS = 1;
 
 /** Pages refer to the scripts of their build. Data and images outlive a deployment, as they do in Next.js. */
 const isPage = (kind: string | undefined): boolean => kind !== 'FETCH' && kind !== 'IMAGE';
+/** Internal tags, which expire one page. The prefix `\0` separates them from the tags of the application. */
 const toStoredPageTag = (pageKey: string): string => `\0stored/${pageKey}`;
 const toPrerenderedPageTag = (pageKey: string): string => `\0prerendered/${pageKey}`;
 
@@ -74,7 +75,9 @@ export function createCacheHandler(
 
     /** Returns the build to which entries of this kind belong, if any. */
     #findBuild(kind: string | undefined): BuildOutput | undefined {
-      if (!isPage(kind) || this.#context.dev || isBuilding()) return undefined;
+      if (!isPage(kind)) return undefined;
+      // There is no finished build during `next dev` or `next build`.
+      if (this.#context.dev || isBuilding()) return undefined;
       build ??= readBuildOutput(this.#context);
       return build;
     }

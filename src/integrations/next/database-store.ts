@@ -113,6 +113,7 @@ export class DatabaseStore<T> implements CacheStore<T> {
   }
 
   revalidate(tags: readonly string[], durations?: TagDurations): Promise<void> {
+    // Without durations, the entries expire at once. Without `expire`, they only become stale.
     let graceSeconds = 0;
     if (durations !== undefined) graceSeconds = durations.expire ?? Infinity;
     const keys = this.#runOutsideRender(() => this.#revalidations.add(tags, graceSeconds * 1000));

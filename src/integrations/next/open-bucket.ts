@@ -7,7 +7,8 @@ const POLL_MS = 100;
 
 export async function openDatabase(source: NextCacheSource): Promise<Database> {
   const db = await source();
-  if (!('bucket' in Object(db))) {
+  const isDatabase = 'bucket' in Object(db);
+  if (!isDatabase) {
     throw new RumeurError('ARGUMENT_INVALID', 'the function must return a Rumeur database', {
       hint: 'to select a bucket, use the option "bucket"',
     });
@@ -32,5 +33,6 @@ async function isReady(db: Database): Promise<boolean> {
       hint: 'check the grants of the token, or wait until the peer has synced',
     });
   }
-  return !buckets.some(({ notReady }) => notReady);
+  const isStillSyncing = buckets.some(({ notReady }) => notReady);
+  return !isStillSyncing;
 }

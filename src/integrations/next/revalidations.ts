@@ -59,6 +59,7 @@ export class Revalidations {
    */
   add(tags: readonly string[], graceMs: number): string[] {
     if (this.#unsent.size >= MAX_UNSENT_RECORDS) {
+      // To bound the memory, replace the backlog with one revalidation that expires every entry.
       this.#unsent.clear();
       return this.add([ALL_ENTRIES_TAG], 0);
     }
@@ -95,7 +96,8 @@ export class Revalidations {
     const applied = await this.#filterApplied(bucket, keys, startedAt);
     if (applied.size === 0) return 'fresh';
     if (bases.some((base) => applied.has(`${base}/expired`))) return 'expired';
-    // The profile `max` stores no deadline. Counted from the render, its grace period cannot end late.
+    // The profile `max` stores no deadline, so its grace period is counted from the start of the render.
+    // The render precedes the revalidation, so the entry may expire early, but never late.
     if (now - startedAt >= MAX_GRACE_MS) return 'expired';
     for (const base of bases) {
       if (!applied.has(`${base}/stale`)) continue;
@@ -159,7 +161,8 @@ async function storeLatest(
     const stored = await bucket.entry(key);
     const previous = stored?.value as Revalidation | undefined;
     if (previous && previous.at > record.at) return;
-    // A delayed write replaces newer ones that its peer has not received yet, so it must cover their times.
+    // This write may overwrite newer revalidations that have not reached this peer yet. It therefore stores
+    // the current time, which invalidates every entry that they would invalidate.
     const current = { at: Math.max(record.at, Date.now()) };
     try {
       await bucket.set(key, current, { ttlMs, ifVersion: stored?.version ?? null });

@@ -22,8 +22,8 @@ const FORMER_SERVER_TTL_MS = 3_600_000;
 /** How long `close` waits for the delete of its key. The key is ephemeral, so it cannot stay for good. */
 const MAX_DELETE_WAIT_MS = 500;
 /**
- * The database counts as unreachable if the topic returns no message of this server for so many ticks. A
- * stalled event loop, which would exceed a duration, counts as one tick.
+ * A server receives its own messages from the topic (the echo). The database counts as unreachable after
+ * this many ticks without an echo. The limit is in ticks, so that a stalled event loop does not exceed it.
  */
 const MAX_TICKS_WITHOUT_ECHO = 6;
 /** The recipient of a line that every server handles. */

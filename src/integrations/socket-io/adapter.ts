@@ -34,7 +34,10 @@ const toLocal = (opts: BroadcastOptions): BroadcastOptions => ({
   flags: { ...opts.flags, local: true },
 });
 
-/** Socket.IO compares rooms by identity, so the JSON form of an object must not name a room at another server. */
+/**
+ * Lists rooms for a message. A room that is an object, a symbol or a function exists only at this server. It
+ * is sent as `{}`, which matches no room, because its JSON form could equal the name of another room.
+ */
 function listRooms(rooms: Iterable<unknown>): string[] {
   const list: unknown[] = [];
   for (const room of rooms) list.push(hasIdentity(room) ? {} : room);
@@ -148,14 +151,17 @@ export class RumeurAdapter extends ClusterAdapter {
   ): Promise<void> {
     const missingAcks = new Map<string, number>();
     // Each server first sends the number of its clients, and then one acknowledgement for each client.
+    // The result is true for the last response of a server.
     const onResponse = ({ type, data }: AdapterMessage, from: string): boolean => {
       const missing = missingAcks.get(from);
       if (missing !== undefined) {
         missingAcks.set(from, missing - 1);
         if (type === MessageType.BROADCAST_ACK) onAck(data.packet);
-        return type === 'empty' || missing === 1;
+        const hasServerLeft = type === 'empty';
+        const isLastAck = missing === 1;
+        return hasServerLeft || isLastAck;
       }
-      // A count of zero would make the broadcast succeed without the clients of that server.
+      // Report no count for a failed server. With a count of zero, the broadcast would appear to succeed.
       if (type === 'failure') return true;
       const { clientCount = 0 } = data;
       missingAcks.set(from, clientCount);

@@ -81,6 +81,7 @@ class AdapterHost implements Host {
         this.recovery?.onMessage(message, from, text);
         const isRecoverable = message.data.position !== undefined;
         const offset = isRecoverable ? this.recovery?.storePacket(message, from, text) : undefined;
+        // Numeric types belong to socket.io-adapter. Of the control messages, an adapter handles only `rooms`.
         const isForAdapter = typeof message.type === 'number' || message.type === 'rooms';
         const adapter = isForAdapter ? this.#adapters.get(message.nsp) : undefined;
         adapter?.receive(message, from, offset);

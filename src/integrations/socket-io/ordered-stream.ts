@@ -72,13 +72,16 @@ export class StreamSender {
 
   /** Resends the first frames of the range that the sender still has. `end` is exclusive. */
   resend(start: number, end: number): void {
-    const first = Math.max(start, this.#next - this.#sent.count);
-    for (let seq = first; seq < Math.min(end, first + MAX_RESENT_FRAMES); seq++) {
+    const oldest = this.#next - this.#sent.count;
+    const first = Math.max(start, oldest);
+    const limit = Math.min(end, first + MAX_RESENT_FRAMES);
+    for (let seq = first; seq < limit; seq++) {
       const frame = this.#sent.get(seq);
       if (!frame || this.#resentInTick.has(seq)) continue;
       this.#resentInTick.add(seq);
       this.#send(frame);
     }
+    // The probe informs the receiver that the earlier frames have expired.
     if (first > start) this.probe();
   }
 
@@ -166,6 +169,7 @@ export class StreamReceiver {
   }
 
   #request(): void {
+    // The gap ends at the first frame that has already arrived.
     this.#requestedEnd = Math.min(this.#end, this.#next + MAX_RESENT_FRAMES, ...this.#held.keys());
     this.#listener.onGap(this.#next, this.#requestedEnd);
   }

@@ -206,7 +206,8 @@ export class Recovery {
     const reached = new Map(positions);
     const later: StoredPacket[] = [];
     for (const [sender, { position: last }] of this.#senders) {
-      // A sender that the session does not list has either started since, or stopped long before.
+      // The session may not list this sender. A recent sender has then started after the disconnection, so the
+      // client has missed all its packets. Any other sender stopped long before, so the client has missed none.
       const unlistedPosition = this.#isRecent(sender) ? 0 : last;
       const position = reached.get(sender) ?? unlistedPosition;
       if (position > last) return undefined;

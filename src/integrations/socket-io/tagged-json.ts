@@ -70,7 +70,9 @@ class Tagger {
       throw new TypeError(`circular reference at ${path}`);
     }
     this.#ancestors.set(value, key);
-    const keepsType = isBinary(value) || (this.#isExact && types.isDate(value));
+    // `toJSON` would discard the type of a `Buffer` or a `Date`.
+    const isExactDate = this.#isExact && types.isDate(value);
+    const keepsType = isExactDate || isBinary(value);
     const content = hasToJson(value) && !keepsType ? value.toJSON() : value;
     const tagged = this.#tagContent(content);
     this.#ancestors.delete(value);

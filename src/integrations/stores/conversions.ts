@@ -5,14 +5,19 @@ import { MAX_TTL_MS } from '../../contract/limits.js';
 /** A callback in the style of Node.js. */
 export type StoreCallback<T = unknown> = (error: Error | null, result?: T) => void;
 
-/** Up to 128 printable ASCII characters, except `#`, which marks a hash, and the braces of a hash tag. */
-const PLAIN_ID = /^[ -"$-z|~]{1,128}$/;
+/** The range from the space to `~` is printable ASCII. */
+const SHORT_ASCII = /^[ -~]{1,128}$/;
+/** `#` marks a hashed id, and braces enclose a hash tag. */
+const RESERVED_CHARACTER = /[#{}]/;
 
 /**
  * Returns the part of a key that represents an id. Clients often choose the id, so no length or content may
  * make a write fail. Ordinary ids, such as IP addresses, stay readable.
  */
-export const encodeId = (id: string): string => (PLAIN_ID.test(id) ? id : hashId(id));
+export function encodeId(id: string): string {
+  const isPlain = SHORT_ASCII.test(id) && !RESERVED_CHARACTER.test(id);
+  return isPlain ? id : hashId(id);
+}
 
 export function hashId(id: string): string {
   // Unlike UTF-8, UTF-16 keeps unpaired surrogates distinct.

@@ -47,7 +47,9 @@ export class WebSessionGenerations {
     const entries = await this.#scan(id);
     if (!entries.some(({ key }) => key === keys.active)) return undefined;
     const [current, concurrent] = entries.filter(({ key }) => key.startsWith(keys.generationPrefix));
-    if (!current || concurrent) return undefined;
+    if (!current) return undefined;
+    // A session with two active generations is invalid.
+    if (concurrent) return undefined;
     const dataKey = keys.data(current.value as string);
     return entries.find(({ key }) => key === dataKey);
   }

@@ -46,7 +46,8 @@ export class WindowCounters {
 
   async add(key: string, cost: number, windowMs: number): Promise<RateLimitUsage> {
     const encoded = this.#encodeKey(key);
-    // In a `counter` bucket, refunds at several peers can add up to a negative count. `min` cancels it.
+    // In a `counter` bucket, refunds at several peers can add up to a negative count.
+    // `min` raises the new count to at least the cost of this request.
     const options = { ttlMs: windowMs, min: cost };
     const { value } = await this.#bucket.incr(encoded, cost, options).catch(rethrowWithHint);
     const counter = await this.#bucket.entry(encoded);
