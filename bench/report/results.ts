@@ -26,8 +26,9 @@ export const evaluateAll = (specs: readonly RowSpec[], { scenarios }: BenchResul
 
 /** Adds the scenarios that only `earlier` has, provided that both runs had the same machine and sizes. */
 export function mergeResults(earlier: BenchResults, later: BenchResults): BenchResults {
-  const describe = ({ machine, sizes }: BenchResults): unknown => [{ ...machine, versions: {} }, sizes];
-  if (!isDeepStrictEqual(describe(earlier), describe(later))) return later;
+  // The software versions may differ, because each run lists only the systems that it has measured.
+  const getConditions = ({ machine, sizes }: BenchResults): object => ({ ...machine, versions: {}, sizes });
+  if (!isDeepStrictEqual(getConditions(earlier), getConditions(later))) return later;
   return {
     ...later,
     machine: { ...later.machine, versions: { ...earlier.machine.versions, ...later.machine.versions } },

@@ -30,10 +30,15 @@ const { keys, rounds, idleMs, json } = new Command('npm run bench -- backup')
   .opts<Record<'keys' | 'rounds' | 'idleMs', number> & { json?: true }>();
 
 /** Latencies are in milliseconds. They and the resident memory belong to the peer that does the step. */
-type Measurement = Partial<Record<'normalP99' | 'p99' | 'rssBeforeMiB' | 'peakRssMiB', number>> & {
+interface Measurement {
   ms: number;
-};
+  normalP99?: number;
+  p99?: number;
+  rssBeforeMiB?: number;
+  peakRssMiB?: number;
+}
 
+/** @param field `VmRSS` for the current resident memory, or `VmHWM` for its peak */
 function readRssMiB({ pid }: TestPeer, field = 'VmRSS'): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   const kibibytes = new RegExp(`${field}:\\s*(\\d+)`).exec(status)?.[1];

@@ -107,16 +107,15 @@ async function measureWrites(cluster: Cluster, settings: object) {
   const logBytes = peers.map(readLogBytes);
   const statuses = await Promise.all(peers.map((peer) => peer.status()));
   const keys = statuses.map(({ buckets }) => buckets[BUCKET]?.keys ?? 0);
-  // The hash tag keeps each batch within one shard.
-  const batched = await measureCalls(
-    cluster,
-    'batches',
-    Math.ceil(writes / SINGLE_WRITES_PER_BATCH),
-    (index) =>
-      bucket.setMany(
-        Array.from({ length: BATCH_SIZE }, (_, row) => [buildKey(`{${index}}`, row), { ...buildValue(row) }]),
-      ),
-  );
+  const writeBatch = (index: number): Promise<unknown> => {
+    // The hash tag keeps each batch within one shard.
+    const hashTag = `{${index}}`;
+    const buildRow = (row: number) => [buildKey(hashTag, row), { ...buildValue(row) }] as const;
+    const rows = Array.from({ length: BATCH_SIZE }, (_, row) => buildRow(row));
+    return bucket.setMany(rows);
+  };
+  const batchCount = Math.ceil(writes / SINGLE_WRITES_PER_BATCH);
+  const batched = await measureCalls(cluster, 'batches', batchCount, writeBatch);
   return {
     cpuMicrosPerWrite: single.cpuMicrosPerCall,
     cpuMicrosPerBatchedWrite: batched.cpuMicrosPerCall / BATCH_SIZE,
@@ -188,29 +187,49 @@ const sharded = await withCluster('sharding', measureSharded);
 const fullBytes = sum(full.logBytes) / PEERS;
 const fairCopies = (shards * REPLICAS) / (PEERS + 1);
 const figures = [
-  ['keys of the fullest peer', Math.max(...sharded.keys), Math.max(...full.keys), 0.45],
-  ['log of the fullest peer, KiB', Math.max(...sharded.logBytes) / 1024, fullBytes / 1024, 0.45],
-  ['CPU of all peers per single write, µs', sharded.cpuMicrosPerWrite, full.cpuMicrosPerWrite, 0.6],
-  [
-    'CPU of all peers per batched write, µs',
-    sharded.cpuMicrosPerBatchedWrite,
-    full.cpuMicrosPerBatchedWrite,
-    0.6,
-  ],
-  ['shard copies moved by a new peer', sharded.movedCopies, fairCopies, 1.5],
-] as const;
+  {
+    name: 'keys of the fullest peer',
+    value: Math.max(...sharded.keys),
+    reference: Math.max(...full.keys),
+    maxRatio: 0.45,
+  },
+  {
+    name: 'log of the fullest peer, KiB',
+    value: Math.max(...sharded.logBytes) / 1024,
+    reference: fullBytes / 1024,
+    maxRatio: 0.45,
+  },
+  {
+    name: 'CPU of all peers per single write, µs',
+    value: sharded.cpuMicrosPerWrite,
+    reference: full.cpuMicrosPerWrite,
+    maxRatio: 0.6,
+  },
+  {
+    name: 'CPU of all peers per batched write, µs',
+    value: sharded.cpuMicrosPerBatchedWrite,
+    reference: full.cpuMicrosPerBatchedWrite,
+    maxRatio: 0.6,
+  },
+  {
+    name: 'shard copies moved by a new peer',
+    value: sharded.movedCopies,
+    reference: fairCopies,
+    maxRatio: 1.5,
+  },
+];
 const machine = describeMachine();
 if (json) {
   console.log(
     JSON.stringify({ machine, backgroundLoad: others.share(), writes, shards, full, sharded }, null, 2),
   );
 } else {
-  const rows = figures.map(([name, value, reference, target]) => [
+  const rows = figures.map(({ name, value, reference, maxRatio }) => [
     name,
     value.toFixed(1),
     reference.toFixed(1),
     (value / reference).toFixed(2),
-    `${target}: ${formatVerdict(value / reference <= target)}`,
+    `${maxRatio}: ${formatVerdict(value / reference <= maxRatio)}`,
   ]);
   console.log(`${machine.cores} cores of ${machine.cpu}, ${machine.system}, Node ${machine.node}`);
   console.log(`${PEERS} peers, ${shards} shards, ${REPLICAS} replicas, ${writes} writes\n`);

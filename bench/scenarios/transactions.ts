@@ -63,10 +63,11 @@ function asCommits(system: RumeurSystem, bucket: string, options: object): Syste
   const suffix = JSON.stringify(options);
   const connect: SystemUnderTest['connect'] = async () => {
     const connection = await system.connect();
-    const set = (key: string, value: string): Promise<Buffer> =>
-      connection.call(
-        `"txn",[{"key":"${key}","value":${value}},{"bucket":"${bucket}","key":"${key}+","value":${value}}],${suffix}`,
-      );
+    const set = (key: string, value: string): Promise<Buffer> => {
+      const firstWrite = `{"key":"${key}","value":${value}}`;
+      const secondWrite = `{"bucket":"${bucket}","key":"${key}+","value":${value}}`;
+      return connection.call(`"txn",[${firstWrite},${secondWrite}],${suffix}`);
+    };
     return { ...connection, set };
   };
   return { ...system, connect };

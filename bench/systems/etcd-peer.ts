@@ -37,6 +37,7 @@ export class EtcdPeer implements BenchPeer {
   }
 
   async keys(): Promise<number> {
+    // In etcd, the range from `\0` to `\0` selects every key.
     const allKeys = encodeField(REQUEST.key, '\0') + encodeField(REQUEST.rangeEnd, '\0');
     const response = await this.#range(allKeys + encodeFlag(REQUEST.countOnly));
     const [count = 0] = readFields(response, RESPONSE.count);

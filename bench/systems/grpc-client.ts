@@ -18,6 +18,7 @@ const LENGTH_BYTES = 3;
 const TYPE_OFFSET = 3;
 const FLAGS_OFFSET = 4;
 const STREAM_OFFSET = 5;
+/** A flow-control window of almost 2 GiB, as a big-endian integer. */
 const WIDE_WINDOW = Buffer.from([0x7f, 0, 0, 0]);
 /** The SETTINGS_INITIAL_WINDOW_SIZE parameter, so that a response stream never fills its window. */
 const WIDE_STREAM_WINDOWS = Buffer.concat([Buffer.from([0, 4]), WIDE_WINDOW]);
@@ -83,6 +84,7 @@ export class GrpcClient {
     this.#stream += 2;
     const stream = this.#stream;
     const prefix = Buffer.allocUnsafe(PREFIX_BYTES);
+    // The length fits in four bytes, so this also sets the first byte, the compression flag, to 0.
     prefix.writeUIntBE(message.length, 0, PREFIX_BYTES);
     this.#send(HEADERS, END_HEADERS, stream, this.#cachedHeaders.get(path) ?? this.#encodeHeaders(path));
     this.#send(DATA, flags, stream, prefix, message);
@@ -100,14 +102,19 @@ export class GrpcClient {
     });
     const tableSize = this.#indexedFields.length;
     const encodeLiteral = (text: string): number[] => [text.length, ...Buffer.from(text)];
-    const encoded = Buffer.from(
-      fields.flatMap((field) => {
-        const index = this.#indexedFields.indexOf(field.join());
-        if (index >= 0) return [INDEXED + FIRST_INDEX + index];
-        this.#indexedFields.unshift(field.join());
-        return [TO_BE_INDEXED, ...field.flatMap(encodeLiteral)];
-      }),
-    );
+    const bytes: number[] = [];
+    for (const [name, value] of fields) {
+      const field = `${name},${value}`;
+      const index = this.#indexedFields.indexOf(field);
+      if (index >= 0) {
+        bytes.push(INDEXED + FIRST_INDEX + index);
+      } else {
+        // A new field is sent in full, and the server adds it to the front of its table.
+        bytes.push(TO_BE_INDEXED, ...encodeLiteral(name), ...encodeLiteral(value));
+        this.#indexedFields.unshift(field);
+      }
+    }
+    const encoded = Buffer.from(bytes);
     // A new field shifts all indexes.
     if (this.#indexedFields.length > tableSize) this.#cachedHeaders.clear();
     else this.#cachedHeaders.set(path, encoded);

@@ -15,7 +15,9 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
     case 'redis-everysec':
     case 'redis-auto': {
       const { RedisPeer } = await import('./redis-peer.js');
-      return () => RedisPeer.open(server, peers[0], variant === 'redis');
+      const [primary] = peers;
+      const isCorked = variant === 'redis';
+      return () => RedisPeer.open(server, primary, isCorked);
     }
     case 'nats': {
       const { NatsPeer } = await import('./nats-peer.js');

@@ -37,6 +37,7 @@ export function readFields(message: Buffer, number: number): (number | Buffer)[]
       if (isWanted) values.push(varint);
       continue;
     }
+    // In a length-delimited field, the varint is the length of the content.
     const end = offset + varint;
     if (isWanted) values.push(message.subarray(offset, end));
     offset = end;

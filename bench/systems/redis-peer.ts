@@ -70,6 +70,7 @@ export class RedisPeer implements BenchPeer {
 
   /** A keyspace notification has no value, so the client fetches the value from the same server. */
   async watch(prefix: string, listener: BenchChangeListener): Promise<void> {
+    // `K$` enables keyspace events for string commands.
     await this.#client.config('SET', 'notify-keyspace-events', 'K$');
     // With one call in flight, batching would only delay the GET.
     const reader = new Redis(this.url);

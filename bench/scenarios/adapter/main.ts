@@ -73,13 +73,14 @@ async function measureThroughput(sender: ChildProcess, clients: Socket[], durati
     for (const [i, client] of clients.entries()) {
       client.off('chat').on('chat', ({ n }: { n: number }) => {
         if (n !== received[i]) reject(new Error(`expected broadcast ${received[i]}, but received ${n}`));
-        received[i] = n + 1;
-        const endsBatch = (n + 1) % BATCH === 0;
+        const count = n + 1;
+        received[i] = count;
+        const endsBatch = count % BATCH === 0;
         if (!endsBatch) return;
-        const isSlowestClient = Math.min(...received) === n + 1;
+        const isSlowestClient = Math.min(...received) === count;
         if (!isSlowestClient) return;
         if (performance.now() - startedAt < duration * 1000) grant();
-        else if (n + 1 === sent) resolve();
+        else if (count === sent) resolve();
       });
     }
     for (let i = 0; i < CREDITS; i++) grant();
@@ -140,12 +141,13 @@ async function runRound(system: System, folder: string): Promise<Round> {
       if (isSender) continue;
       clients.push(io(`http://127.0.0.1:${port}`, { transports: ['websocket'], forceNew: true }));
     }
+    // `children` lists the newest process first.
     const sender = children[0] as ChildProcess;
     const reached = new Set<Socket>();
     for (const client of clients) client.on('probe', () => reached.add(client));
     await eventually('a broadcast reaches all clients', () => {
       sender.send('probe');
-      return reached.size === 2;
+      return reached.size === clients.length;
     });
     await measureThroughput(sender, clients, WARM_UP_SECONDS);
     const cpuBefore = await readCpuUs();

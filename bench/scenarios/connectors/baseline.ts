@@ -14,10 +14,11 @@ const COLUMNS = 4;
 
 /** Returns the placeholders of one row, such as `($5,$6,$7,$8)` for row 1. */
 function listParameters(row: number): string {
-  const last = COLUMNS * (row + 1);
-  let text = '(';
-  for (let number = COLUMNS * row + 1; number < last; number++) text += `$${number},`;
-  return `${text}$${last})`;
+  const bucket = COLUMNS * row + 1;
+  const key = bucket + 1;
+  const value = key + 1;
+  const version = value + 1;
+  return `($${bucket},$${key},$${value},$${version})`;
 }
 
 /** The usual ways to send a batch. The benchmark compares the connector with the fastest. */

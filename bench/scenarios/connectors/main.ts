@@ -142,6 +142,7 @@ async function measureRates(rig: ConnectorRig): Promise<Record<UpsertStyle | 'co
         }
         return readRate();
       });
+      // Round 0 is the warm-up.
       if (round > 0) rates[system].push(rate);
       console.error(`round ${round}, ${system}: ${formatNumber(rate)} rows per second`);
     }
@@ -181,6 +182,7 @@ async function measureDelays(rig: ConnectorRig): Promise<Record<'connector' | 'd
       direct.push(await time(writeDirectly));
       connector.push(await time(writeThroughPeer));
     }
+    // The first half of the writes is the warm-up.
     return { connector: connector.slice(samples), direct: direct.slice(samples) };
   });
 }

@@ -31,6 +31,7 @@ export const catchUp = runInterleaved('catch-up', (options, { keys, missed }) =>
   BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
     const writer = cluster.at(0);
     const replica = cluster.at(1);
+    // Of all `keys`, the missed keys and one end marker are written later.
     const load = { prefix: 'w', from: 0, count: keys - missed - 1 };
     const memory = await loadAndMeasureMemory(cluster, load.count);
     await writer.call('load', { ...load, overwriteStep: OVERWRITE_STEP });
@@ -58,6 +59,7 @@ export const catchUp = runInterleaved('catch-up', (options, { keys, missed }) =>
 export const joinManyWriters = runInterleaved('join-ten-writers', (options, { keys }) =>
   BenchCluster.with(options, MANY_WRITERS, async (cluster) => {
     const count = Math.ceil(keys / MANY_WRITERS);
+    // Each writer also adds one key that marks the end of its overwrites.
     const total = MANY_WRITERS * (count + 1);
     await Promise.all(
       cluster.peers.map(async (peer, i) => {

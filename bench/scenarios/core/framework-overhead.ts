@@ -53,7 +53,7 @@ function buildVerdict(
   rounds: readonly BenchRound[],
 ): BenchVerdict {
   const figures = Object.keys(clients).map((figure) => {
-    const least = baselines?.[figure]?.minRatio ?? minRatio;
+    const targetRatio = baselines?.[figure]?.minRatio ?? minRatio;
     const ratios = rounds.map(({ memory, plain }) => {
       const peerRate = memory?.[figure] ?? 0;
       const bareRate = plain?.[figure] ?? 1;
@@ -62,8 +62,8 @@ function buildVerdict(
     const rate = median(rounds.map(({ memory }) => memory?.[figure] ?? 0));
     const share = formatSeries(ratios);
     return {
-      line: `${name}: ${formatNumber(rate)} ${figure}/s in memory, ${share} of the bare framework's throughput; the target is ${least}.`,
-      passed: median(ratios) >= least,
+      line: `${name}: ${formatNumber(rate)} ${figure}/s in memory, ${share} of the bare framework's throughput; the target is ${targetRatio}.`,
+      passed: median(ratios) >= targetRatio,
     };
   });
   return { lines: figures.map(({ line }) => line), passed: figures.every(({ passed }) => passed) };
@@ -79,6 +79,7 @@ async function compare({ name, clients, baselines }: Endpoint): Promise<BenchRou
   );
   try {
     const [peerPort = 0, barePort = 0] = await Promise.all(servers.map(receivePort));
+    // The mean rates, under the names of their variants: `memory` is the peer, and `plain` the bare server.
     const memory: Record<string, number> = {};
     const plain: Record<string, number> = {};
     for (let slice = 0; slice < WARM_UP_SLICES + SLICES; slice++) {

@@ -53,8 +53,8 @@ const getSizes = (quick: boolean): typeof FULL_SIZES => (quick ? QUICK_SIZES : F
 /** Flooding builds no trees, so it needs no warm-up. */
 const countWarmUpWrites = ({ kind }: BroadcastMode): number => (kind === 'tree' ? TREE_WARM_UP_WRITES : 0);
 
-/** @param quick Uses smaller clusters, so that all experiments finish within a minute. */
-export const buildExperiments = (quick: boolean): readonly ExperimentTable[] => [
+/** With `quick`, the clusters are smaller, so that all experiments finish within a minute. */
+export const buildExperiments = ({ quick }: { quick: boolean }): readonly ExperimentTable[] => [
   redundancy(quick),
   hops(quick),
   crash(quick),

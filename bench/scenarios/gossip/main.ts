@@ -12,10 +12,8 @@ import { buildExperiments } from './experiments.js';
 export function main(argv: readonly string[]): number {
   let options: GossipBenchOptions;
   try {
-    options = parseGossipOptions(
-      argv,
-      buildExperiments(false).map(({ name }) => name),
-    );
+    const tableNames = buildExperiments({ quick: false }).map(({ name }) => name);
+    options = parseGossipOptions(argv, tableNames);
   } catch (error) {
     process.stderr.write(`bench gossip: ${(error as Error).message}\n\n${HELP}`);
     return 2;
@@ -28,7 +26,7 @@ export function main(argv: readonly string[]): number {
 function runTable({ quick, seeds, only, json }: GossipBenchOptions): void {
   const begin = performance.now();
   const results: Record<string, RowResults[]> = {};
-  for (const table of buildExperiments(quick)) {
+  for (const table of buildExperiments({ quick })) {
     if (only.length > 0 && !only.includes(table.name)) continue;
     const outcomes = table.rows.map((row) => measureRow(table, row, seeds));
     results[table.name] = outcomes;

@@ -8,6 +8,10 @@ import { encodeField } from '../../systems/protobuf.js';
 import { type SystemUnderTest, type LeaderConnection, VOTERS } from './system-under-test.js';
 import { GrpcClient } from '../../systems/grpc-client.js';
 
+/** Field numbers from etcd's rpc.proto. */
+const KEY_FIELD = 1;
+const VALUE_FIELD = 2;
+
 const buildUrl = (port = 0): string => `http://127.0.0.1:${port}`;
 
 export interface EtcdCluster extends SystemUnderTest {
@@ -78,8 +82,11 @@ function connectTo(port: number): LeaderConnection {
   const grpc = new GrpcClient(port);
   return {
     set: (key, json) =>
-      grpc.call('/etcdserverpb.KV/Put', Buffer.from(encodeField(1, key) + encodeField(2, json))),
-    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(1, key))),
+      grpc.call(
+        '/etcdserverpb.KV/Put',
+        Buffer.from(encodeField(KEY_FIELD, key) + encodeField(VALUE_FIELD, json)),
+      ),
+    get: (key) => grpc.call('/etcdserverpb.KV/Range', Buffer.from(encodeField(KEY_FIELD, key))),
     close: () => grpc.close(),
   };
 }

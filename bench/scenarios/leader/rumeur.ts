@@ -59,7 +59,7 @@ export async function startRumeur(
       for (const peer of peers) peer.build = join(checkout, 'cli.js');
     }
     await Promise.all(peers.map((peer) => peer.start()));
-    await Promise.all(peers.map((peer) => peer.connected(2)));
+    await Promise.all(peers.map((peer) => peer.connected(VOTERS - 1)));
     const port = await eventually('one peer leads all leader buckets', async () => {
       const isLeader = await Promise.all(peers.map(leadsAllBuckets));
       return ports.find((_, i) => isLeader[i]) ?? 0;
@@ -71,9 +71,11 @@ export async function startRumeur(
   }
 }
 
+/** Without leader buckets, this is true for every peer, so the benchmark uses the first one. */
 async function leadsAllBuckets(peer: TestPeer): Promise<boolean> {
   const { buckets } = await peer.status();
-  return Object.values(buckets).every(({ leadership }) => !leadership || leadership.role === 'leader');
+  const leaderships = Object.values(buckets).flatMap(({ leadership }) => leadership ?? []);
+  return leaderships.every(({ role }) => role === 'leader');
 }
 
 /** Connects over Socket.IO. Packets are encoded by hand, like the gRPC frames for etcd. */

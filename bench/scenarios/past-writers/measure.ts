@@ -14,6 +14,17 @@ import { createHistory } from './create-history.js';
 /** Measurements by label. */
 export type HistoryMetrics = Record<string, number>;
 
+interface SyncCost {
+  readonly cpu: number;
+  readonly bytes: number;
+}
+
+/** What `startup-time.ts` prints. */
+interface StartupTime {
+  readonly processMs: number;
+  readonly openMs: number;
+}
+
 const COMMON = {
   log: { level: 'fatal' },
   gossip: { discovery: false, durableWatermarkIntervalMs: 200 },
@@ -31,11 +42,11 @@ async function waitUntil(isDone: () => boolean | Promise<boolean>): Promise<void
  * Returns the CPU time that this process used during `run`, in milliseconds, and the bytes that passed
  * through the proxy.
  */
-async function measure(proxy: Proxy, run: () => Promise<unknown>): Promise<[cpu: number, bytes: number]> {
+async function measure(proxy: Proxy, run: () => Promise<unknown>): Promise<SyncCost> {
   const cpu = readOwnCpuMs();
   const bytes = proxy.bytes;
   await run();
-  return [readOwnCpuMs() - cpu, proxy.bytes - bytes];
+  return { cpu: readOwnCpuMs() - cpu, bytes: proxy.bytes - bytes };
 }
 
 async function readCursor(peer: Peer, since: string): Promise<string[]> {
@@ -57,7 +68,7 @@ async function measureReconnects(
   dataDir: string,
   rounds: number,
 ): Promise<HistoryMetrics> {
-  const samples: [number, number][] = [];
+  const samples: SyncCost[] = [];
   const url = `127.0.0.1:${proxy.port}`;
   for (let round = 0; round <= rounds; round++) {
     const peer = await Peer.open({ ...COMMON, port: 0, dataDir });
@@ -80,13 +91,13 @@ async function measureReconnects(
     await peer.close();
   }
   return {
-    'handshake of a returning peer, CPU ms of both sides': median(samples.map(([cpu]) => cpu)),
-    'handshake of a returning peer, bytes': median(samples.map(([, bytes]) => bytes)),
+    'handshake of a returning peer, CPU ms of both sides': median(samples.map(({ cpu }) => cpu)),
+    'handshake of a returning peer, bytes': median(samples.map(({ bytes }) => bytes)),
   };
 }
 
 async function measureNewcomer(proxy: Proxy): Promise<HistoryMetrics> {
-  const [cpu, bytes] = await measure(proxy, async () => {
+  const { cpu, bytes } = await measure(proxy, async () => {
     const peers = [`127.0.0.1:${proxy.port}`];
     const peer = await Peer.open({ ...COMMON, server: createServer(), storage: 'memory', peers });
     await waitUntil(async () => {
@@ -116,15 +127,15 @@ async function measureStatus(peer: Peer): Promise<HistoryMetrics> {
 }
 
 async function measureStart(dataDir: string, rounds: number): Promise<HistoryMetrics> {
-  const samples: [number, number][] = [];
+  const samples: StartupTime[] = [];
   const program = fileURLToPath(new URL('startup-time.js', import.meta.url));
   for (let round = 0; round < rounds; round++) {
     const { stdout } = await promisify(execFile)(process.execPath, [program, dataDir]);
-    samples.push(JSON.parse(stdout) as [number, number]);
+    samples.push(JSON.parse(stdout) as StartupTime);
   }
   return {
-    'start-up, CPU ms of the process': median(samples.map(([whole]) => whole)),
-    'start-up, CPU ms of Peer.open alone': median(samples.map(([, open]) => open)),
+    'start-up, CPU ms of the process': median(samples.map(({ processMs }) => processMs)),
+    'start-up, CPU ms of Peer.open alone': median(samples.map(({ openMs }) => openMs)),
   };
 }
 

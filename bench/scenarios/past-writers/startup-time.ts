@@ -6,5 +6,6 @@ import { readOwnCpuMs } from '../../harness/cpu-time.js';
 
 const loaded = readOwnCpuMs();
 const peer = await Peer.open({ port: 0, dataDir: process.argv[2] ?? '', log: { level: 'fatal' } });
-process.stdout.write(JSON.stringify([readOwnCpuMs(), readOwnCpuMs() - loaded]));
+const processMs = readOwnCpuMs();
+process.stdout.write(JSON.stringify({ processMs, openMs: processMs - loaded }));
 await peer.close();

@@ -16,6 +16,17 @@ const SCENARIOS = { write: measureWrites, latency: measureLatency, star: measure
 type Name = keyof typeof SCENARIOS;
 const NAMES = Object.keys(SCENARIOS);
 
+interface SecurityBenchOptions {
+  only: Name[];
+  data: string;
+  profile?: string;
+  rounds: number;
+  writes: number;
+  latencies: number;
+  peers: number;
+  mesh: number;
+}
+
 const { only, data, rounds, profile, ...sizes } = new Command('npm run bench -- security')
   .description('Compares a secure cluster with one that has security off, and prints a Markdown table.')
   .addOption(new Option('--only <names...>', 'scenarios').choices(NAMES).default(NAMES))
@@ -27,12 +38,7 @@ const { only, data, rounds, profile, ...sizes } = new Command('npm run bench -- 
   .option('--data <folder>', 'data directory for both clusters', tmpdir())
   .option('--profile <folder>', 'write a CPU profile of every process')
   .parse()
-  .opts<
-    { only: Name[]; data: string; profile?: string } & Record<
-      'rounds' | 'writes' | 'latencies' | 'peers' | 'mesh',
-      number
-    >
-  >();
+  .opts<SecurityBenchOptions>();
 
 interface Goal {
   readonly text: string;

@@ -59,7 +59,9 @@ export function measureMesh(options: BenchClusterOptions, { mesh }: { mesh: numb
 /** Adds `count` peers and distributes them over several processes, one process per CPU core. */
 async function addPeers(cluster: BenchCluster, count: number, getSeeds: () => string[]): Promise<void> {
   for (let i = 0; i < count; i++) {
-    await cluster.add({ peers: getSeeds(), sharedProcess: cluster.peers[i % availableParallelism()] });
+    // Until every core has a process, this is `undefined`, and `add` starts a new process.
+    const sharedProcess = cluster.peers[i % availableParallelism()];
+    await cluster.add({ peers: getSeeds(), sharedProcess });
   }
 }
 

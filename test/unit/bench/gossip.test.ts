@@ -51,10 +51,10 @@ describe('the tables of `npm run bench -- gossip`', () => {
   // the replica has changed but the page was not regenerated.
   test('match the headers and the first row in docs/internals/gossip.md', () => {
     const text = extractProse(readPage('docs/internals/gossip.md'));
-    for (const table of buildExperiments(false).filter(({ name }) => name !== 'speed')) {
+    for (const table of buildExperiments({ quick: false }).filter(({ name }) => name !== 'speed')) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     }
-    const [table] = buildExperiments(false);
+    const [table] = buildExperiments({ quick: false });
     const row = table?.rows[0];
     if (!table || !row) throw new Error('there is no table');
     const figures = Object.entries(table.strategies).map(([name, strategy]) => {
@@ -66,7 +66,7 @@ describe('the tables of `npm run bench -- gossip`', () => {
   });
 
   test('can be selected by name', () => {
-    const names = buildExperiments(false).map(({ name }) => name);
+    const names = buildExperiments({ quick: false }).map(({ name }) => name);
     expect(parseGossipOptions(['--only', 'hops,crash', '--seeds', '3'], names)).toMatchObject({
       only: ['hops', 'crash'],
       seeds: 3,
