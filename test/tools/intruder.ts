@@ -153,11 +153,11 @@ export class Intruder {
   }
 
   /**
-   * Completes a TLS handshake.
+   * Completes a TLS handshake in the role of a client or of a peer. A peer first upgrades its connection.
    * @returns the underlying TCP socket
    */
-  async belowTls(peer: Target, isUpgraded: boolean): Promise<Socket> {
-    const below = isUpgraded ? await this.upgrade(peer) : this.connect(peer);
+  async belowTls(peer: Target, role: 'client' | 'peer'): Promise<Socket> {
+    const below = role === 'peer' ? await this.upgrade(peer) : this.connect(peer);
     const relay = await this.listen((near) => near.pipe(below).pipe(near));
     const secure = await this.encrypt(this.connect(relay));
     await once(secure.resume(), 'session');

@@ -5,17 +5,21 @@ import { createStamp } from '../../../src/model/timestamp.js';
 import { openStore } from '../../../src/storage/open-store.js';
 import { Frame } from '../../../src/protocol/frame/frame.js';
 
+interface HistoryOptions {
+  readonly writers: number;
+  readonly writes: number;
+  /** Whether to compact the log afterwards, so that it holds only the current writes. */
+  readonly compact: boolean;
+}
+
 /**
  * Creates the data directory of a peer that has already received `writes` writes. The writes are spread over
  * 100 keys, and each is committed separately. They come from `writers` different writers in round-robin
  * order.
- * @param isCompacted Whether to compact the log afterwards, so that it holds only the current writes.
  */
 export async function createHistory(
   directory: string,
-  writers: number,
-  writes: number,
-  isCompacted: boolean,
+  { writers, writes, compact }: HistoryOptions,
 ): Promise<void> {
   const opened = await openStore({ directory, newId: nanoid });
   const store = await opened.begin();
@@ -42,6 +46,6 @@ export async function createHistory(
     });
     if (n % 1000 === 0) await store.committed();
   }
-  if (isCompacted) await store.compact();
+  if (compact) await store.compact();
   await store.close();
 }

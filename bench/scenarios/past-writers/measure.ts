@@ -155,7 +155,7 @@ export async function measureHistory(
   sizes: HistorySizes,
 ): Promise<HistoryMetrics> {
   const dataDir = join(folder, 'server');
-  await createHistory(dataDir, writers, sizes.writes, sizes.compact);
+  await createHistory(dataDir, { writers, writes: sizes.writes, compact: sizes.compact });
   const server = await Peer.open({ ...COMMON, port: 0, dataDir });
   const proxy = await Proxy.to(server.port);
   const cursors = await readCursor(server, 'start');

@@ -40,6 +40,8 @@ export function tape(name: string, run: (t: object) => unknown): void {
     await result;
     const isAsync = result !== undefined;
     const hasPlan = remainingChecks !== undefined;
-    if (hasPlan || !isAsync) await ended;
+    // An asynchronous test without a plan ends with its promise.
+    if (isAsync && !hasPlan) return;
+    await ended;
   });
 }

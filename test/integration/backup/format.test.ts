@@ -42,8 +42,10 @@ describe.each([
     expect(getValues('carts/cart')).toEqual(['"tea"', '"milk"']);
     const sibling = cells.get('carts/cart')?.[0];
     expect(sibling?.context?.count()).toBe(1);
+    // A set stores each member under its own key, after U+0000.
     expect(getValues('groups/admins\u0000bob')).toEqual(['true']);
     expect(getValues('seats/12')).toEqual(['"ada"']);
+    // An internal key starts with U+0000.
     expect(cells.has('seats/\u0000leader')).toBe(true);
   });
 });

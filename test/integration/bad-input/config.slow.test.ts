@@ -60,7 +60,7 @@ const INVALID_FIELDS: readonly [path: string, value: unknown, message: string][]
  * Sets `value` at `path` in the config. For a path ending in `[1]`, builds a list of one valid item followed
  * by `value`.
  */
-function withValue(config: Record<string, unknown>, path: string, value: unknown): Record<string, unknown> {
+function setField(config: Record<string, unknown>, path: string, value: unknown): void {
   const [name = '', ...rest] = path.split('.');
   if (name.endsWith('[1]')) {
     const listName = name.replace('[1]', '');
@@ -69,9 +69,9 @@ function withValue(config: Record<string, unknown>, path: string, value: unknown
     config[name] = value;
   } else {
     const section = (config[name] ?? {}) as Record<string, unknown>;
-    config[name] = withValue(section, rest.join('.'), value);
+    setField(section, rest.join('.'), value);
+    config[name] = section;
   }
-  return config;
 }
 
 const VALID_ITEMS: Record<string, unknown> = {
@@ -86,7 +86,7 @@ describe('a config in which every field is invalid', () => {
   let result: CliResult;
   beforeAll(async () => {
     const config = {};
-    for (const [path, value] of INVALID_FIELDS) withValue(config, path, value);
+    for (const [path, value] of INVALID_FIELDS) setField(config, path, value);
     result = await startFrom(JSON.stringify(config));
   });
 
@@ -108,7 +108,8 @@ describe('a single invalid field is reported in one line', () => {
     ['port', 'peers[1]', 'gossip.antiEntropyMs[1]', 'gosip'].includes(path),
   );
   test.each(alone)('%s: %j', async (path, value, message) => {
-    const config = withValue({ port: 0 }, path, value);
+    const config = { port: 0 };
+    setField(config, path, value);
     const { code, stdout, stderr } = await startFrom(JSON.stringify(config));
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(stderr).toMatch(/^rumeur: [^\n]+\n$/);

@@ -76,10 +76,11 @@ function generateOptions(
   const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
   const otherOptions = fc.oneof(fc.constant({}), validRecords(otherSchemas));
   // Keep timeouts short, because there are no other peers to wait for.
-  const shortTimeouts = (record: object, bucketOption: object): object => {
+  const chooseTimeouts = (record: object, bucketOption: object): object => {
     const isLeaderBucket = 'bucket' in bucketOption && bucketOption.bucket === 'locks';
     // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
-    if ('mode' in options) {
+    const isLockRequest = 'mode' in options;
+    if (isLockRequest) {
       const lifetime = 'ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 };
       return { timeoutMs: 1, ...lifetime };
     }
@@ -91,7 +92,7 @@ function generateOptions(
   };
   return fc.tuple(otherOptions, bucket).map(([record, bucketOption]) => ({
     ...record,
-    ...shortTimeouts(record, bucketOption),
+    ...chooseTimeouts(record, bucketOption),
     ...bucketOption,
   }));
 }

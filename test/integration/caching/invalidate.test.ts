@@ -77,7 +77,8 @@ test('an invalidation also deletes an earlier write that arrives late', async ()
   const count = await one.invalidate({ tag: 'late' });
   await eventually('the write has arrived and is deleted', async () => {
     const { writes } = await one.explain('late');
-    return count > 0 || writes.some(({ deleted }) => deleted === true);
+    const hadArrivedInTime = count > 0;
+    return hadArrivedInTime || writes.some(({ deleted }) => deleted === true);
   });
   await eventually('peer two has deleted the value', async () => !(await two.has('late')));
 });

@@ -83,7 +83,7 @@ describe('commands on a running peer', () => {
     // In JSON, each quote takes two bytes, and two more quotes enclose the string.
     const atLimit = '"'.repeat(limit / 2 - 1);
     expect(await cli([peer.config, 'set', 'large', '-'], { input: atLimit })).toEqual(ok);
-    expect((await run('get', 'large')).stdout).toHaveLength(limit / 2);
+    expect((await run('get', 'large')).stdout).toHaveLength(`${atLimit}\n`.length);
     const tooLarge = { code: 4, stdout: '', stderr: expect.stringContaining('VALUE_TOO_LARGE') };
     const withConfig = await cli([peer.config, 'set', 'large', '-'], { input: 'x'.repeat(limit) });
     expect(withConfig).toMatchObject(tooLarge);

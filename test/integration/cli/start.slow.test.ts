@@ -34,8 +34,7 @@ function spawnInGroup(
 ): {
   child: ChildProcess;
   output: () => string;
-  /** Resolves to the exit code and the signal. */
-  end: Promise<unknown[]>;
+  end: Promise<{ code: number | null; signal: string | null }>;
 } {
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
@@ -48,7 +47,8 @@ function spawnInGroup(
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => (output += text));
   }
-  return { child, output: () => output, end: once(child, 'close') };
+  const end = once(child, 'close').then(() => ({ code: child.exitCode, signal: child.signalCode }));
+  return { child, output: () => output, end };
 }
 
 /** The position of `stime` in a `stat` file. It counts ticks of 10 ms; see proc(5). */
@@ -92,7 +92,7 @@ describe('start', () => {
     // Ctrl-C can arrive twice, for example through npm.
     child.kill('SIGINT');
     child.kill('SIGINT');
-    expect(await end).toEqual([0, null]);
+    expect(await end).toEqual({ code: 0, signal: null });
   });
 
   test('exits on SIGTERM even if the file system hangs', async () => {
@@ -105,7 +105,7 @@ describe('start', () => {
       readdirSync(tasksFolder).some((task) => isBusyInKernel(`${tasksFolder}/${task}/stat`)),
     );
     child.kill('SIGTERM');
-    expect(await end).toEqual([4, null]);
+    expect(await end).toEqual({ code: 4, signal: null });
   });
 
   test('rejects a data directory or port that is in use, and an invalid config', async () => {
@@ -153,7 +153,7 @@ describe('npm start', () => {
     expect(written?.code).toBe(0);
     const processGroup = child.pid ?? 0;
     process.kill(-processGroup, 'SIGINT');
-    expect(await end).toEqual([0, null]);
+    expect(await end).toEqual({ code: 0, signal: null });
     for (const peer of peers) expect((await peer.cli('get', 'city')).code).toBe(3);
     // The shutdown was clean, so the next start logs no warning.
     await peers[0]?.start();
@@ -167,7 +167,7 @@ describe('npm start', () => {
     const fine = cluster.configure('fine', { port: free });
     const broken = cluster.configure('broken', { port: taken });
     const { output, end } = spawnInGroup([START, fine.config, broken.config]);
-    expect(await end).toEqual([1, null]);
+    expect(await end).toEqual({ code: 1, signal: null });
     expect(output()).toMatch(/broken \| rumeur: .*IN_USE/);
     expect(output()).toContain('broken exited with code 4; stopping the others');
     expect((await fine.cli('status')).code).toBe(3);
@@ -175,7 +175,7 @@ describe('npm start', () => {
 
   test('exits with 2 when a config does not exist', async () => {
     const { output, end } = spawnInGroup([START, 'nowhere']);
-    expect(await end).toEqual([2, null]);
+    expect(await end).toEqual({ code: 2, signal: null });
     expect(output()).toContain('no config "nowhere"');
   }, 90_000);
 });

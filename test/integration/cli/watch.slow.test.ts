@@ -23,6 +23,9 @@ afterEach(() => {
 });
 afterAll(() => cluster.stop());
 
+/** Counts the lines that have ended with a line break. */
+const countLines = (text: string): number => text.split('\n').length - 1;
+
 async function watch(...args: string[]) {
   const child = spawn(process.execPath, [CLI, peer.config, 'watch', ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -41,9 +44,9 @@ test('prints one line per change under the prefix, until interrupted', async () 
   await peer.set('other', 1);
   await peer.value('set', 'cost', '1.10', { raw: true });
   // The feed sends only the latest state of a key, so an early delete would hide the first write.
-  await eventually('both writes are printed', () => seen.out.split('\n').length === 3);
+  await eventually('both writes are printed', () => countLines(seen.out) === 2);
   await peer.value('delete', 'city');
-  await eventually('all changes are printed', () => seen.out.split('\n').length === 4);
+  await eventually('all changes are printed', () => countLines(seen.out) === 3);
   expect(seen.out).toBe('set city "Lyon"\nset cost 1.10\ndelete city\n');
   const closed = once(child, 'close');
   child.kill('SIGINT');
@@ -108,7 +111,7 @@ test('pauses while its output is not read, and then prints every change exactly 
   await peer.kill();
   await peer.start();
   child.stdout.resume();
-  await eventually('all changes are printed', () => seen.out.split('\n').length > keys.length);
+  await eventually('all changes are printed', () => countLines(seen.out) >= keys.length);
   const printedKeys = seen.out.match(/slow:\d+/g);
   expect(printedKeys?.sort()).toEqual(keys.sort());
 });

@@ -1,4 +1,4 @@
-import type { ErrorCode } from '../../../src/index.js';
+import type { Database, ErrorCode } from '../../../src/index.js';
 
 export const LIMITS = { keyBytes: 100, valueBytes: 4096, valueDepth: 8 };
 
@@ -6,12 +6,8 @@ export const LIMITS = { keyBytes: 100, valueBytes: 4096, valueDepth: 8 };
 type Method = (...args: unknown[]) => MethodResult;
 /** A result that a test can use as a promise, as a stream or as a bucket. */
 type MethodResult = Promise<unknown> & { next(): Promise<unknown> } & Untyped;
-type Untyped = Record<
-  | ('get' | 'getMany' | 'set' | 'setMany' | 'batch' | 'delete' | 'incr' | 'sadd' | 'siblings' | 'clear')
-  | ('invalidate' | 'keys' | 'smembers' | 'watch' | 'changes' | 'publish' | 'subscribe' | 'bucket')
-  | ('addPeer' | 'removePeer' | 'tokens' | 'trace' | 'voters' | 'recoverQuorum' | 'getOrSet'),
-  Method
-> & { locks: { request: Method } };
+/** A `Database` whose methods accept any arguments. */
+type Untyped = Record<Exclude<keyof Database, 'locks'>, Method> & { locks: { request: Method } };
 
 const cyclic: Record<string, unknown> = {};
 cyclic['self'] = cyclic;

@@ -43,7 +43,7 @@ async function createConfig(): Promise<ConfigInput> {
   };
 }
 
-/** The database under test, and another way to its peer. */
+/** The database under test, and a second handle on the peer that serves it. */
 interface Subject {
   readonly db: Database;
   readonly peer: Database & Pick<Peer, 'id' | 'url'>;
@@ -203,7 +203,8 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     }
     expect(await db.keys({ prefix: 'p:' }).toArray()).toEqual(keys);
     const entries = await db.entries({ prefix: 'p:', reverse: true, after: 'p:1199', limit: 1001 }).toArray();
-    expect(entries.map(({ key }) => key)).toEqual(keys.slice(198, 1199).reverse());
+    const keysBeforeLast = keys.slice(0, -1).reverse();
+    expect(entries.map(({ key }) => key)).toEqual(keysBeforeLast.slice(0, 1001));
     expect(entries.at(-1)?.value).toEqual(BYTES);
     expect(await db.invalidate({ pattern: 'p:*99' })).toBe(12);
     expect(await db.clear({ prefix: 'p:', dryRun: true })).toBe(1188);

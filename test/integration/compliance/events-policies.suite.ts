@@ -272,11 +272,13 @@ export function describePolicies(title: string, open: Open): void {
         expect(await value('delete', 'r', { bucket })).toMatchObject({ found: true });
         await value('sadd', 'r', 'z', { bucket });
         const first = await request('smembers', 'r', { bucket });
+        // A page examines at most 4,000 members, including removed ones.
         expect(first).toEqual({ ok: true, value: [], more: true, after: '3/999' });
         const rest = await request('smembers', 'r', { bucket, after: first.after });
         expect(rest).toEqual({ ok: true, value: ['z'] });
         for (const event of ['keys', 'entries']) {
           const page = await request(event, { bucket, prefix: 'r' });
+          // U+0000 separates the key of a set from its member.
           expect(page).toEqual({ ok: true, value: [], more: true, after: 'r\u00003/999' });
           const { after } = page;
           const expected = event === 'keys' ? 'r' : { key: 'r', value: ['z'] };

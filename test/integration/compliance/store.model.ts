@@ -83,16 +83,16 @@ export class StoreModel {
     const model = this.#bucket(bucket);
     const before = this.get(bucket, key);
     const after: Entry[] = [];
-    if (kind !== 'drop') after.push(this.#entry(op, before));
+    if (kind !== 'drop') after.push(this.#issueEntry(op, before));
     if (kind === 'beside') after.push(...before);
     after.sort(compareEntries);
-    if (kind === 'drop') this.#dropped(model, before);
+    if (kind === 'drop') this.#recordDrop(model, before);
     if (after.length === 0) model.cells.delete(key);
     else model.cells.set(key, after);
     return { bucket, key, before, after };
   }
 
-  #entry({ bucket, writerId, key, value, skip = 0, hasContext = false }: ModelOp, before: Cell): Entry {
+  #issueEntry({ bucket, writerId, key, value, skip = 0, hasContext = false }: ModelOp, before: Cell): Entry {
     const { seqs, vector } = this.#bucket(bucket);
     const seq = (seqs.get(writerId) ?? 0) + 1 + skip;
     seqs.set(writerId, seq);
@@ -106,7 +106,7 @@ export class StoreModel {
    * Records that all entries of a key were removed. Advances both the GC watermark and `droppedUpTo`, so that
    * the tests check that the store persists both values.
    */
-  #dropped(model: BucketModel, before: Cell): void {
+  #recordDrop(model: BucketModel, before: Cell): void {
     for (const { writerId, seq, stamp } of before) {
       const watermark = model.gcWatermark.get(writerId) ?? 0;
       model.gcWatermark.set(writerId, Math.max(seq, watermark));
@@ -159,8 +159,8 @@ export class StoreModel {
     const sums = new Map<number, SetHash>();
     const live = this.#entries(bucket).filter((entry) => entry.writerId === writerId && isLive(entry));
     for (const entry of live.sort((a, b) => a.seq - b.seq)) {
-      // A sequence number can exceed the 32 bits of a shift on numbers.
-      const index = Number(BigInt(entry.seq) >> BigInt(RANGE_SHIFTS[level]));
+      const seqsPerBlock = 2 ** RANGE_SHIFTS[level];
+      const index = Math.floor(entry.seq / seqsPerBlock);
       if (index < from || index > to) continue;
       const sum = sums.get(index) ?? new SetHash();
       sum.add(hashEntry(entry));
@@ -256,17 +256,20 @@ export function comparable({
   readonly clock: Stamp;
   readonly buckets: ReadonlyMap<BucketName, StoredBucket | ComparableBucket>;
 }): ComparableState {
-  const rows = [...buckets].map(([name, { hashTree: sums, vector, gcWatermark, ...counts }]) => ({
-    name,
-    ...counts,
-    // Ignore this function. It only searches the stored entries, which are compared separately.
-    findSiblingCells: undefined,
-    // Ignore the list of recent writers, which is only a hint.
-    recentWriters: undefined,
-    hashTree: sums instanceof RangeHashTree ? sumsText(sums) : sums,
-    vector: vector.toText(),
-    gcWatermark: gcWatermark.toText(),
-  }));
+  const rows = [...buckets].map(([name, bucket]) => {
+    const { hashTree: sums, vector, gcWatermark, ...counts } = bucket;
+    return {
+      name,
+      ...counts,
+      // Ignore this function. It only searches the stored entries, which are compared separately.
+      findSiblingCells: undefined,
+      // Ignore the list of recent writers, which is only a hint.
+      recentWriters: undefined,
+      hashTree: sums instanceof RangeHashTree ? sumsText(sums) : sums,
+      vector: vector.toText(),
+      gcWatermark: gcWatermark.toText(),
+    };
+  });
   return { clock, buckets: rows.sort((a, b) => byBytes(a.name, b.name)) };
 }
 

@@ -216,8 +216,10 @@ export function storeCompliance(
       for (let round = 0; round < 60; round++) {
         // Each round deletes another key, skips other sequence numbers, and waits differently.
         const ops = KEYS.map((key, i) => {
-          const value = round % 5 === i ? null : `${round}`;
-          return op(key, value, { skip: (round * i) % 90 });
+          const isDeleted = i === round % 5;
+          const value = isDeleted ? null : `${round}`;
+          const skip = (round * i) % 90;
+          return op(key, value, { skip });
         });
         commit(...ops);
         if (round % 3 === 0) void store.flushed();
@@ -240,6 +242,7 @@ export function storeCompliance(
 
     test('GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed', async () => {
       if (!fixture.isPersistent) return;
+      // Each two numbers are the bounds of an interval: 1 to 6, 11 to 16, and so on.
       const createIntervals = (): number[] => Array.from({ length: 2_000 }, (_, i) => 5 * i + 1);
       const vector = new VersionVector(WRITER_IDS.map((writerId) => [writerId, createIntervals()] as const));
       vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);

@@ -7,6 +7,7 @@ export interface RecordedLink {
   readonly remote: string;
   readonly url: string | undefined;
   readonly messages: Uint8Array[];
+  /** The close reason, or `undefined` while the link is open. */
   closed: string | undefined;
 }
 
@@ -28,14 +29,14 @@ export class TransportRecorder implements TransportEvents {
   }
 
   received(id: LinkId, bytes: Uint8Array): void {
-    const link = this.#open(id, 'received');
+    const link = this.#checkIsOpen(id, 'received');
     link?.messages.push(bytes);
     if (link !== undefined) this.onMessage(link, bytes);
     this.#wake();
   }
 
   closed(id: LinkId, reason: string): void {
-    const link = this.#open(id, 'closed');
+    const link = this.#checkIsOpen(id, 'closed');
     if (link !== undefined) link.closed = reason;
     this.#wake();
   }
@@ -62,7 +63,8 @@ export class TransportRecorder implements TransportEvents {
     return link;
   }
 
-  #open(id: LinkId, event: string): RecordedLink | undefined {
+  /** Returns the link of an event, and records a violation unless the link is open. */
+  #checkIsOpen(id: LinkId, event: string): RecordedLink | undefined {
     const link = this.links.find((candidate) => candidate.id === id);
     if (link === undefined) this.violations.push(`${event} on link ${id}, which was never opened`);
     else if (link.closed !== undefined) this.violations.push(`${event} on link ${id} after closed`);

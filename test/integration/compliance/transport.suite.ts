@@ -26,6 +26,7 @@ interface TestPeer {
   seen: TransportRecorder;
 }
 
+const UNKNOWN_LINK = 999 as LinkId;
 const MIB = 1024 * 1024;
 const hash = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 const numbered = (n: number): Buffer => Buffer.from(`message ${n}`);
@@ -48,7 +49,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       peers.push(peer);
       return peer;
     };
-    /** Opens two peers, `a` and `b`, and connects them by having `a` dial `b`. */
+    /** Opens two peers, and lets `a` dial `b`. The link has the id `ab` at `a`, and `ba` at `b`. */
     const linked = async (): Promise<{ a: TestPeer; b: TestPeer; ab: LinkId; ba: LinkId }> => {
       const a = await open();
       const b = await open();
@@ -130,14 +131,13 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       'a link that the %s has paused delivers the remaining messages when it is resumed',
       async (side) => {
         const { a, b, ab, ba } = await linked();
-        const isDialler = side === 'dialler';
-        const pauser = isDialler ? a : b;
-        const paused = isDialler ? ab : ba;
-        const sender = isDialler ? b : a;
-        const link = isDialler ? ba : ab;
+        const dialler = { ...a, link: ab };
+        const listener = { ...b, link: ba };
+        const pauser = side === 'dialler' ? dialler : listener;
+        const sender = side === 'dialler' ? listener : dialler;
         const sent = Array.from({ length: 40 }, () => randomBytes(MIB / 2));
-        pauser.transport.pause(paused);
-        for (const bytes of sent) sender.transport.send(link, bytes);
+        pauser.transport.pause(pauser.link);
+        for (const bytes of sent) sender.transport.send(sender.link, bytes);
         // Send a later message on a second link, which is not paused. If the pause had no effect, the
         // messages on the first link would arrive before this one.
         a.transport.dial(b.url);
@@ -147,7 +147,7 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
         await pauser.seen.until(() => second.messages.length === 1);
         const first = await pauser.seen.link();
         expect(first.messages.length).toBeLessThan(2);
-        pauser.transport.resume(paused);
+        pauser.transport.resume(pauser.link);
         await pauser.seen.until(() => first.messages.length === sent.length);
         expect(first.messages.map(hash)).toEqual(sent.map(hash));
       },
@@ -163,8 +163,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       a.transport.dial(b.url);
       const secondLink = await a.seen.link(1);
       a.transport.pause(secondLink.id);
-      a.transport.resume(999 as LinkId);
-      a.transport.pause(999 as LinkId);
+      a.transport.resume(UNKNOWN_LINK);
+      a.transport.pause(UNKNOWN_LINK);
     });
 
     test.each(['dialler', 'listener'])(
@@ -220,8 +220,8 @@ export function transportCompliance(name: string, createNetwork: () => TestNetwo
       await b.seen.closedLink();
       a.transport.send(ab, numbered(1));
       a.transport.close(ab, 'third');
-      a.transport.send(999 as LinkId, numbered(1));
-      a.transport.close(999 as LinkId, 'never was');
+      a.transport.send(UNKNOWN_LINK, numbered(1));
+      a.transport.close(UNKNOWN_LINK, 'never was');
       await setImmediate();
       expect(a.seen.links).toHaveLength(1);
     });

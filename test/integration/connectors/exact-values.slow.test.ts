@@ -5,9 +5,9 @@ import { eventually } from '../../tools/eventually.js';
 import { MemoryTarget } from './memory-target.js';
 import { SinkFixture } from './sinks/sink.suite.js';
 
-const LONG = '[9007199254740993,-0.12345678901234567890123,1e400,1e-400,"9007199254740993"]';
-const ODD = String.raw`"__proto__":{"isLosslessNumber":true,"value":"1"},"s":"\ud800\u0000$&"`;
-const SOURCE = `{"long":${LONG},${ODD},"price": 1.10}`;
+const LONG_NUMBERS = '[9007199254740993,-0.12345678901234567890123,1e400,1e-400,"9007199254740993"]';
+const ODD_PROPERTIES = String.raw`"__proto__":{"isLosslessNumber":true,"value":"1"},"s":"\ud800\u0000$&"`;
+const SOURCE = `{"long":${LONG_NUMBERS},${ODD_PROPERTIES},"price": 1.10}`;
 
 const fixture = new SinkFixture({
   createTarget: () =>
@@ -29,11 +29,15 @@ const waitForDeadLetter = () =>
 test.each<[string, ConnectorTransform | undefined, string]>([
   ['no transform', undefined, SOURCE],
   ['a filter', (record) => record, SOURCE],
-  ['a new value', ({ value }) => ({ value: [value] }), `[{"long":${LONG},${ODD},"price":1.1}]`],
+  [
+    'a new value',
+    ({ value }) => ({ value: [value] }),
+    `[{"long":${LONG_NUMBERS},${ODD_PROPERTIES},"price":1.1}]`,
+  ],
   [
     'a change in place',
     ({ value }) => ({ value: Object.assign(value as object, { price: 2 }) }),
-    `{"long":${LONG},${ODD},"price":2}`,
+    `{"long":${LONG_NUMBERS},${ODD_PROPERTIES},"price":2}`,
   ],
 ])('a value stays exact with %s', async (_, transform, expected) => {
   await writeSource();

@@ -74,7 +74,7 @@ describe('npm run demo', () => {
     expect(demo.stdout).toMatch(/kill -9 peer3 after [\d,]+ cities/);
     expect(demo.stdout).toMatch(/peer4 joins at/);
     // A row of the final table has the name of a peer, its number of keys and its hash.
-    const matches = demo.stdout.matchAll(/^(peer\d) +([\d,]+) +([0-9a-f]{32}) /gm);
+    const matches = demo.stdout.matchAll(/^(?<name>peer\d) +(?<keys>[\d,]+) +(?<hash>[0-9a-f]{32}) /gm);
     const rows = Array.from(matches, ([, name, keys, hash]) => ({ name, keys, hash }));
     expect(rows.map(({ name }) => name)).toEqual(['peer1', 'peer2', 'peer3', 'peer4']);
     for (const { keys } of rows) expect(keys).toBe('19,980');

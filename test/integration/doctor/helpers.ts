@@ -33,7 +33,8 @@ export function waitForCodes(peer: TestPeer | readonly string[], ...codes: strin
   const probe = async (): Promise<DoctorReport> => {
     const target = 'config' in peer ? [peer.config] : peer;
     const report = await runDoctor(target);
-    const found = report.codes.filter((code) => codes.includes(code) || !DEPENDS_ON_LOAD.includes(code));
+    const ignored = DEPENDS_ON_LOAD.filter((code) => !codes.includes(code));
+    const found = report.codes.filter((code) => !ignored.includes(code));
     if (found.join() !== codes.toSorted().join()) throw new Error(JSON.stringify(report.findings));
     return report;
   };

@@ -131,7 +131,8 @@ test(
     const futureStamp = createStamp(Date.now() + 50_000);
     const writerId = 'w'.repeat(21);
     const write = `${stampToText(futureStamp)}:${writerId}.1`;
-    const recreateOptions = { ...EPHEMERAL, restores: `default~${write}~${write}` };
+    const forgedToken = `default~${write}~${write}`;
+    const recreateOptions = { ...EPHEMERAL, restores: forgedToken };
     expect(await callForError(socket, 'set', 'k', 1, recreateOptions)).toMatchObject({ code: 'CATCHING_UP' });
   }),
 );

@@ -21,7 +21,10 @@ beforeAll(async () => {
 afterAll(() => Promise.all([one.close(), two.close()]));
 
 /** Reads the feed until it is up to date. Returns the items and the last cursor. */
-async function readUntilUpToDate(peer: Peer, options: FeedOptions): Promise<[FeedItem[], string]> {
+async function readUntilUpToDate(
+  peer: Peer,
+  options: FeedOptions,
+): Promise<[items: FeedItem[], cursor: string]> {
   const items: FeedItem[] = [];
   for await (const item of peer.changes(options)) {
     if (item.upToDate) return [items, item.cursor];
@@ -229,8 +232,9 @@ describe('over HTTP', () => {
     let text = '';
     for await (const chunk of response.body) {
       text += Buffer.from(chunk).toString();
-      // The marker is either a line of JSON, or a complete server-sent event.
-      if (/"upToDate"|event: up-to-date[^]*id: .+\n\n/.test(text)) break;
+      const hasJsonMarker = text.includes('"upToDate"');
+      const hasCompleteMarkerEvent = /event: up-to-date[^]*id: .+\n\n/.test(text);
+      if (hasJsonMarker || hasCompleteMarkerEvent) break;
     }
     ending.abort();
     return text;
@@ -244,6 +248,7 @@ describe('over HTTP', () => {
     });
     const text = await read('prefix=http/&since=start');
     const lines = text.trim().split('\n');
+    // Each line break of the value has become a space.
     expect(lines[0]).toMatch(
       /^\{"bucket":"default","key":"http\/a","value":\{ {3}"n": 1.10 \},"version":.*"cursor":/,
     );
@@ -262,10 +267,12 @@ describe('over HTTP', () => {
     const accept = 'text/event-stream';
     await one.set('sse/a', 1);
     const first = await read('prefix=sse/&since=start', { accept });
-    // Three events: the reset, the change, and the up-to-date marker.
-    expect(first).toMatch(
-      /^event: reset\ndata: \{\}\nid: start\n\ndata: \{.*"key":"sse\/a","value":1.*\}\nid: \S+\n\nevent: up-to-date\ndata: \{\}\nid: \S+\n\n$/,
-    );
+    expect(first.split('\n\n')).toEqual([
+      'event: reset\ndata: {}\nid: start',
+      expect.stringMatching(/^data: \{.*"key":"sse\/a","value":1.*\}\nid: \S+$/),
+      expect.stringMatching(/^event: up-to-date\ndata: \{\}\nid: \S+$/),
+      '',
+    ]);
     await one.set('sse/b', 2);
     // The response ends with the id of its last event.
     const id = /id: (\S+)\n\n$/.exec(first)?.[1] ?? '';

@@ -112,7 +112,11 @@ describe('a hostile peer', () => {
       'a context with too many intervals',
       () => {
         const context = new VersionVector();
-        for (let i = 0; i < 4097; i++) context.add(writerId, 2 * i + 1, 2 * i + 1);
+        // Odd sequence numbers are not adjacent, so each is an interval of its own.
+        for (let i = 0; i < 4097; i++) {
+          const oddSeq = 2 * i + 1;
+          context.add(writerId, oddSeq, oddSeq);
+        }
         const write = buildWrite(nanoid<WriterId>(), 1, 'cart', { context });
         return encodeMessage(buildPush([write], CARTS));
       },
@@ -170,6 +174,7 @@ describe('a hostile peer', () => {
         const damaged = round % 3 === 0 ? bytes.subarray(0, at) : bytes;
         raw.sendBytes(damaged);
       }
+      // Every fifth round waits for the victim, and reconnects if the victim has closed the link.
       if (round % 5 > 0) continue;
       raw.send({ type: 'ping', id: round, clock: Date.now() });
       await eventually('the victim has processed the messages', () => raw.closed || hasPong(round));

@@ -156,19 +156,21 @@ describe('a hostile peer during repair', () => {
       }),
     );
     // Report that every block differs, at every level of the hash tree.
-    let n = 0;
+    let lastAnswered = 0;
     const listing = await eventually('the victim sends a listing', () => {
       const last = fixture.raw.received.findLast(({ type }) => type === 'compare' || type === 'listing');
       if (last?.type === 'listing') return last;
-      if (last?.type !== 'compare' || last.n === n) return undefined;
-      n = last.n;
-      fixture.raw.send(differ(last, { n, blocks: [...last.blocks.keys()], start: null }));
+      if (last?.type !== 'compare') return undefined;
+      if (last.n === lastAnswered) return undefined;
+      lastAnswered = last.n;
+      fixture.raw.send(differ(last, { n: last.n, blocks: [...last.blocks.keys()], start: null }));
       return undefined;
     });
     if (!listing) throw new Error('nothing was listed');
     const { request } = listing;
     const answered = listing.items.length;
-    fixture.raw.send({ type: 'answer', request, n: listing.n, drop: [answered], frames: [], answered });
+    const unlistedIndex = listing.items.length;
+    fixture.raw.send({ type: 'answer', request, n: listing.n, drop: [unlistedIndex], frames: [], answered });
     await fixture.raw.waitForClose();
     expect(await fixture.raw.waitFor('goodbye')).toMatchObject({
       reason: expect.stringMatching(/not listed/),
@@ -202,7 +204,8 @@ describe('a hostile peer during repair', () => {
     async () => {
       const before = await fixture.retainedMemory();
       // The bounds of disjoint intervals: 1-5, 7-11, and so on.
-      const bounds = Array.from({ length: 400_000 }, (_, i) => 3 * i + 1 + (i % 2));
+      const starts = Array.from({ length: 200_000 }, (_, i) => 1 + 6 * i);
+      const bounds = starts.flatMap((start) => [start, start + 4]);
       const huge = new VersionVector([[nanoid<WriterId>(), bounds]]);
       const request = (i: number): PeerMessage => ({
         type: 'deltaRequest',

@@ -23,7 +23,8 @@ const RESPONSES = 6;
 /** Builds a version vector for an unknown writer, with many gaps in its sequence numbers. */
 function buildFragmentedVector(count: number): VersionVector {
   // The bounds of disjoint intervals: 1-3, 7-9, and so on.
-  const bounds = Array.from({ length: 2 * count }, (_, i) => 3 * i + 1 - (i % 2));
+  const starts = Array.from({ length: count }, (_, i) => 1 + 6 * i);
+  const bounds = starts.flatMap((start) => [start, start + 2]);
   return new VersionVector([[nanoid<WriterId>(), bounds]]);
 }
 

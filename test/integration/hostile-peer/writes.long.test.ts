@@ -104,7 +104,8 @@ describe('a hostile peer that writes', () => {
     const bucket = CARTS;
     const stranger = nanoid<WriterId>();
     // The bounds of disjoint intervals: 1-3, 7-9, and so on.
-    const bounds = Array.from({ length: 2 * MAX_CONTEXT_INTERVALS }, (_, i) => 3 * i + 1 - (i % 2));
+    const starts = Array.from({ length: MAX_CONTEXT_INTERVALS }, (_, i) => 1 + 6 * i);
+    const bounds = starts.flatMap((start) => [start, start + 2]);
     const context = new VersionVector([[stranger, bounds]]);
     await fixture.victim.value('set', 'basket', 'bread', { bucket });
     const forged = buildWrite(nanoid<WriterId>(), 1, 'basket', { json: '"forged"', context });
@@ -197,7 +198,7 @@ describe('a hostile peer that writes', () => {
   test('repeatedly advertising writes that the victim never made under its own writer id closes the link', async () => {
     for (let i = 0; i < 50 && !fixture.raw.closed; i++) {
       const { version } = await fixture.victim.set('mine', i);
-      const writerId = version.slice(0, 21) as WriterId;
+      const writerId = version.split('.')[0] as WriterId;
       const covered = buildVector([writerId, 1, MAX_SEQ]);
       fixture.raw.send({ type: 'vectors', reply: false, buckets: [[BUCKET, covered]] });
       await fixture.drain();

@@ -97,6 +97,7 @@ test('an upgrade to a protocol other than WebSocket is ignored on every request'
 test('chunked bodies reserve no memory while small, and are limited by their actual size', async () => {
   const chunked = (body: string): Promise<Response> =>
     fetch(`${peer.url}/key/chunked`, { method: 'PUT', body: new Blob([body]).stream(), duplex: 'half' });
+  // Each of these requests sends one chunk of one byte, and never ends its body.
   const slow = Array.from({ length: 100 }, () =>
     send('PUT /key/slow HTTP/1.1', 'host: localhost', 'transfer-encoding: chunked', '', '1', '1', ''),
   );

@@ -14,18 +14,18 @@ import type { components, paths } from './api.js';
 const { GET, PUT, POST, DELETE } = createClient<paths>({ baseUrl: process.argv[2] ?? '' });
 const path = { key: 'cities/Lyon' };
 // A write can also return HTTP status 202. The generated types require the caller to handle that response.
-const done = <T extends { success: true }>(data: T | components['schemas']['Error'] | undefined) =>
+const ifSuccessful = <T extends { success: true }>(data: T | components['schemas']['Error'] | undefined) =>
   data && 'success' in data ? data : undefined;
 
 const written = await PUT('/key/{key}', { params: { path, query: { ttl: 600 } }, body: { population: 522250 } });
-const version: string | undefined = done(written.data)?.version;
+const version: string | undefined = ifSuccessful(written.data)?.version;
 const changed = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + version + '"' } }, body: 'Lyon' });
 const late = await PUT('/key/{key}', { params: { path, header: { 'If-Match': '"' + version + '"' } }, body: 'Paris' });
 const code: components['schemas']['Error']['code'] | undefined = late.error?.code;
 const page = await GET('/entries', { params: { query: { prefix: 'cities/', limit: 10 } } });
 const rows = page.data?.entries.map(({ key, value }) => [key, value]);
 const sum = await POST('/key/{key}/incr', { params: { path, query: { bucket: 'visits' } }, body: { by: 4 } });
-const next: number = (done(sum.data)?.value ?? 0) + 1;
+const next: number = (ifSuccessful(sum.data)?.value ?? 0) + 1;
 const status = await GET('/status');
 const buckets = Object.keys(status.data?.buckets ?? {}).sort();
 const gone = await DELETE('/key/{key}', { params: { path } });
@@ -35,7 +35,7 @@ await GET('/keys', { params: { query: { perfix: 'a' } } });
 // @ts-expect-error an increment must be an integer
 await POST('/key/{key}/incr', { params: { path }, body: 'four' });
 
-console.log(JSON.stringify({ stays: changed.response.ok, code, rows, next, buckets, gone: done(gone.data)?.success }));
+console.log(JSON.stringify({ isReplaced: changed.response.ok, code, rows, next, buckets, gone: ifSuccessful(gone.data)?.success }));
 `;
 
 const run = promisify(execFile);
@@ -74,7 +74,7 @@ test('a client generated from the OpenAPI document compiles and works', async ()
   await node(folder, join(packages, 'typescript-7/bin/tsc'), '-p', '.');
   const output = await node(folder, 'program.js', peer.url);
   expect(JSON.parse(output)).toEqual({
-    stays: true,
+    isReplaced: true,
     code: 'PRECONDITION_FAILED',
     rows: [['cities/Lyon', 'Lyon']],
     next: 5,

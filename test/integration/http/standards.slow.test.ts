@@ -114,7 +114,7 @@ describe('methods', () => {
 });
 
 describe('a body', () => {
-  test.each<[string, string | Buffer, unknown]>([
+  test.each<[contentType: string, body: string | Buffer, valueOrStatus: unknown]>([
     ['application/json; charset=utf8', '"été"', 'été'],
     ['text/plain; charset="UTF-8"', 'été', 'été'],
     ['text/plain; charset=ISO-8859-1', 'only ASCII', 'only ASCII'],
@@ -134,7 +134,8 @@ describe('a body', () => {
     expect(headers.get('accept-encoding')).toBe('identity');
     const head =
       'PUT /key/k HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ntransfer-encoding: gzip, chunked';
-    expect(await exchange(peer.port, `${head}\r\n\r\n1\r\n1\r\n0\r\n\r\n`)).toMatch(/^HTTP\/1.1 501/);
+    const chunkedBody = '1\r\n1\r\n0\r\n\r\n';
+    expect(await exchange(peer.port, `${head}\r\n\r\n${chunkedBody}`)).toMatch(/^HTTP\/1.1 501/);
   });
 
   test.each([
@@ -221,5 +222,6 @@ test('the keep-alive timeout is longer than the idle timeout of a load balancer'
 
 test('only counters have metric names that end in _total', async () => {
   const response = await send('GET', '/metrics');
-  expect(await response.text()).not.toMatch(/^# TYPE \S+_total (?!counter)/m);
+  const totalOfAnotherType = /^# TYPE \S+_total (?!counter)/m;
+  expect(await response.text()).not.toMatch(totalOfAnotherType);
 });

@@ -12,7 +12,9 @@ afterAll(() => peers.close());
 describeKnownIssue('the number of ids of departed writers without any key', 0, () => {
   const subject = new TestReplica({ durable: true });
   const link = subject.connect('B');
-  subject.receive(link, push(op('a', 1, 0, 'k'), op('a', 2, 1, 'k', null)));
+  const write = op('a', 1, 0, 'k');
+  const tombstone = op('a', 2, 1, 'k', null);
+  subject.receive(link, push(write, tombstone));
   subject.advance(120_000);
   expect(subject.storage.get(BUCKET, 'k')).toEqual([]);
   return subject.bucket.vector.size;

@@ -92,6 +92,7 @@ test('large values are replaced by their size, and explain shows the TTL and tag
   const listed = async (bucket: string) =>
     (await entries({ bucket, maxValueBytes: 10 })).map(({ value, omitted }) => value ?? omitted);
   expect(await listed('default')).toEqual(['éééé', 11]);
+  // The peer stops measuring a set at the first member that exceeds the limit.
   expect(await listed('tags')).toEqual([['x'], '["a","b","c"]'.length]);
 
   await one.value('set', 'b', 'ééééx', { ttlMs: 600_000, tags: ['s', 't'] });

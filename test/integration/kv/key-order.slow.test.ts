@@ -14,13 +14,18 @@ const buckets = { tags: { policy: 'set' }, locks: { policy: 'leader', voters: [p
 // Registered first, so that the peer closes before its folder is removed.
 afterEach(() => peer.close());
 const folder = temporaryFolder();
+function blockThread(ms: number): void {
+  const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+  Atomics.wait(neverNotified, 0, 0, ms);
+}
+
 const runStep = Reflect.get(BucketIndex.prototype, 'buildOrder');
 /** Each unfinished step takes at least a millisecond, so that a build needs several slices on any machine. */
 const buildOrder = jest.spyOn(BucketIndex.prototype, 'buildOrder').mockImplementation(function (
   this: BucketIndex,
 ) {
   const isComplete = runStep.call(this);
-  if (!isComplete) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+  if (!isComplete) blockThread(1);
   return isComplete;
 });
 let peer: Peer;

@@ -26,8 +26,8 @@ beforeAll(async () => {
   );
   peers = (await Promise.all(opening)) as typeof peers;
   await eventually('the quorum is three peers', async () => {
-    const results = await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
-    return results.length > 0;
+    await Promise.all(peers.map((peer) => peer.set('k', 1, { bucket: 'seats', acks: 3 })));
+    return true;
   });
 });
 afterAll(async () => {

@@ -26,7 +26,10 @@ async function close(): Promise<void> {
   await peer.close();
 }
 
-/** Advertises a vector, and returns the number of the delta request that follows. */
+/**
+ * Advertises a version vector, and returns the number of the delta request that follows.
+ * @param covered a writer and its sequence numbers, such as `m:1-4`
+ */
 async function offer(covered: string): Promise<number> {
   neighbour.send({ type: 'vectors', reply: false, buckets: [[BUCKET, vector(covered)]] });
   return (await neighbour.waitFor('deltaRequest')).request;
@@ -77,7 +80,7 @@ test.each(['default', 'sharded', 'siblings'])(
 );
 
 describe('a renewal that arrives before its batch', () => {
-  /** Sends the second renewal of `x`, and returns the writes of its batch. */
+  /** Writes `x` and `y` in a batch, and renews `x` twice. Sends only the last renewal, and returns the batch. */
   async function sendRenewal() {
     const writer = new TestReplica();
     writer.connect('B');

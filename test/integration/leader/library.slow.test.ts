@@ -57,12 +57,14 @@ test('a connected voter cannot be evicted', async () => {
 
 test('a linearizable read on any peer sees the last transaction', async () => {
   for (let n = 0; n < 8; n++) {
+    const x = n;
+    const y = -(n + 1);
     await first.setMany([
-      ['x', n],
-      ['y', -n - 1],
+      ['x', x],
+      ['y', y],
     ]);
     const reader = peers[n % peers.length];
-    expect(await reader?.getMany(['x', 'y'], LINEARIZABLE)).toEqual([n, -n - 1]);
+    expect(await reader?.getMany(['x', 'y'], LINEARIZABLE)).toEqual([x, y]);
   }
 });
 

@@ -59,6 +59,7 @@ describe('Peer', () => {
     expect(seen).toEqual([...keys, '\uffee', '\u{1f600}']);
     const some: Json[] = [];
     for await (const { value } of peer.entries({ prefix: 'k000', after: 'k0007' })) some.push(value);
+    // The values count down from 2,499, and these are the values of `k0008` and `k0009`.
     expect(some).toEqual([2491, 2490]);
   });
 

@@ -73,7 +73,7 @@ const waitUntilForgotten = (gone: Peer, others: readonly Peer[]): Promise<unknow
 test('the leader retires under load, stays out after a restart, and joins again when emptied', async () => {
   const all = await openAll({ count: 4, voters: 3 });
   const leader = await waitForLeader(all);
-  const [, , , spare] = all;
+  const spare = all[3];
   const index = all.indexOf(leader);
   const others = all.filter((peer) => peer !== leader);
   const names = others.map(({ name }) => name).join();
@@ -162,6 +162,7 @@ test('a secure peer revokes its key, and the members and tokens that it admitted
   const path = peers.write('inviter.json', JSON.stringify(withTestCluster(config)));
   expect(await cli([path, 'decommission'])).toMatchObject({ code: 0 });
   await waitUntilForgotten(inviter, [one, two]);
+  // The trust store nests each statement as a JSON string, so its quotes are escaped.
   await eventually('the key is evicted', () =>
     peers.read(two, 'trustStore').includes(`\\"evict\\",\\"subject\\":\\"${fingerprint}`),
   );

@@ -7,6 +7,9 @@ import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 
+/** A tuple with one peer for each name, so that a test can destructure it. */
+type PeerPerName<Names extends readonly string[]> = { [Index in keyof Names]: Peer };
+
 /** Secure peers that keep their port and their config when they restart. */
 export class RemovalCluster {
   readonly #peers = new SecurePeers();
@@ -28,7 +31,7 @@ export class RemovalCluster {
   }
 
   /** Opens a full mesh of admins. Each has the label `name=<its name>`. */
-  async openMesh<const N extends readonly string[]>(...names: N): Promise<{ [I in keyof N]: Peer }> {
+  async openMesh<const N extends readonly string[]>(...names: N): Promise<PeerPerName<N>> {
     const all: Peer[] = [];
     for (const name of names) {
       const config = { labels: { name } };
@@ -38,7 +41,7 @@ export class RemovalCluster {
     }
     for (const peer of all) await waitForHolders(peer, 'default', all.length);
     await waitUntilLinked(...all);
-    return all as { [I in keyof N]: Peer };
+    return all as PeerPerName<N>;
   }
 
   /** Runs a command with the admin token of a peer. */

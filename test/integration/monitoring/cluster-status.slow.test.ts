@@ -128,8 +128,9 @@ test('1,000 concurrent callers share one status request, and an invalid response
   for (const text of ['', 'null', '{"id":1}', '['.repeat(100_000)]) {
     raw.send({ type: 'statusResponse', to, round, text });
   }
-  const [clusterStatus, ...others] = new Set(await statuses);
-  expect(others).toEqual([]);
+  const distinctResults = new Set(await statuses);
+  expect(distinctResults.size).toBe(1);
+  const [clusterStatus] = distinctResults;
   expect(clusterStatus?.peers.filter(({ status }) => !status)).toMatchObject([{ id: raw.id }]);
   raw.destroy();
 });

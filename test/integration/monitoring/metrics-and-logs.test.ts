@@ -58,7 +58,7 @@ async function fetchMetrics({ url }: Peer): Promise<string> {
 
 /** Parses the lines `name{labels} value`. The labels are optional. */
 function parseSamples(text: string): Sample[] {
-  const lines = [...text.matchAll(/^(\w+)(?:\{(.*)\})? \S+$/gm)];
+  const lines = [...text.matchAll(/^(?<name>\w+)(?:\{(?<labels>.*)\})? \S+$/gm)];
   return lines.map(([, name = '', labels = '']) => ({ name, labels: parseLabels(labels) }));
 }
 
@@ -97,7 +97,7 @@ function panels(): Expression[] {
 /** Returns the metrics and labels that an expression uses but that no peer exports. */
 function findMissing({ text, shown }: Expression, samples: readonly Sample[]): string[] {
   // A selector is `rumeur_name`, optionally followed by `{conditions}`.
-  const selectors = [...text.matchAll(/\b(rumeur_\w+)(?:\{(.*?)\})?/g)];
+  const selectors = [...text.matchAll(/\b(?<name>rumeur_\w+)(?:\{(?<conditions>.*?)\})?/g)];
   const groupedBy = listCaptures(text, /by \((.*?)\)/g).flatMap((labels) => labels.split(', '));
   const exportedLabels = [...PROMETHEUS_LABELS];
   const missing: string[] = [];
@@ -116,7 +116,7 @@ function findMissing({ text, shown }: Expression, samples: readonly Sample[]): s
 
 function matchesConditions({ labels }: Sample, conditions: string): boolean {
   // A matcher is a label, an operator and a quoted value, as in `state!="down"`.
-  const matchers = [...conditions.matchAll(/(\w+)(=~|!=|=)"(.*?)"/g)];
+  const matchers = [...conditions.matchAll(/(?<label>\w+)(?<operator>=~|!=|=)"(?<wanted>.*?)"/g)];
   return matchers.every(([, label = '', operator, wanted = '']) => {
     if (PROMETHEUS_LABELS.includes(label)) return true;
     const value = labels[label];

@@ -12,11 +12,13 @@ function startCluster(seed: number, settings: Partial<ReplicaSettings> = {}) {
   const cluster = new LeaderCluster(seed);
   const { world } = cluster;
   for (let i = 0; i < 4; i++) cluster.add([0, 1, 2], { peers: [0, 1, 2, 3].map(buildPeerUrl), settings });
-  let locks = 0;
-  const lock = (name = `lock ${locks++}`): number => {
+  let idCount = 0;
+  const createId = (): string => String(idCount++);
+  /** Acquires a lock, by default a new one, and returns its fencing token. */
+  const lock = (name = `lock ${createId()}`): number => {
     expect(cluster.within(10_000, () => cluster.leaders.length > 0)).toBe(true);
     cluster.within(500);
-    const id = `${locks++}`;
+    const id = createId();
     const result = cluster.execute(cluster.leaders[0] as SimPeer, { ...LOCK, name, id });
     expect(result).toHaveProperty('held');
     return (result as { held: { fencingToken: number } }).held.fencingToken;
@@ -45,9 +47,9 @@ test.each(CASES)('a leader bucket continues after the peers %j restore it (seed 
   const buckets = { default: { policy: 'leader', voters: 3 } } as const;
   const settings = seed % 2 === 0 ? { buckets } : {};
   const { cluster, world, lock, rebuild } = startCluster(seed, settings);
-  const lost = lock();
+  const lostToken = lock();
   rebuild(restoring);
-  expect(lock('held')).toBeGreaterThan(lost);
+  expect(lock('held')).toBeGreaterThan(lostToken);
   expect(cluster.within(20_000, () => world.isConverged)).toBe(true);
   for (const peer of world.peers) {
     expect(peer.bucket.keys).toBe(20);
@@ -56,7 +58,7 @@ test.each(CASES)('a leader bucket continues after the peers %j restore it (seed 
     expect(peer.hasLogged('group-id-mismatch')).toBe(false);
     // A feed cursor of the lost cluster expires, because it lacks a part of this watermark.
     const { writerId } = getRaftGroup(peer).context.log;
-    expect(peer.bucket.removals.forgotten.dots.covers({ writerId, seq: lost + 100 })).toBe(true);
+    expect(peer.bucket.removals.forgotten.dots.covers({ writerId, seq: lostToken + 100 })).toBe(true);
   }
 });
 
@@ -79,7 +81,7 @@ test('fencing tokens increase through quorum recoveries and repeated rebuilds fr
 
 test('the other voters elect no leader while they lack the indexes that the bootstrap skipped', () => {
   const { cluster, world, lock, rebuild } = startCluster(1);
-  const lost = lock();
+  const lostToken = lock();
   rebuild([0, 1, 2, 3]);
   const [first, second] = world.peers as [SimPeer, SimPeer];
   const isBootstrapped = () => getRaftGroup(second).context.log.hardState.bootstrapConfig !== null;
@@ -87,5 +89,5 @@ test('the other voters elect no leader while they lack the indexes that the boot
   first.crash();
   expect(cluster.within(3000, () => cluster.leaders.length > 0)).toBe(false);
   first.start();
-  expect(lock()).toBeGreaterThan(lost);
+  expect(lock()).toBeGreaterThan(lostToken);
 });

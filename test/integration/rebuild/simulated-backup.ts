@@ -3,7 +3,11 @@ import type { BackupBucket } from '../../../src/backup/format/header.js';
 import { sealEntry } from '../../../src/model/entry.js';
 import { consumeChunk, buildFinalBatch } from '../../../src/node/rebuild/restore-batches.js';
 
-/** Copies the data of a peer. The result replaces the disk of any peer with that data, and restarts it. */
+/**
+ * Copies the data of a peer.
+ * @param letter the character from which the id of the backup is built
+ * @returns a function that replaces the disk of any peer with the copy, and restarts that peer
+ */
 export function backUp(source: SimPeer, createdAt: number, letter = 'b'): (peer: SimPeer) => void {
   const chunks = [...source.replica.core.buckets.values()].map((state) => {
     const { name, policy, vector, gcWatermark, droppedUpTo } = state;

@@ -35,11 +35,11 @@ describe('clock skew', () => {
     ['behind', -HOUR],
   ])(
     'a peer one hour %s rejects writes with CLOCK_DRIFT, and catches up after its clock is corrected',
-    async (_name, skew) => {
-      let offset = skew;
+    async (_name, initialSkewMs) => {
+      let skewMs = initialSkewMs;
       const one = await open('one', []);
       const two = await open('two', [one]);
-      const wrong = await open('wrong', [one, two], () => Date.now() + offset);
+      const wrong = await open('wrong', [one, two], () => Date.now() + skewMs);
       await Promise.all([waitForLinks(one, 2), waitForLinks(two, 2), waitForLinks(wrong, 2)]);
 
       await expect(wrong.set('mine', 1)).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
@@ -48,7 +48,7 @@ describe('clock skew', () => {
       await one.set('theirs', 'from one');
       await waitForValue(two, 'theirs', 'from one');
 
-      offset = 0;
+      skewMs = 0;
       await eventually('writes are accepted again', () =>
         wrong.set('mine', 2).then(
           () => true,
@@ -63,13 +63,13 @@ describe('clock skew', () => {
   );
 
   test('writes from an isolated peer whose clock is one hour ahead are not lost, and can be overwritten later', async () => {
-    let offset = HOUR;
-    let shift = 0;
-    const wrong = await open('wrong', [], () => Date.now() + offset + shift);
+    let skewMs = HOUR;
+    let elapsedMs = 0;
+    const wrong = await open('wrong', [], () => Date.now() + skewMs + elapsedMs);
     await wrong.set('both', 'from the future');
     await wrong.set('only there', 'kept');
 
-    const right = await open('right', [wrong], () => Date.now() + shift);
+    const right = await open('right', [wrong], () => Date.now() + elapsedMs);
     await waitForLinks(right, 1);
     // The peer with the correct clock postpones the writes whose timestamps are in the future. Until it
     // applies them, it returns its own value for the key.
@@ -84,14 +84,14 @@ describe('clock skew', () => {
 
     // Once its clock is corrected, the peer can immediately write new keys, and the other peer accepts their
     // timestamps. Only keys that already have a future timestamp cannot be overwritten yet.
-    offset = 0;
+    skewMs = 0;
     const { version: former } = await wrong.set('new', 'sound');
     await waitForValue(right, 'new', 'sound');
     await expect(wrong.set('both', 'again')).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
     expect(former).toBeDefined();
 
     // Advance both clocks by an hour. The postponed writes are now applied, and can be overwritten as usual.
-    shift = HOUR + 1000;
+    elapsedMs = HOUR + 1000;
     await eventually(
       'the deferred writes have arrived',
       async () => (await right.get('only there')) === 'kept',

@@ -24,7 +24,7 @@ describe('peers with thousands of past writers', () => {
   const open: { close(): Promise<void> }[] = [];
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), 'rumeur-past-writers-'));
-    await createHistory(join(folder, 'a'), WRITERS, WRITERS, true);
+    await createHistory(join(folder, 'a'), { writers: WRITERS, writes: WRITERS, compact: true });
   });
   afterEach(async () => {
     await Promise.all(open.splice(0).map((resource) => resource.close()));

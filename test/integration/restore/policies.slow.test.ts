@@ -85,20 +85,27 @@ test('replace makes a range equal to the backup, and writes only the difference'
   await a.set('r:owned', 'permanent');
   const file = await backUp();
   const extra = [...createKeys('r:1x', 600), 'r:', 'r:😀😀'];
+  // `r` and `r;` sort just before and just after the keys with the prefix `r:`.
   await a.setMany([...extra, 'r', 'r;', 'r:5'].map((key) => [key, 2]));
   await a.set('r:6', 1, { tags: ['other'] });
   await a.delete('r:7');
   for (const key of ['r:owned', 'r:online']) await b.set(key, 'live', { ephemeral: true });
   await sync();
 
-  const expected = { created: 1, replaced: 2, deleted: 602, unchanged: 699, skipped: { ephemeral: 1 } };
+  const expected = {
+    created: 1,
+    replaced: 2,
+    deleted: extra.length,
+    unchanged: 699,
+    skipped: { ephemeral: 1 },
+  };
   expect(await restore(a, file, '--prefix', 'r:', ...REPLACE, '--dry-run')).toMatchObject(expected);
   expect(await restore(a, file, '--prefix', 'r:', ...REPLACE)).toMatchObject(expected);
   expect(await a.getMany(keys)).toEqual(keys.map(() => 1));
   expect(await a.getMany(extra)).toEqual(extra.map(() => undefined));
   expect(await a.getMany(['r', 'r;', 'r:owned', 'r:online'])).toEqual([2, 2, 'live', 'live']);
   const before = await readVectors(a);
-  expect(await restore(a, file, '--prefix', 'r:', ...REPLACE)).toMatchObject({ unchanged: 702 });
+  expect(await restore(a, file, '--prefix', 'r:', ...REPLACE)).toMatchObject({ unchanged: keys.length });
   expect(await readVectors(a)).toEqual(before);
 });
 

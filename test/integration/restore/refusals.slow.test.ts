@@ -36,12 +36,23 @@ async function expectRefusal(peer: Peer, args: readonly string[], error: RegExp)
   expect(await readVectors(peer)).toEqual(before);
 }
 
+function flipLastBit(bytes: Buffer): Buffer {
+  const flipped = bytes.readUInt8(bytes.length - 1) ^ 1;
+  return Buffer.concat([bytes.subarray(0, -1), Buffer.of(flipped)]);
+}
+
+function raiseFormatVersion(bytes: Buffer): Buffer {
+  const versionOffset = 8;
+  const futureVersion = Buffer.of(9, 9, 9, 9);
+  const copy = Buffer.from(bytes);
+  copy.set(futureVersion, versionOffset);
+  return copy;
+}
+
 test.each<[string, (bytes: Buffer) => Buffer]>([
   ['truncated', (bytes) => bytes.subarray(0, -1)],
-  // Flip one bit of the last byte.
-  ['corrupt', (bytes) => bytes.fill((bytes.at(-1) ?? 0) ^ 1, bytes.length - 1)],
-  // Bytes 8 to 11 hold the format version.
-  ['newer format', (bytes) => bytes.fill(9, 8, 12)],
+  ['corrupt', flipLastBit],
+  ['newer format', raiseFormatVersion],
 ])('writes nothing from a backup with the defect "%s"', async (defect, damage) => {
   const path = join(peers.folder, 'damaged');
   writeFileSync(path, damage(readFileSync(file)));

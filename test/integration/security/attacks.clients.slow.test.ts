@@ -56,7 +56,9 @@ describe('without a token', () => {
   });
 
   test.each([`${POLLING}&j=0`, '/socket.io/?EIO=4&transport=websocket'])('%s is not served', async (path) => {
-    expect(await fetchStatus(await peers.open('a'), path)).toBe(0);
+    const peer = await peers.open('a');
+    const noResponse = 0;
+    expect(await fetchStatus(peer, path)).toBe(noResponse);
   });
 
   test('anonymous connections are dropped to make room for others, even mid-request', async () => {
@@ -66,6 +68,7 @@ describe('without a token', () => {
     const feed = await fetch(`${peer.url}/changes?prefix=k`, {
       headers: { authorization: `Bearer ${token}` },
     });
+    // Open more connections than the peer accepts. Each announces a body that it never sends.
     const connections = await Promise.all(Array.from({ length: 210 }, () => open(peer.port)));
     for (const connection of connections) {
       connection.write('POST /logout HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\n');
@@ -95,6 +98,7 @@ describe('without a token', () => {
 describe('a token with limited grants', () => {
   test('is disconnected without crashing the peer when it sends enough arguments to overflow the stack', async () => {
     const socket = await connectWithToken(await peers.open('a'));
+    // A Socket.IO packet starts with its type, and 2 is an event.
     socket.io.engine.write(`2["get"${',0'.repeat(300_000)}]`);
     await disconnected(socket);
   });

@@ -128,8 +128,8 @@ test('a client cannot appear local or encrypted by prepending values to the X-Fo
 const STAGES: Readonly<Record<string, (peer: Peer) => Socket | Promise<Socket>>> = {
   'right after connecting': (peer) => intruder.connect(peer),
   'after the upgrade': (peer) => intruder.upgrade(peer),
-  'below client TLS': (peer) => intruder.belowTls(peer, false),
-  'below peer TLS': (peer) => intruder.belowTls(peer, true),
+  'below client TLS': (peer) => intruder.belowTls(peer, 'client'),
+  'below peer TLS': (peer) => intruder.belowTls(peer, 'peer'),
   'instead of a proof': async (peer) => (await intruder.dial(peer)).socket,
   'inside a client WebSocket': async (peer) => {
     const socket = await intruder.encrypt(intruder.connect(peer));

@@ -23,6 +23,12 @@ beforeEach(() => {
 });
 afterEach(() => peers.close());
 
+/** Engine.IO packet types. A packet starts with its type. */
+const MESSAGE_PACKET = '4';
+const NOOP_PACKET = '6';
+/** A client may send 4,096 bytes before it authenticates. */
+const OVERSIZED_BYTES = 5000;
+
 const grants = ['read,write default:*', 'read @topics:*'];
 const createToken = async (peer: Peer, name = 'web'): Promise<string> =>
   (await peer.createToken(name, { grants })).token;
@@ -128,21 +134,27 @@ describe('a client without a token', () => {
       security: { anonymousGrants: ['read default:*'] },
     });
     const polling = '/socket.io/?EIO=4&transport=polling';
-    let sid: string | undefined;
-    for (let i = 0; i < 105; i++) {
-      const handshake = await send(peer, undefined, polling);
-      const openPacket = await handshake.text();
-      sid = /"sid":"(.+?)"/.exec(openPacket)?.[1];
-    }
-    await expect(
-      send(peer, undefined, `${polling}&sid=${sid}`, { method: 'POST', body: '6'.repeat(5000) }),
-    ).rejects.toThrow();
+    const startHandshake = async (): Promise<string | undefined> => {
+      const response = await send(peer, undefined, polling);
+      const openPacket = await response.text();
+      return /"sid":"(.+?)"/.exec(openPacket)?.[1];
+    };
+
+    // The peer has room for its 2 clients and for 100 handshakes. Leave more than that unfinished.
+    const abandonedHandshakes = 104;
+    for (let i = 0; i < abandonedHandshakes; i++) await startHandshake();
+
+    const sid = await startHandshake();
+    const body = NOOP_PACKET.repeat(OVERSIZED_BYTES);
+    const oversizedPost = send(peer, undefined, `${polling}&sid=${sid}`, { method: 'POST', body });
+    await expect(oversizedPost).rejects.toThrow();
+
     await connectWithToken(peer);
     await expect(connectWithToken(peer)).rejects.toMatchObject(refusal('OVERLOADED'));
     await connectWithToken(peer, await createToken(peer));
     const stranger = new WebSocket(`${peer.url}/socket.io/?EIO=4&transport=websocket`);
     await once(stranger, 'message');
-    stranger.send('4'.repeat(5000), { fin: false });
+    stranger.send(MESSAGE_PACKET.repeat(OVERSIZED_BYTES), { fin: false });
     await once(stranger, 'close', { signal: AbortSignal.timeout(3000) });
   });
 });
@@ -263,6 +275,7 @@ describe('the audit log', () => {
   test('is rotated per category, and rejected requests do not cause a rotation', async () => {
     const peer = await peers.open('a', { audit: { fileBytes: 12_000, files: 1 } });
     const socket = await connectWithToken(peer, await createToken(peer));
+    // The lines of this many writes exceed `fileBytes`. The token may not call `status`.
     const calls = Array.from({ length: 115 }, () => [
       call(socket, 'set', 'k', 1),
       call(socket, 'status'),

@@ -44,7 +44,7 @@ async function start(name: string) {
   };
   await fetch(`${url}/livez`);
   const reader = await connectWithToken(await newToken());
-  return { url, dataDir, reader, narrow: await newToken() };
+  return { url, dataDir, reader, narrowToken: await newToken() };
 }
 
 const CASES = ['http', 'events'].flatMap((transport) =>
@@ -54,13 +54,17 @@ test.each(CASES)(
   'a flood over %s with %s token at most halves the throughput of other clients',
   async (transport, kind) => {
     // Measure an identical peer at the same time, so that other load on the machine slows both equally.
-    const [{ url, dataDir, reader, narrow }, twin] = await Promise.all([start('flooded'), start('twin')]);
-    const TOKEN = { no: '', 'a wrong': 'guess', 'a narrow': narrow }[kind];
-    const flood = fork(CHILD, [transport, url], { env: { TOKEN } });
+    const [flooded, twin] = await Promise.all([start('flooded'), start('twin')]);
+    const { url, dataDir, reader, narrowToken } = flooded;
+    const tokens = { no: '', 'a wrong': 'guess', 'a narrow': narrowToken };
+    const flood = fork(CHILD, [transport, url], { env: { TOKEN: tokens[kind] } });
     try {
       await once(flood, 'message');
-      const [beside, alone] = await Promise.all([readsPerMs(reader, 6000), readsPerMs(twin.reader, 6000)]);
-      expect(beside).toBeGreaterThan(alone / 2);
+      const [floodedRate, calmRate] = await Promise.all([
+        readsPerMs(reader, 6000),
+        readsPerMs(twin.reader, 6000),
+      ]);
+      expect(floodedRate).toBeGreaterThan(calmRate / 2);
       expect(readFileSync(join(dataDir, 'audit', 'refusals.ndjson'), 'utf8')).toContain('127.0.0.2');
     } finally {
       flood.kill();

@@ -11,7 +11,7 @@ import { Machine } from './machine.js';
 // The section runs up to the next heading of the same level.
 const [SECTION = ''] = /^## Start and join$.*?^## /ms.exec(readPage('docs/guides/cluster.md').text) ?? [];
 const SHELL_BLOCKS = SECTION.match(/^```sh$.*?^```$/gms) ?? [];
-const [FIRST = [], FURTHER = [], CLIENTS = []] = SHELL_BLOCKS.map(parseSteps);
+const [FIRST_HOST_STEPS = [], JOIN_STEPS = [], CLIENT_STEPS = []] = SHELL_BLOCKS.map(parseSteps);
 const PROXY_BLOCKS = parseCodeBlocks(readPage('docs/guides/proxies.md'));
 const FORWARDING = PROXY_BLOCKS.findLast(({ language }) => language === 'nginx')?.text;
 
@@ -87,7 +87,7 @@ describeAsRoot('a new user (root only)', () => {
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'rumeur-newcomer-'));
     chmodSync(folder, 0o755);
-    network = await NamespaceNetwork.open(4, true);
+    network = await NamespaceNetwork.open(4, { isolateBridge: true });
     const at = (index: number): Machine => new Machine(network, index, folder);
     host1 = at(0);
     host2 = at(1);
@@ -104,10 +104,10 @@ describeAsRoot('a new user (root only)', () => {
 
   test('gets a secure cluster of three peers within two minutes by following the cluster guide', async () => {
     const begun = performance.now();
-    await follow(host1, FIRST);
-    await follow(host2, FURTHER);
-    await follow(host1, FIRST.slice(-1));
-    await follow(host3, FURTHER);
+    await follow(host1, FIRST_HOST_STEPS);
+    await follow(host2, JOIN_STEPS);
+    await follow(host1, FIRST_HOST_STEPS.slice(-1));
+    await follow(host3, JOIN_STEPS);
     for (const machine of [host2, host3]) {
       await waitForOutput(machine, 'node cli.js status', /^in sync, 2 of 2 other peers connected/m);
     }
@@ -118,10 +118,10 @@ describeAsRoot('a new user (root only)', () => {
   });
 
   test('can use a token, and gets helpful errors on other machines and as other users', async () => {
-    await follow(host1, CLIENTS.slice(0, 2));
+    await follow(host1, CLIENT_STEPS.slice(0, 2));
     copyFileSync(join(host1.home, 'web.token'), join(host4.home, 'web.token'));
     chmodSync(join(host4.home, 'web.token'), 0o644);
-    await follow(host4, CLIENTS.slice(2, 3));
+    await follow(host4, CLIENT_STEPS.slice(2, 3));
     expect(await runCommand(host4, `node cli.js --url ${host1.address}:3031 get city`)).toMatch(
       /only over TLS.*--token-file/,
     );

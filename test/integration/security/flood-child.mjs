@@ -22,20 +22,24 @@ function overHttp() {
   request.on('error', () => setTimeout(overHttp, REDIAL_MS));
 }
 
+// The prefixes of Socket.IO packets on the wire.
+const OPEN = '0';
+const CONNECT = '40';
+const EVENT_WITH_ACK_ID = '421';
+
 function overEvents() {
   const socket = new WebSocket(`${url}/socket.io/?EIO=4&transport=websocket`, { localAddress });
   socket.on('error', () => socket.terminate());
   socket.on('close', () => setTimeout(overEvents, REDIAL_MS));
   socket.on('message', (data) => {
     const text = String(data);
-    const isOpenPacket = text.startsWith('0');
-    if (isOpenPacket) {
-      socket.send(`40${JSON.stringify({ token })}`);
+    if (text.startsWith(OPEN)) {
+      socket.send(`${CONNECT}${JSON.stringify({ token })}`);
     } else {
       // Send a burst once connected, then one request for each reply.
-      const isConnectPacket = text.startsWith('40');
+      const isConnectPacket = text.startsWith(CONNECT);
       const count = isConnectPacket ? 1000 : 1;
-      for (let i = 0; i < count; i++) socket.send('421["status"]');
+      for (let i = 0; i < count; i++) socket.send(`${EVENT_WITH_ACK_ID}["status"]`);
     }
   });
 }

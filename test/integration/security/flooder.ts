@@ -22,7 +22,7 @@ const CONCURRENCY = 64;
 const PAUSE_MS = 50;
 const peer = { port: Number(process.argv[3]) };
 const key = createUnknownIdentity();
-const path = Array<number>(125_000).fill(1);
+const bloatedPath = Array<number>(125_000).fill(1);
 
 const sendGarbage = (socket: Socket): Promise<unknown> => {
   const length = randomInt(1, 2000);
@@ -35,9 +35,9 @@ const FLOODS = {
   connections: (intruder) => sendGarbage(intruder.connect(peer)),
   'TLS handshakes': (intruder) => intruder.encrypt(intruder.connect(peer)),
   proofs: async (intruder) => (await intruder.dial(peer)).claim(key),
-  'bloated claims': async (intruder) => (await intruder.dial(peer)).claim(key, { path }),
+  'bloated claims': async (intruder) => (await intruder.dial(peer)).claim(key, { path: bloatedPath }),
   'garbage instead of a proof': async (intruder) => acceptsGarbage((await intruder.dial(peer)).socket),
-  'garbage below TLS': async (intruder) => acceptsGarbage(await intruder.belowTls(peer, false)),
+  'garbage below TLS': async (intruder) => acceptsGarbage(await intruder.belowTls(peer, 'client')),
   'pipelined requests': (intruder) =>
     requestStatus(intruder.connect(peer), buildRequest('/rumeur/').repeat(1500)),
 } satisfies Record<string, (intruder: Intruder) => Promise<unknown>>;

@@ -146,6 +146,7 @@ const MATRIX: readonly Row[] = [
   [ALL, ['unsubscribe', 'x']],
 ];
 const OPEN = ['/', '/docs', '/openapi.json', '/asyncapi.json', '/livez?verbose', '/readyz?verbose'];
+/** Keys outside `me/`. No call may change them, and only a token that may read all keys may see them. */
 const CANARIES = ['b-canary', 'you/canary'];
 
 const peers = new SecurePeers();
@@ -180,7 +181,7 @@ async function sendHttp(
   request: string,
   body?: unknown,
   more = {},
-): Promise<[number, string]> {
+): Promise<[status: number, text: string]> {
   const [method = '', path] = request.split(' ');
   const headers = {
     'content-type': 'application/json',
@@ -191,7 +192,8 @@ async function sendHttp(
   let text = '';
   for await (const piece of response.body ?? []) {
     text += Buffer.from(piece as Uint8Array).toString();
-    if (response.headers.has('x-accel-buffering')) break;
+    const isStream = response.headers.has('x-accel-buffering');
+    if (isStream) break;
   }
   return [response.status, text];
 }
@@ -227,7 +229,7 @@ describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
     const violations: unknown[] = [];
     socket.onAny((...args: unknown[]) => received.push(args));
     for (const [allowedTokens, event, request, body] of MATRIX) {
-      const isAllowed = `A${allowedTokens}`.includes(letter);
+      const isAllowed = letter === 'A' || allowedTokens.includes(letter);
       if (event) {
         const ack = await call(socket, ...event);
         received.push(ack);

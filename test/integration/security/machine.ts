@@ -23,8 +23,9 @@ export class Machine {
     this.address = getHost(index);
     this.home = join(folder, this.name);
     this.user = FIRST_USER + index;
-    const named = ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', this.name];
-    this.#launcher = [...network.getLauncher(index), ...named];
+    // The shell receives the host name as `$0`, and the command to run as `$@`.
+    const withHostName = ['unshare', '--uts', 'sh', '-c', 'hostname "$0" && exec "$@"', this.name];
+    this.#launcher = [...network.getLauncher(index), ...withHostName];
     mkdirSync(this.home);
     chownSync(this.home, this.user, this.user);
     symlinkSync(CLI, join(this.home, 'cli.js'));

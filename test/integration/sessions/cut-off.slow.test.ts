@@ -33,7 +33,7 @@ test('a coarse token waits for a temporary peer, unless that peer has left clean
   const member = await peers.open('member', [], config);
   const proxy = await Proxy.to(member.port);
   try {
-    // The record of the first departure must not vouch for the writes after the restart.
+    // The first clean departure must not count as proof that the writes after the restart have arrived.
     for (const start of ['first', 'second']) {
       const writer = await peers.open('writer', [], { ...config, temporary: true, peers: [proxy.port] });
       await member.set(start, true);

@@ -89,10 +89,15 @@ describe.each(['embedded', 'remote'])('a session that moves between %s peers', (
       const token = await record(a, (db) => db.set(key, 'first'));
       const moved = b.session(token);
       const watch = moved.watch({ prefix: key });
-      const calls = [moved.get(key), moved.set(key, 'second'), moved.set(key, 'third'), moved.get(key)];
+      const firstRead = moved.get(key);
+      const writes = [moved.set(key, 'second'), moved.set(key, 'third')];
+      const lastRead = moved.get(key);
+      const calls = [firstRead, ...writes, lastRead];
       pair.network.heal();
       try {
-        const [before, , , after] = await Promise.all(calls);
+        await Promise.all(calls);
+        const before = await firstRead;
+        const after = await lastRead;
         const change = (await watch.next()).value as { value: unknown };
         return { before, after, firstChange: change.value };
       } finally {

@@ -10,9 +10,11 @@ export const declare = (names: string[]) => Object.fromEntries(names.map((name) 
 export const writeToAll = (peer: Peer, names: string[]): Promise<string> =>
   record(peer, (db) => Promise.all(names.map((bucket) => db.set('k', 1, { bucket }))));
 
-export const read = (peer: Peer, token: string, [bucket]: string[]): Promise<unknown> =>
-  peer.session(token).get('k', { bucket });
+/** Reads from the first of the buckets, in the session of the token. */
+export const read = (peer: Peer, token: string, names: string[]): Promise<unknown> =>
+  peer.session(token).get('k', { bucket: names[0] });
 
+/** Writes to all buckets, and returns the session token once the member has pruned them from it. */
 export async function writeAndPrune(member: Peer, names: string[]): Promise<string> {
   const exact = await writeToAll(member, names);
   let token = exact;

@@ -24,7 +24,8 @@ export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promis
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-sessions-'));
   const [portA = 0, portB = 0] = await findFreePorts(2);
   const proxies = await Promise.all([Proxy.to(portA), Proxy.to(portB)]);
-  const [url = '', urlB = ''] = proxies.map(({ port }) => `http://127.0.0.1:${port}`);
+  const urlA = `http://127.0.0.1:${proxies[0].port}`;
+  const urlB = `http://127.0.0.1:${proxies[1].port}`;
   const network = {
     partition: () => proxies.forEach((proxy) => proxy.partition()),
     heal: () => proxies.forEach((proxy) => proxy.heal()),
@@ -39,13 +40,13 @@ export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promis
       carts: { policy: 'siblings' },
       visits: { policy: 'counter' },
       tags: { policy: 'set' },
-      seats: { policy: 'leader', voters: [url], forward: true },
+      seats: { policy: 'leader', voters: [urlA], forward: true },
       ...moreBuckets,
     },
   });
-  const a = await Peer.open({ ...configure('a'), port: portA, advertise: url });
+  const a = await Peer.open({ ...configure('a'), port: portA, advertise: urlA });
   const clock = (): number => Date.now() - SKEW_MS;
-  const b = await Peer.open({ ...configure('b'), port: portB, advertise: urlB, peers: [url] }, { clock });
+  const b = await Peer.open({ ...configure('b'), port: portB, advertise: urlB, peers: [urlA] }, { clock });
   const sync = async (): Promise<void> => {
     network.heal();
     await eventually('the peers have the same writes', async () => {
@@ -89,6 +90,6 @@ export async function record(db: Database, action: (session: Database) => Promis
   return session.sessionToken();
 }
 
-/** Whether a token needs the answers of its writers. A pruned row does not. */
+/** Whether a token has a coarse row that names writers. A pruned row is coarse too, but does not count. */
 export const hasCoarseWriters = (token: string): boolean =>
   [...parseSession(token).rows.values()].some((row) => isCoarse(row) && !isPruned(row));

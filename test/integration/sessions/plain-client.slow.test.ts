@@ -68,7 +68,8 @@ test('a client stays with one endpoint', async () => {
     const before = await countRequests(db);
     await Promise.all(KEYS.map((key) => db.get(key)));
     const after = await countRequests(db);
-    return after.some((count, i) => count === before[i]);
+    const isOneEndpointUnused = after.some((count, i) => count === before[i]);
+    return isOneEndpointUnused;
   });
 });
 

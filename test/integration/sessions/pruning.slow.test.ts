@@ -25,20 +25,16 @@ test('a token stays short after many restarts, and a new peer serves it after it
   }
   const token = await eventually('a scan needs only a pruned row', async () => {
     const scanned = await record(hub, (db) => db.keys().toArray());
-    return !scanned.includes('default') && scanned;
+    expect(scanned).not.toContain('default');
+    return scanned;
   });
   await using joined = await open();
-  const keys = await retryWhileBehind(() =>
-    joined
-      .session(token as string)
-      .keys()
-      .toArray(),
-  );
+  const keys = await retryWhileBehind(() => joined.session(token).keys().toArray());
   expect(keys).toHaveLength(34);
 
   // This peer has the hub's announcement and its writes, so it no longer needs the hub.
   await hub.close();
-  expect(await eventually('the token is served', () => joined.session(token as string).get('k1'))).toBe(1);
+  expect(await eventually('the token is served', () => joined.session(token).get('k1'))).toBe(1);
   const local = joined.session();
   await local.set('offline', 1);
   expect(await local.get('offline')).toBe(1);

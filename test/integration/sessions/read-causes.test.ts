@@ -19,7 +19,11 @@ const AFTER: Dependencies = [['a' as WriterId, 1, 3]];
 
 const ENTRY = { ...WRITE, meta: { after: AFTER } };
 
-/** @param stored the entries of `b` that the store held when it was opened */
+/**
+ * @param local the writes that this peer has
+ * @param members the writes that each other member has reported
+ * @param stored the entries of `b` that the store held when it was opened
+ */
 function open(local: Rows, members: Rows[], stored: object[] = []) {
   const bucket = { name: 'default', vector: toVector(local), gcWatermark: toVector({}) } as BucketState;
   const inspector = { listRemoteVectors: () => members.map(toVector), members: () => members };
@@ -31,7 +35,8 @@ function open(local: Rows, members: Rows[], stored: object[] = []) {
   };
 }
 
-function setUp(local: Rows, ...members: Rows[]) {
+/** Receives `WRITE`, and returns the writes on which a read of it and a scan depend. */
+function findCauses(local: Rows, ...members: Rows[]) {
   const { bucket, causes } = open(local, members);
   const changes = [{ entry: ENTRY }];
   causes.recordChanges({ bucket: 'default', from: {}, changes } as unknown as ChangeList);
@@ -44,20 +49,20 @@ const LOCAL = { a: [1, 1], b: [1, 2, 5, 5] };
 const ALL = { a: [1, 3], b: [1, 5] };
 
 test('a read and a scan depend on causes that this peer lacks and another member has', () => {
-  expect(setUp(LOCAL, ALL)).toEqual({ read: ALL, scan: ALL });
+  expect(findCauses(LOCAL, ALL)).toEqual({ read: ALL, scan: ALL });
 });
 
 test('they depend on causes that no member has reported, until every member reports the write', () => {
-  expect(setUp(LOCAL, LOCAL, { b: [1, 2] })).toEqual({ read: ALL, scan: ALL });
+  expect(findCauses(LOCAL, LOCAL, { b: [1, 2] })).toEqual({ read: ALL, scan: ALL });
 });
 
 test('they do not depend on causes that are lost', () => {
   const surviving = { a: [1, 2], b: [1, 2, 5, 5] };
-  expect(setUp(LOCAL, LOCAL, surviving)).toEqual({ read: surviving, scan: surviving });
+  expect(findCauses(LOCAL, LOCAL, surviving)).toEqual({ read: surviving, scan: surviving });
 });
 
 test('in a cluster without members, a cause does not count as lost at once', () => {
-  expect(setUp(LOCAL)).toEqual({ read: ALL, scan: ALL });
+  expect(findCauses(LOCAL)).toEqual({ read: ALL, scan: ALL });
 });
 
 test('after a restart, a scan still depends on the causes of a write that arrived early', () => {

@@ -2,6 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { Dependencies, EntryMeta } from '../../../src/model/entry-metadata.js';
 import { BUCKET, op, push, TestReplica, writerId } from '../../unit/replica/builders.js';
 
+// A dependency is a writer id, followed by the first and the last sequence number of a range of its writes.
 const CAUSES: Dependencies = [[writerId('a'), 1, 1]];
 const ORIGINAL = [writerId('b'), 1, 2];
 

@@ -209,6 +209,7 @@ describe('an owner', () => {
     const owner = await host.startWorker();
     const db = await host.open({ timeoutMs: 2000, onWarning: (error) => warnings.push(error) });
     await db.set('a', 1);
+    // While the peer is registered as open in this process, the takeover fails with IN_USE.
     const unblock = registerInstance(parseConfig(host.config));
     await stopWorker(owner, 'SIGKILL');
     await eventually('the failure is reported', () => warnings.length > 0);

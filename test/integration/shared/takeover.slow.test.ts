@@ -130,8 +130,9 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     const isComplete = async (server: Server) => (await server.of('/').adapter.serverCount()) === 2;
     await eventually('the servers meet', async () => (await isComplete(sender)) && isComplete(receiver));
     const timer = setInterval(() => {
-      sent.push(sent.length);
-      sender.serverSideEmit('count', sent.at(-1));
+      const count = sent.length;
+      sent.push(count);
+      sender.serverSideEmit('count', count);
     }, 5);
     await eventually('a message arrives', () => received.length > 0);
     await endOwner(signal);

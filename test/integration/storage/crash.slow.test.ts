@@ -136,11 +136,8 @@ describe('crashes and lost, restored and copied stores', () => {
     await one.start();
     await copy.start();
     expect(copy.id).not.toBe(one.id);
-    const [{ version: a }, { version: b }] = await Promise.all([
-      one.set('from', 'one'),
-      copy.set('from', 'copy'),
-    ]);
-    expect(getWriterId(a)).not.toBe(getWriterId(b));
+    const [atOriginal, atCopy] = await Promise.all([one.set('from', 'one'), copy.set('from', 'copy')]);
+    expect(getWriterId(atOriginal.version)).not.toBe(getWriterId(atCopy.version));
     await copy.value('addPeer', one.url);
     await cluster.converged();
     expect(await one.get('from')).toBe(await copy.get('from'));

@@ -109,7 +109,9 @@ test(
     let delayed: Promise<unknown> | undefined;
     interceptCommands((command) => {
       if (command.do === 'pause') hasPaused = true;
-      if (!hasPaused || command.do !== 'read') return undefined;
+      const isReadDuringPause = hasPaused && command.do === 'read';
+      if (!isReadDuringPause) return undefined;
+      // Start one transfer, and delay the read until that transfer has reached the paused leader.
       delayed ??= transfer(office, 'key:late');
       return eventually('the prepare arrives', () => isPaused.mock.calls.length > 0);
     });
@@ -130,6 +132,7 @@ test(
     let between: Promise<unknown> | undefined;
     jest.spyOn(PartFetcher.prototype, 'open').mockImplementation(async function (this: PartFetcher, buckets) {
       await open.call(this, buckets);
+      // Commit one transfer after the first snapshot that the backup opens during its pause.
       if (pause.mock.calls.length > 0) between ??= transfer(eu, 'key:between');
       await between;
     });

@@ -112,7 +112,8 @@ describe.each<[string, () => Promise<Database>]>([
     const totals: number[] = [];
     const total = await db.transaction(async (tx) => {
       const ada = (await tx.get<number>('ada', eu)) ?? 0;
-      if (totals.length === 0) await peer.transaction(transfer);
+      const isFirstRun = totals.length === 0;
+      if (isFirstRun) await peer.transaction(transfer);
       const bob = (await tx.get<number>('bob', us)) ?? 0;
       const sum = ada + bob;
       totals.push(sum);
@@ -151,6 +152,7 @@ describe.each<[string, () => Promise<Database>]>([
   const run = (misuse: (tx: Transaction) => unknown) =>
     db.transaction((tx) => transfer(tx).then(() => misuse(tx)));
   const names = (length: number): string[] => Array.from({ length }, (_, i) => `k${i}`);
+  // A transaction may have 1,000 items. `start` adds two writes, and `run` adds two checks and two writes.
   test.each<[string, string, () => Promise<unknown>]>([
     ['a write to a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => start().set('a', 1).commit()],
     ['a read of a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => run((tx) => tx.get('a'))],
@@ -169,10 +171,11 @@ describe.each<[string, () => Promise<Database>]>([
     [
       'too many writes',
       'ARGUMENT_INVALID',
-      () =>
-        names(999)
-          .reduce((operation, key) => operation.set(key, 1, eu), start())
-          .commit(),
+      () => {
+        const operation = start();
+        for (const key of names(999)) operation.set(key, 1, eu);
+        return operation.commit();
+      },
     ],
     [
       'too many buffered writes',

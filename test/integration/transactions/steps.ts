@@ -18,7 +18,10 @@ export function interceptCommands(intercept: (command: LeaderCommand) => Promise
   });
 }
 
-/** Holds back the commands of the given kinds until `release` is called. `reached` awaits the first kind. */
+/**
+ * Holds back the commands of the given kinds until `release` is called. `reached` resolves when a command of
+ * the first kind arrives.
+ */
 export function holdCommands(...kinds: LeaderCommand['do'][]): {
   reached: Promise<void>;
   release: () => void;
@@ -42,6 +45,8 @@ export async function commit(
 ): ReturnType<typeof call> {
   for (;;) {
     const ack = await call(socket, 'txn', items, options);
-    if (ack.error?.code !== 'TRANSACTION_ABORTED' && ack.error?.code !== 'NOT_LEADER') return ack;
+    const code = ack.error?.code;
+    const shouldRetry = code === 'TRANSACTION_ABORTED' || code === 'NOT_LEADER';
+    if (!shouldRetry) return ack;
   }
 }

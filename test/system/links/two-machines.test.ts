@@ -120,7 +120,7 @@ describeAsRoot('two machines (root only)', () => {
     requireProgram('ip');
     requireProgram('unshare');
     folder = mkdtempSync(join(tmpdir(), 'rumeur-machines-'));
-    network = await NamespaceNetwork.open(2, true);
+    network = await NamespaceNetwork.open(2, { isolateBridge: true });
     here = new Host(0, 'one');
     there = new Host(1, 'two');
   });

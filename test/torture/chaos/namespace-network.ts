@@ -26,10 +26,10 @@ export class NamespaceNetwork implements Network {
   #hub: readonly string[] = [];
 
   /**
-   * @param isolateBridge puts the bridge in its own namespace. Use it for a test that runs in the host's
+   * @param options.isolateBridge puts the bridge in its own namespace. Use it for a test that runs in the host's
    *   namespace. Such a test cannot reach the peers directly.
    */
-  static async open(count: number, isolateBridge = false): Promise<NamespaceNetwork> {
+  static async open(count: number, { isolateBridge = false } = {}): Promise<NamespaceNetwork> {
     const network = new NamespaceNetwork();
     const namespaceCount = isolateBridge ? count + 1 : count;
     for (let held = 0; held < namespaceCount; held++) await network.#createNamespace();

@@ -112,6 +112,7 @@ export class AdapterFixture {
   ) {
     const servers = await Promise.all(dbs.map((db) => this.startServer(db, options, adapterOptions)));
     await waitForCount(servers, dbs.length);
+    // The result is a tuple of the same length as `dbs`, so that a test can destructure it.
     return servers as { [K in keyof D]: TestServer };
   }
 

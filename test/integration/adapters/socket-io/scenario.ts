@@ -82,8 +82,13 @@ export async function runScenario(
   }
   for (const { client } of clients) client.on('echo', echo).on('barrier', echo);
   for (const { io } of servers) io.on('echo', echo);
-  const showWithoutIds = (value: unknown): string =>
-    clients.reduce((text, { socket }, index) => text.replaceAll(socket.id, `client ${index}`), show(value));
+  const showWithoutIds = (value: unknown): string => {
+    let text = show(value);
+    for (const [index, { socket }] of clients.entries()) {
+      text = text.replaceAll(socket.id, `client ${index}`);
+    }
+    return text;
+  };
 
   const log: string[] = [];
   for (const { action, actor, to, except, ...values } of drawSteps(domain, seed)) {

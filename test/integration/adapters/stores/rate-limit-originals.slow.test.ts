@@ -66,7 +66,7 @@ test.each(['counter', 'leader'])('random scenarios match the MemoryStore in a %s
         clock.advance(concurrency * STEP_MS);
         continue;
       }
-      // This is the first deliberate difference.
+      // The stores deliberately differ on the decrement of an unknown key.
       if (call === 'decrement' && !(await theirs.get(key))) continue;
       const run = (store: MemoryStore | RumeurRateLimitStore) => {
         const calls = Array.from({ length: concurrency }, () => store[call](key).then(describeUsage));

@@ -11,7 +11,8 @@ export const waitForSuccess = (peer: TestPeer, time = 0): Promise<number> =>
     async () => {
       const status = await peer.status();
       const at = status.backup?.lastSuccessAt ?? 0;
-      return at > time ? at : 0;
+      if (at <= time) throw new Error('no new backup');
+      return at;
     },
     { withinMs: 60_000, everyMs: 100 },
   );

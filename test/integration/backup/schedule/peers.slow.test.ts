@@ -126,6 +126,7 @@ test('kill -9 leaves only whole backups, and a later backup removes the partial 
   for (let i = 0; i < 10; i++) await a.set(`k${i}`, randomBytes(500_000).toString('base64'));
   await waitForSuccess(a, Date.now());
   const earlier = await listBackups(to);
+  // Repeat until a kill interrupts a backup.
   do {
     if (!a.running) await a.start();
     await eventually('a backup is being written', () => listPartial(to).length, { everyMs: 2 });

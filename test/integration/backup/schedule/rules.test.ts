@@ -53,7 +53,8 @@ describe('the schedule', () => {
       'backup:failure': failure,
     };
     const view = { get: (_: string, key: string) => [{ value: JSON.stringify(stored[key]) }] };
-    expect(readRecords(view as unknown as StoreView, 199)).toEqual({ success });
+    const now = failure.at - 1;
+    expect(readRecords(view as unknown as StoreView, now)).toEqual({ success });
   });
 });
 
@@ -78,7 +79,8 @@ describe('a series', () => {
     const added = nameAt(1);
     const newest = nameAt(4);
     create(...foreign, added, nameAt(2), nameAt(3), newest);
-    await series.deleteOldest(added, 2);
+    const keepCount = 2;
+    await series.deleteOldest(added, keepCount);
     expectFiles(...foreign, added, newest);
   });
 
@@ -86,7 +88,9 @@ describe('a series', () => {
     const added = nameAt(3);
     const kept = [nameAt(2), added, nameAt(HOUR_MS)];
     create(nameAt(1), ...kept);
-    await series.deleteOldest(added, 2, 3);
+    const keepCount = 2;
+    const now = 3;
+    await series.deleteOldest(added, keepCount, now);
     expectFiles(...kept);
   });
 

@@ -27,8 +27,9 @@ test('a retry makes no further call to a hung file system, because each call blo
       async () => {
         const { backup } = await peer.status();
         const error = backup?.lastError;
-        if (!error?.message.startsWith('TIMEOUT')) return 0;
-        return error.at > after ? error.at : 0;
+        if (!error?.message.startsWith('TIMEOUT')) throw new Error('no timeout');
+        if (error.at <= after) throw new Error('no new timeout');
+        return error.at;
       },
       { withinMs: 50_000, everyMs: 100 },
     );

@@ -6,10 +6,11 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
  * that data even if the client has closed its connection since.
  */
 export class DelayingProxy {
-  readonly #server = createServer((near) => this.#forward(near));
+  readonly #server = createServer((client) => this.#forward(client));
   readonly #sockets = new Set<Socket>();
   readonly #target: URL;
-  #held: { readonly far: Socket; readonly bytes: Buffer }[] | undefined;
+  /** The delayed requests, or `undefined` while the proxy forwards them at once. */
+  #held: { readonly upstream: Socket; readonly bytes: Buffer }[] | undefined;
 
   constructor(targetUrl: string) {
     this.#target = new URL(targetUrl);
@@ -34,12 +35,12 @@ export class DelayingProxy {
 
   /** Delivers the held requests, and resolves when the server has responded to them or disconnected. */
   async release(): Promise<void> {
-    const held = (this.#held ?? []).filter(({ far }) => !far.destroyed);
+    const held = (this.#held ?? []).filter(({ upstream }) => !upstream.destroyed);
     this.#held = undefined;
     const responses = held.map(
-      ({ far }) => new Promise((resolve) => far.once('data', resolve).once('close', resolve)),
+      ({ upstream }) => new Promise((resolve) => upstream.once('data', resolve).once('close', resolve)),
     );
-    for (const { far, bytes } of held) far.write(bytes);
+    for (const { upstream, bytes } of held) upstream.write(bytes);
     await Promise.all(responses);
   }
 
@@ -48,22 +49,22 @@ export class DelayingProxy {
     this.#server.close();
   }
 
-  #forward(near: Socket): void {
-    const far = connect(Number(this.#target.port), '127.0.0.1');
-    for (const socket of [near, far]) {
+  #forward(client: Socket): void {
+    const upstream = connect(Number(this.#target.port), '127.0.0.1');
+    for (const socket of [client, upstream]) {
       socket.setNoDelay();
       this.#sockets.add(socket);
       // The `close` event follows.
       socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
     }
-    near.on('data', (bytes: Buffer) => {
-      if (this.#held === undefined) far.write(bytes);
-      else this.#held.push({ far, bytes });
+    client.on('data', (bytes: Buffer) => {
+      if (this.#held === undefined) upstream.write(bytes);
+      else this.#held.push({ upstream, bytes });
     });
-    near.on('close', () => {
-      if (this.#held === undefined) far.end();
+    client.on('close', () => {
+      if (this.#held === undefined) upstream.end();
     });
-    far.on('data', (bytes: Buffer) => near.write(bytes));
-    far.on('close', () => near.destroy());
+    upstream.on('data', (bytes: Buffer) => client.write(bytes));
+    upstream.on('close', () => client.destroy());
   }
 }

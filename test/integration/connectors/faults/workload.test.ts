@@ -11,6 +11,7 @@ const writes = [
 ];
 const REMOVAL = undefined;
 
+// A history lists the states of the key at the target. Each number is an index in `writes`.
 test.each([
   [[0, 0, REMOVAL, 2, 3, REMOVAL, 4], []],
   [[2, 0], ['change 1 of k: write 0 is older than the previous state']],

@@ -88,26 +88,27 @@ export function findRegressions(writes: readonly SourceWrite[], history: readonl
     if (write.canRemove) getOrCreate(removals, write.key, () => []).push(write);
   }
   /** For each key, the earliest timestamp that its state at the target can have, and all of its values. */
-  const states = new Map<string, { floor: string; current?: number | undefined; seen: Set<number> }>();
+  const states = new Map<string, { minTimestamp: string; current?: number | undefined; seen: Set<number> }>();
   return history.flatMap(({ key, write }, position) => {
-    const state = getOrCreate(states, key, () => ({ floor: '', seen: new Set<number>() }));
+    const state = getOrCreate(states, key, () => ({ minTimestamp: '', seen: new Set<number>() }));
     if (write === state.current) return [];
     state.current = write;
     const report = (problem: string): string[] => [`change ${position} of ${key}: ${problem}`];
     if (write === undefined) {
       const removalsOfKey = removals.get(key) ?? [];
-      const causes = removalsOfKey.map(({ timestamp }) => timestamp ?? state.floor);
-      const [earliest] = causes.filter((timestamp) => timestamp >= state.floor).sort();
+      // A write with an unknown timestamp gets the earliest one that the history allows.
+      const causes = removalsOfKey.map(({ timestamp }) => timestamp ?? state.minTimestamp);
+      const [earliest] = causes.filter((timestamp) => timestamp >= state.minTimestamp).sort();
       if (earliest === undefined) return report('no delete or expiry explains the removal');
-      state.floor = earliest;
+      state.minTimestamp = earliest;
       return [];
     }
     if (writes[write]?.key !== key) return report(`write ${write} belongs to another key`);
     if (state.seen.has(write)) return report(`write ${write} has returned`);
     state.seen.add(write);
-    const { timestamp = state.floor } = writes[write];
-    if (timestamp < state.floor) return report(`write ${write} is older than the previous state`);
-    state.floor = timestamp;
+    const timestamp = writes[write].timestamp ?? state.minTimestamp;
+    if (timestamp < state.minTimestamp) return report(`write ${write} is older than the previous state`);
+    state.minTimestamp = timestamp;
     return [];
   });
 }

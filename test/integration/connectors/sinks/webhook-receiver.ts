@@ -52,7 +52,8 @@ export class WebhookReceiver {
     const stale = new Set<string>();
     for (const { type, data } of this.events.values()) {
       const name = `${data.bucket}:${data.key ?? ''}`;
-      const inBucket = (): string[] => [...state.keys()].filter((storedName) => storedName.startsWith(name));
+      const inBucket = (): string[] =>
+        [...state.keys()].filter((storedName) => storedName.startsWith(`${data.bucket}:`));
       if (type === 'copy.started') {
         for (const storedName of inBucket()) stale.add(storedName);
       }
@@ -75,8 +76,10 @@ export class WebhookReceiver {
     const status = this.respond(event, response);
     const id = headers['webhook-id'] ?? '';
     if (status === undefined) return;
-    if (status < 300) this.accepted++;
-    if (status < 300 && !this.events.has(id)) this.events.set(id, event);
+    if (status < 300) {
+      this.accepted++;
+      if (!this.events.has(id)) this.events.set(id, event);
+    }
     response.writeHead(status).end();
   }
 }

@@ -105,6 +105,7 @@ describe('the requests of the webhook sink', () => {
       requests++;
       return requests % 3 === 0 ? 429 : 200;
     };
+    // Each attempt delivers two requests. With a new fencing token, the sink repeats the first two records.
     const attempts = [
       { token: 1, accepted: 2 },
       { token: 1, accepted: 4 },

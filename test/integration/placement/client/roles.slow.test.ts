@@ -67,8 +67,8 @@ test('an evicted key cannot evict the honest peers through a peer that was offli
   for (const key of [keyA, keyB]) await thief.removePeer(key, { evict: true });
   offline = await peers.open('off', withPort(2));
   await eventually('off has both evictions', () => {
-    const evictions = peers.read(offline, 'trustStore').split('evict').length - 1;
-    return evictions === 2;
+    const evictions = peers.read(offline, 'trustStore').match(/evict/g);
+    return evictions?.length === 2;
   });
   a = await peers.open('a', withPort(0));
   b = await peers.open('b', withPort(1));

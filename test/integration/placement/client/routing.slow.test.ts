@@ -38,8 +38,11 @@ const waitForTargets = (
     const before = await countRequests(client);
     for (let i = 0; i < 12; i++) await call();
     const after = await countRequests(client);
-    const increases = after.map((count, i) => count - (before[i] ?? 0));
-    const used = increases.flatMap((increase, i) => (increase > 0 ? [i] : []));
+    const used: number[] = [];
+    for (const [index, count] of after.entries()) {
+      const countBefore = before[index] ?? 0;
+      if (count > countBefore) used.push(index);
+    }
     expect(used).toEqual(expected);
     return true;
   });

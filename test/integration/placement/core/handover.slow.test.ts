@@ -8,8 +8,13 @@ import { CatalogCluster, read } from './cluster.js';
 const ORDERS = 'orders' as BucketName;
 const CREATE = { do: 'create', name: 'orders', policy: 'lww' } as const;
 
-const addShops = <const T extends readonly string[]>(cluster: CatalogCluster, ...shops: T) =>
-  shops.map((shop) => cluster.add({ settings: { labels: { shop } } })) as { [K in keyof T]: SimPeer };
+/** A tuple with one peer for each shop, so that a test can destructure it. */
+type PeerPerShop<Shops extends readonly string[]> = { [Index in keyof Shops]: SimPeer };
+
+function addShops<const Shops extends readonly string[]>(cluster: CatalogCluster, ...shops: Shops) {
+  const peers = shops.map((shop) => cluster.add({ settings: { labels: { shop } } }));
+  return peers as PeerPerShop<Shops>;
+}
 
 const addConfigured = (cluster: CatalogCluster, shop: string, orders: ConfigBucket): SimPeer =>
   cluster.add({ settings: { labels: { shop }, buckets: { 'rumeur-catalog': { policy: 'fww' }, orders } } });

@@ -6,6 +6,7 @@ import { listStoredNames } from '../../../../src/model/placement/stored-names.js
 import type { SimPeer } from '../../../../simulator/sim-peer.js';
 import { CatalogCluster, read } from './cluster.js';
 
+/** The holders of each shard. */
 type Table = readonly (readonly PeerId[])[];
 
 const listPeers = (count: number, zones = 0): ShardCandidate[] =>
@@ -59,8 +60,8 @@ test.each([
   ({ shards, replicas, zones }) => {
     const six = listPeers(6, zones);
     const seven = listPeers(7, zones);
-    // Allow half as much again as the fair share of one peer.
-    const limit = (1.5 * shards * replicas) / 7;
+    const fairShare = (shards * replicas) / seven.length;
+    const limit = 1.5 * fairShare;
     for (let seed = 0; seed < 20; seed++) {
       const before = computeLayout({ previous: createEmpty(shards), candidates: six, replicas, seed });
       const after = computeLayout({ previous: before, candidates: seven, replicas, seed });

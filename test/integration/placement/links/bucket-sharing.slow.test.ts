@@ -136,7 +136,8 @@ test('messages that cross a close and a reopening cause no violation, and corrup
     };
     const [a, b] = createPair(seed, open);
     for (let step = 0; step < 200; step++) {
-      const [end, other] = random.float() < 0.5 ? [a, b] : [b, a];
+      const end = random.float() < 0.5 ? a : b;
+      const other = end === a ? b : a;
       const dice = random.float();
       if (dice < 0.35) {
         const messageCount = 1 + Math.floor(4 * random.float());
@@ -160,7 +161,7 @@ test('messages that cross a close and a reopening cause no violation, and corrup
     for (const end of [a, b]) {
       if (!end.orders) open(end);
     }
-    settle(a, b, 150, 100);
+    settle(a, b, { rounds: 150, stepMs: 100 });
     const ours = a.orders as BucketState;
     const theirs = b.orders as BucketState;
     expect({ seed, problems: [...a.problems, ...b.problems] }).toEqual({ seed, problems: [] });

@@ -52,17 +52,19 @@ test('ring neighbours choose each other, and connect all holders, also those tha
       };
     });
     const graph = new Map(
-      holders.map((one) => {
-        const neighbours = new Set(selectRingNeighbours(holders, one.peer));
-        return [one, neighbours];
+      holders.map((holder) => {
+        const neighbours = new Set(selectRingNeighbours(holders, holder.peer));
+        return [holder, neighbours];
       }),
     );
+    // A breadth-first search: the loop also visits the holders that it adds to the set.
     const reached = new Set(holders.slice(0, 1));
-    for (const one of reached) {
-      for (const other of graph.get(one) ?? []) {
-        expect(graph.get(other)?.has(one)).toBe(true);
-        expect(one.url ?? other.url).toBe('url');
-        reached.add(other);
+    for (const holder of reached) {
+      for (const neighbour of graph.get(holder) ?? []) {
+        expect(graph.get(neighbour)?.has(holder)).toBe(true);
+        // At least one end of the link can be dialled.
+        expect([holder.url, neighbour.url]).toContain('url');
+        reached.add(neighbour);
       }
     }
     expect(reached.size).toBe(size);

@@ -55,6 +55,7 @@ class HeadOffice {
     this.paris = this.#create('paris');
   }
 
+  /** Admits a peer with labels in the role `member`, and a peer without labels as an admin. */
   admit(name: string, labels?: Record<string, string>, at = 1): void {
     const store = this.keys.get(name) ?? createTrustStore(name);
     this.keys.set(name, store);

@@ -58,8 +58,8 @@ test('a rebalance under load adds no writer id, and needs few announcements', ()
 
 test('a peer that has restarted takes a new writer id before it holds a dropped bucket again', () => {
   const cluster = new CatalogCluster();
-  const [a, b] = ['a', 'b'].map((at) => cluster.add({ settings: { labels: { at } } }));
-  if (!a || !b) throw new Error('no peers');
+  const a = cluster.add({ settings: { labels: { at: 'a' } } });
+  const b = cluster.add({ settings: { labels: { at: 'b' } } });
   cluster.run(10_000);
   const { name, id } = cluster.change(a, { do: 'create', name: 'e', policy: 'lww', on: ['at=a'] });
   a.write(toStoredName({ name, id }), { key: 'k', value: '1' });

@@ -31,6 +31,7 @@ export class PairedPeer {
     this.store = new TestStore({ peerId: peerId(name), writerId: writerId(name.toLowerCase()) });
     const defaults = new TestReplica().replica.core.options as ReplicaSettings;
     const settings = { ...defaults, name, url: null, durable: true, pingTimeoutMs: 600_000 };
+    // The last argument seeds the random number generator.
     this.replica = new Replica(settings, this.store.initial, this.store, [seed, name.charCodeAt(0), 3, 4]);
   }
 
@@ -116,7 +117,7 @@ export function createPair(seed = 1, prepare?: (end: PairedPeer) => void): [Pair
   return [a, b];
 }
 
-export function settle(a: PairedPeer, b: PairedPeer, rounds = 20, stepMs = 10): void {
+export function settle(a: PairedPeer, b: PairedPeer, { rounds = 20, stepMs = 10 } = {}): void {
   const step = (sender: PairedPeer, receiver: PairedPeer): void => {
     sender.advance(stepMs);
     sender.flush();

@@ -32,9 +32,11 @@ class ZonedCluster extends CatalogCluster {
       if (getZone(from) === getZone(to)) return;
       if (kind !== 'push' && kind !== 'chunk') return;
       const message = decodeMessage(bytes);
-      const pulled = message.type === 'chunk' ? message.frames : [];
-      const frames = message.type === 'push' ? [message.frame] : pulled;
-      for (const { count } of frames) this.crossings.push(...Array<SimPeer>(count).fill(to));
+      const recordCrossings = (frame: { count: number }): void => {
+        for (let i = 0; i < frame.count; i++) this.crossings.push(to);
+      };
+      if (message.type === 'push') recordCrossings(message.frame);
+      if (message.type === 'chunk') message.frames.forEach(recordCrossings);
     };
   }
 

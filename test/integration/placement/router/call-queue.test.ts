@@ -39,7 +39,10 @@ test('refused calls run at the next target in their order, before a later call',
   const calls = [add(0), add(1)];
   target = 'local';
   calls.push(add(2));
-  for (const refuse of refusals.reverse()) await nextTurn().then(refuse);
+  for (const refuse of refusals.reverse()) {
+    await nextTurn();
+    refuse();
+  }
   await Promise.all(calls);
   expect(applied).toEqual([0, 1, 2]);
 });
@@ -72,6 +75,7 @@ test('calls avoid a new link while a second link to the same peer is opening', (
   const stored = 'orders@x' as BucketName;
   const url = 'http://hq:1';
   const remoteBuckets = new Map([[stored, { copy: 'serving' }]]);
+  // A link that opened at `Infinity` always counts as new, and one that opened at `-Infinity` as old.
   const link = { id: 0, hello: { peer: 'hq', url }, remoteBuckets, openedAt: Infinity };
   const links = new Map<number, object>([[0, link]]);
   const address = { dialing: true };

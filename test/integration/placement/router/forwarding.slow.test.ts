@@ -150,6 +150,7 @@ test('in a partial view, a peer dials a holder to which it has no link', async (
   await eventually('some peer has no link to a', async () => {
     for (const peer of others) {
       const neighbours = await peer.getPeers();
+      // A peer in the state `alive` is known to be running, but has no direct link.
       if (neighbours.some(({ id, state }) => id === a.id && state === 'alive')) {
         unlinked.push(peer);
       }

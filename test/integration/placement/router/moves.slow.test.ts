@@ -26,6 +26,7 @@ class MoveLoad {
     const loop = async (): Promise<void> => {
       for (let round = 1; !this.isStopped; round++) {
         const pending = call(round);
+        // The call of the held lock ends only with the load, so `waitForCalls` must skip it.
         if (!label.startsWith(HELD_LOCK)) this.#calls.set(label, pending);
         await pending;
         await sleep(5);

@@ -26,7 +26,8 @@ test('merged pages return every key once and in order, whatever the size of each
   const keyLists = fc.uniqueArray(fc.string({ minLength: 1 }), { maxLength: 40 });
   const size = fc.integer({ min: 1, max: 6 });
   const property = fc.property(keyLists, size, size, fc.boolean(), (keys, limit, shardLimit, reverse) => {
-    const sorted = reverse ? keys.sort().reverse() : keys.sort();
+    const sorted = keys.toSorted();
+    if (reverse) sorted.reverse();
     const readShard = (shard: number, after: string | undefined): Reply<string[]> => {
       const start = after === undefined ? 0 : sorted.indexOf(after) + 1;
       const rest = sorted.slice(start);

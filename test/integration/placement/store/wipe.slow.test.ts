@@ -72,7 +72,7 @@ test('a deleted bucket leaves no marker', async () => {
 });
 
 test('a bucket that is held again has only its new writes after a restart', async () => {
-  // A log of this size is not purged for so few wiped bytes, so the replay reads the wiped frames.
+  // The wiped bytes are too small a part of this log to cause a compaction, so the replay reads them.
   fill('large' as BucketName, JSON.stringify('x'.repeat(2 ** 16)), 140);
   store.commit({ ...EMPTY_BATCH, copies: [DROPPED] });
   store.commit({ ...EMPTY_BATCH, copies: [{ ...DROPPED, state: 'joining' }] });

@@ -25,7 +25,7 @@ async function read(db: Database, options: FeedOptions, { isOnePage = false } = 
   for await (const { key, deleted, upToDate, cursor } of db.changes(options)) {
     if (key !== undefined) keys.push(deleted ? `-${key}` : key);
     if (cursor === undefined) continue;
-    const isDone = upToDate ?? isOnePage;
+    const isDone = isOnePage || upToDate;
     if (isDone) return { keys: keys.sort(), cursor, upToDate };
   }
   throw new Error('the feed has ended');

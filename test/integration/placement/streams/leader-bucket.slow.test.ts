@@ -15,8 +15,11 @@ const waitForVoters = (peer: Peer, count: number): Promise<boolean> =>
 /** Resolves once the lock `job` is held. It is held until it is lost. */
 const holdLock = ({ locks }: Database, options: { bucket?: string }): Promise<void> =>
   new Promise((resolve, reject) => {
-    // The callback reports the grant. Its own promise never settles, so it never releases the lock.
-    const hold = (): Promise<never> => new Promise(() => resolve());
+    const hold = (): Promise<never> => {
+      resolve();
+      // This promise never settles, so the lock is never released.
+      return new Promise(() => undefined);
+    };
     locks.request('job', { ...options, ttlMs: 600_000 }, hold).catch(reject);
   });
 

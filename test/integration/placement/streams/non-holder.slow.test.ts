@@ -45,8 +45,9 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       expect(Buffer.from(firstChunk?.value as Uint8Array).toString()).toContain('"key":"old"');
       await body?.cancel();
 
-      const counts = await Promise.all([a, b].map((peer) => readTableSize(peer, 'watches')));
-      const [used, spare] = counts[0] === 0 ? [b, a] : [a, b];
+      const watchesAtA = await readTableSize(a, 'watches');
+      const used = watchesAtA === 0 ? b : a;
+      const spare = used === a ? b : a;
       await used.close();
       await spare.bucket('orders').set('later', 2);
       for (const watch of watches) await watch.waitForKeys('later', 'new');

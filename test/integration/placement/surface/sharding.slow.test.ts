@@ -16,6 +16,13 @@ const STRIDE = 7;
 const TIMEOUT_MS = 120_000;
 const EVENTS = { bucket: 'events' };
 
+/** Picks a round from the first half of the rounds so far, which count from 1. */
+function pickOlderRound(round: number): number {
+  const candidates = Math.ceil(round / 2);
+  const offset = (round * STRIDE) % candidates;
+  return 1 + offset;
+}
+
 /** Writes, reads and deletes keys, and records what the bucket must contain. */
 class Load {
   /** The keys whose last call was acknowledged. A deleted key maps to `undefined`. */
@@ -44,8 +51,7 @@ class Load {
       this.expected.set(key, isDeleted ? undefined : n);
       isWriting = false;
       // Read the new key, and an older one, which may have moved since.
-      const olderHalf = Math.ceil(n / 2);
-      const olderRound = 1 + ((n * STRIDE) % olderHalf);
+      const olderRound = pickOlderRound(n);
       for (const read of [key, `event:${olderRound}`]) {
         if (!this.expected.has(read)) continue;
         const value = await db.get(read, EVENTS);
