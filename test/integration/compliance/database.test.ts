@@ -339,7 +339,9 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
 
   test.each(BAD_INPUT)('rejects %s with %s', async (_input, code, call) => {
     const before = await db.buckets();
-    await expect(call(db as never)).rejects.toMatchObject({ name: 'RumeurError', code });
+    const result = call(db as never);
+    await expect(result).rejects.toBeInstanceOf(RumeurError);
+    await expect(result).rejects.toMatchObject({ name: 'RumeurError', code });
     expect(await db.buckets()).toEqual(before);
   });
 

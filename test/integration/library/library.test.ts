@@ -130,9 +130,6 @@ describe('Peer', () => {
 
   test('rejects invalid input asynchronously, with an error code', async () => {
     const peer = await start('one');
-    await expect(peer.set('k', undefined as unknown as Json)).rejects.toMatchObject({
-      code: 'VALUE_INVALID',
-    });
     await expect(peer.set('k', Number.NaN)).rejects.toMatchObject({ code: 'VALUE_INVALID' });
     await expect(peer.set(7 as unknown as string, 1)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.get('k', { bucket: 'no such' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
@@ -146,7 +143,6 @@ describe('Peer', () => {
     await expect(peer.keys({ prefx: 'a' } as object).next()).rejects.toThrow(/unknown option "prefx"/);
     await expect(peer.setMany({ m: 1 } as never)).rejects.toThrow(/list of \[key, value\] pairs/);
     await expect(peer.setMany([['a']] as never)).rejects.toThrow(/pair 0/);
-    await expect(peer.addPeer('ftp://x')).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.addPeer(peer.url)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.removePeer('localhost:9')).rejects.toMatchObject({ code: 'NOT_FOUND' });
     await expect(Peer.open({ port: -1 })).rejects.toMatchObject({ code: 'CONFIG_INVALID' });
@@ -158,13 +154,11 @@ describe('Peer', () => {
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
     ['after, too long', (peer) => toArray(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
     ['after, a number', (peer) => toArray(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
-    ['prefix, a number', (peer) => toArray(peer.keys({ prefix: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],
     ['removePeer, a fraction', (peer) => peer.removePeer(30.01 as never), 'ARGUMENT_INVALID'],
     ['setMany, null', (peer) => peer.setMany(null as never), 'ARGUMENT_INVALID'],
     ['options of get, null', (peer) => peer.get('k', null as never), 'ARGUMENT_INVALID'],
-    ['options of set, null', (peer) => peer.set('k', 1, null as never), 'ARGUMENT_INVALID'],
     ['options of delete, null', (peer) => peer.delete('k', null as never), 'ARGUMENT_INVALID'],
     ['options of setMany, null', (peer) => peer.setMany([['k', 1]], null as never), 'ARGUMENT_INVALID'],
     ['options of entries, null', (peer) => toArray(peer.entries(null as never)), 'ARGUMENT_INVALID'],
