@@ -70,6 +70,7 @@ export class DeltaPull {
   readonly #rounds: DigestRounds;
   /** The running deltas, keyed by request number. */
   readonly #pulls = new Map<number, Pull>();
+  /** The buckets whose next request repeats one that was answered with `repairRequired`. */
   readonly #retries = new WeakSet<BucketState>();
   readonly #firstRequest: number;
   #nextRequest: number;
@@ -83,12 +84,13 @@ export class DeltaPull {
 
   start(turn: Turn, link: Link, bucket: BucketState): void {
     const request = this.#nextRequest++;
+    const isRetry = this.#retries.delete(bucket);
     const pull: Pull = {
       bucket,
       request,
       link,
       wanted: findMissingDots(link, bucket),
-      isRetry: this.#retries.delete(bucket),
+      isRetry,
       nextChunk: 0,
       hasSkipped: false,
       deferredUntil: Infinity,
@@ -151,7 +153,11 @@ export class DeltaPull {
     if (!bucket.lastPurge?.isFresh) bucket.lastPurge = undefined;
     pull.heardAt = turn.now;
     pull.hasNewDots ||= !incoming.within(bucket.vector);
-    if (chunk.exact) markSkipped(pull, chunk.deferredUntil > 0 ? chunk.deferredUntil : Infinity);
+    // `exact` means that the source has skipped an entry.
+    if (chunk.exact) {
+      const deferredUntil = chunk.deferredUntil > 0 ? chunk.deferredUntil : Infinity;
+      markSkipped(pull, deferredUntil);
+    }
     const overLimit = enforceWriterLimit(turn, link, bucket, incoming);
     if (this.#acceptsAll(turn, pull, chunk, frameDots, overLimit)) {
       for (const frame of chunk.frames) this.#applyFrame(turn, pull, frame);
@@ -206,7 +212,7 @@ export class DeltaPull {
     link.vectors.get(bucket.name)?.merge(chunk.claims);
   }
 
-  /** Replaces a delta with a repair. The source keeps its rank once, so that the next delta comes from it. */
+  /** Replaces a delta with a repair. The source loses priority only if the last purge was with it too. */
   #purgeFirst(turn: Turn, pull: Pull): void {
     const { bucket, link } = pull;
     this.#cancel(turn, pull, 'a repair must come first');

@@ -214,7 +214,7 @@ function deferEntry(serving: OutgoingDelta, { writerId, seq, stamp }: Entry): vo
   if (serving.deferredUntil === 0 || millis < serving.deferredUntil) serving.deferredUntil = millis;
 }
 
-/** Whether the requester has adopted a GC watermark of a leader bucket, with writes that this peer lacks too. */
+/** In a leader bucket: whether the requester's GC watermark contains writes that neither peer has. */
 const lacksRequiredLog = ({ policy, vector }: BucketState, request: DeltaRequest): boolean =>
   policy.usesConsensus && !request.gcWatermark.minus(request.vector).within(vector);
 
@@ -269,14 +269,20 @@ class ChunkBudget {
  */
 function recordSent({ link, bucket, covered }: OutgoingDelta, { last, frames, claims }: Chunk): void {
   if (last) return mergeRemoteVector(link, bucket.name, covered);
-  const known = link.vectors.get(bucket.name);
-  known?.merge(collectDots(frames));
-  known?.merge(claims);
+  const remoteVector = link.vectors.get(bucket.name);
+  remoteVector?.merge(collectDots(frames));
+  remoteVector?.merge(claims);
 }
 
 /** Returns whether this peer has garbage-collected tombstones that the requester may not have received. */
 const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
   !bucket.gcWatermark.minus(covered).within(request.gcWatermark);
+
+/** The next entry of one writer, and the entries that follow it. */
+interface WriterCursor {
+  readonly row: Entry;
+  readonly rest: Iterator<Entry>;
+}
 
 type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
 
@@ -295,9 +301,10 @@ export function* scanMissing(
   beyond: ReadonlyMap<WriterId, number>,
 ): Generator<Entry, void, undefined> {
   const isDescending = bucket.policy.superseder === 'newer';
-  const heap = new TinyQueue<{ row: Entry; rest: Iterator<Entry> }>([], (a, b) =>
-    isDescending ? compareWrites(b.row, a.row) : compareWrites(a.row, b.row),
-  );
+  const compareCursors = (a: WriterCursor, b: WriterCursor): number =>
+    isDescending ? compareWrites(b.row, a.row) : compareWrites(a.row, b.row);
+  const heap = new TinyQueue<WriterCursor>([], compareCursors);
+  const order = isDescending ? 'falling' : 'rising';
   const advance = (rest: Iterator<Entry>): void => {
     const step = rest.next();
     if (!step.done) heap.push({ row: step.value, rest });
@@ -306,7 +313,7 @@ export function* scanMissing(
     for (const [writerId, set] of bucket.vector.minus(covered).entries()) {
       const gaps = takeBelow(set, beyond.get(writerId));
       if (gaps.length > 0) {
-        advance(readRows(view, bucket, writerId, gaps, isDescending ? 'falling' : 'rising'));
+        advance(readRows(view, bucket, writerId, gaps, order));
       }
     }
     for (let top = heap.pop(); top; top = heap.pop()) {
@@ -328,6 +335,7 @@ function* readRows(
   gaps: Intervals,
   order: DotOrder,
 ): Iterator<Entry> {
+  // `gaps` is a flat list of inclusive bounds: lo, hi, lo, hi and so on.
   for (let i = 0; i < gaps.length; i += 2) {
     const at = order === 'rising' ? i : gaps.length - 2 - i;
     const lo = gaps[at] as number;
@@ -360,9 +368,10 @@ export function buildClaims(
   for (const entry of sent) lastSent.set(entry.writerId, entry);
   for (const [writerId, { seq, batch }] of lastSent) {
     const own = vector.get(writerId);
-    const known =
-      policy.superseder === 'newer' ? atLeast(own, batch?.first ?? seq) : atMost(own, batch?.last ?? seq);
-    claims.addAll(writerId, subtract(known, covered.get(writerId)));
+    const firstSeq = batch?.first ?? seq;
+    const lastSeq = batch?.last ?? seq;
+    const scanned = policy.superseder === 'newer' ? atLeast(own, firstSeq) : atMost(own, lastSeq);
+    claims.addAll(writerId, subtract(scanned, covered.get(writerId)));
   }
   return claims;
 }

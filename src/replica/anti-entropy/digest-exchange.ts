@@ -51,7 +51,8 @@ export class DigestExchange {
     this.#core = core;
     this.#scheduler = scheduler;
     this.#rounds = rounds;
-    this.#intervalMs = core.options.antiEntropyMs[0];
+    const [minIntervalMs] = core.options.antiEntropyMs;
+    this.#intervalMs = minIntervalMs;
   }
 
   /**
@@ -60,7 +61,7 @@ export class DigestExchange {
    */
   linkUp(turn: Turn, link: Link, digests: readonly BucketDigest[]): void {
     const different = this.#compare(turn, link, digests);
-    if (different.length > 0) this.#sendVectors(turn, link, different, false);
+    if (different.length > 0) this.#sendVectors(turn, link, different, 'unprompted');
     this.#speedUp(turn.now);
   }
 
@@ -74,7 +75,7 @@ export class DigestExchange {
   /** Sends the version vector of a shared bucket. Beyond the rate limit, the next digest does so instead. */
   sendVector(turn: Turn, link: Link, bucket: BucketState): void {
     if (link.shared.has(bucket.name) && this.#chargeComparison(turn, link, [bucket])) {
-      this.#sendVectors(turn, link, [bucket], false);
+      this.#sendVectors(turn, link, [bucket], 'unprompted');
     }
   }
 
@@ -87,10 +88,10 @@ export class DigestExchange {
     // `vectors` message, which does not imply that the peers agree.
     const names = message.buckets.map(({ bucket }) => bucket);
     const common = this.#listSharedBuckets(link, names);
-    if (!this.#chargeComparison(turn, link, common)) return this.#sendVectors(turn, link, [], true);
+    if (!this.#chargeComparison(turn, link, common)) return this.#sendVectors(turn, link, [], 'digestReply');
     const different = this.#compare(turn, link, message.buckets, message);
     if (different.length === 0) turn.send(link, { type: 'same', round: message.round });
-    else this.#sendVectors(turn, link, different, true);
+    else this.#sendVectors(turn, link, different, 'digestReply');
   }
 
   /**
@@ -145,7 +146,13 @@ export class DigestExchange {
     turn.emit({ kind: 'diverged', link, bucket, hasTtlDifference });
   }
 
-  #sendVectors(turn: Turn, link: Link, buckets: readonly BucketState[], reply: boolean): void {
+  #sendVectors(
+    turn: Turn,
+    link: Link,
+    buckets: readonly BucketState[],
+    kind: 'digestReply' | 'unprompted',
+  ): void {
+    const reply = kind === 'digestReply';
     const vectors = buckets.map(({ name, vector }) => [name, vector] as const);
     turn.send(link, { type: 'vectors', reply, buckets: vectors });
   }
@@ -156,7 +163,8 @@ export class DigestExchange {
     const common = this.#listSharedBuckets(link, names);
     // Skipping a rate-limited comparison loses nothing, because the next one sees the same differences.
     if (!this.#chargeComparison(turn, link, common)) {
-      if (message.reply) this.#rounds.onVectorsResponse(turn, link, false);
+      const isConfirmed = false;
+if (message.reply) this.#rounds.onVectorsResponse(turn, link, isConfirmed);
       return;
     }
     for (const [name, vector] of message.buckets) {
@@ -166,7 +174,7 @@ export class DigestExchange {
     // Only a `vectors` message with `reply` set answers a digest. Peers also send their vectors unprompted on
     // a new link.
     if (message.reply) this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
-    if (message.reply && common.length > 0) this.#sendVectors(turn, link, common, false);
+    if (message.reply && common.length > 0) this.#sendVectors(turn, link, common, 'unprompted');
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.
     // The interval between comparisons is shortened only when a delta actually starts.
     this.#slowDown();
@@ -205,11 +213,13 @@ export class DigestExchange {
   }
 
   #slowDown(): void {
-    this.#intervalMs = Math.min(this.#intervalMs * 2, this.#core.options.antiEntropyMs[1]);
+    const [, maxIntervalMs] = this.#core.options.antiEntropyMs;
+    this.#intervalMs = Math.min(this.#intervalMs * 2, maxIntervalMs);
   }
 
   #speedUp(now: number): void {
-    this.#intervalMs = this.#core.options.antiEntropyMs[0];
+    const [minIntervalMs] = this.#core.options.antiEntropyMs;
+    this.#intervalMs = minIntervalMs;
     this.#nextRoundAt = Math.min(this.#nextRoundAt, now + this.#intervalMs);
   }
 
@@ -274,10 +284,10 @@ const hasDrained = ({ flow, closing }: Link): boolean =>
 
 /** Records the time at which the two peers started to differ, for status reports. */
 function markDiffering(turn: Turn, link: Link, bucket: BucketState): void {
-  const known = link.vectors.get(bucket.name);
+  const remoteVector = link.vectors.get(bucket.name);
   // `differsSince` records when the two version vectors started to differ. Reset it if push messages and
   // deltas have made the vectors equal in the meantime.
-  const wasEqual = known?.equals(bucket.vector) === true;
+  const wasEqual = remoteVector?.equals(bucket.vector) === true;
   if (wasEqual || !link.differsSince.has(bucket.name)) link.differsSince.set(bucket.name, turn.wall);
 }
 
@@ -285,6 +295,6 @@ function markDiffering(turn: Turn, link: Link, bucket: BucketState): void {
 function markEqual(link: Link, bucket: BucketState): void {
   link.differsSince.delete(bucket.name);
   link.completeVectors.add(bucket.name);
-  const known = link.vectors.get(bucket.name);
-  if (!known?.equals(bucket.vector)) link.vectors.set(bucket.name, bucket.vector.clone());
+  const remoteVector = link.vectors.get(bucket.name);
+  if (!remoteVector?.equals(bucket.vector)) link.vectors.set(bucket.name, bucket.vector.clone());
 }

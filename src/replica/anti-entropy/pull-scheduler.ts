@@ -41,6 +41,19 @@ const MAX_PULLS_PER_LINK = 8;
 const weighSource = (link: Link, bucket: BucketState): number =>
   findMissingDots(link, bucket).count() / (isCrossZone(link) ? CROSS_ZONE_FACTOR : 1);
 
+interface RankedSource {
+  readonly link: Link;
+  /** The weighted number of missing writes that the link can supply. */
+  readonly count: number;
+  /** Higher for a neighbour that has failed recently. */
+  readonly rank: number;
+}
+
+function isBetterSource(rank: number, count: number, best: RankedSource): boolean {
+  if (rank !== best.rank) return rank < best.rank;
+  return count > best.count;
+}
+
 function countPull(running: Map<Link, number>, link: Link): void {
   const count = running.get(link);
   if (count !== undefined) running.set(link, count + 1);
@@ -124,7 +137,7 @@ export class PullScheduler {
    * recently come last. Otherwise a faulty peer that advertises many writes would always be chosen.
    */
   #chooseSource(turn: Turn, bucket: BucketState, links: Iterable<Link>): Link | undefined {
-    let best: { link: Link; count: number; rank: number } | undefined;
+    let best: RankedSource | undefined;
     let awaited: AwaitedPeer | undefined;
     for (const link of links) {
       if (!link.shared.has(bucket.name)) continue;
@@ -137,8 +150,7 @@ export class PullScheduler {
         continue;
       }
       const rank = bucket.backoff.rank(link, turn.now);
-      const winsTie = rank === best?.rank && count > best.count;
-      const isBetter = !best || rank < best.rank || winsTie;
+      const isBetter = !best || isBetterSource(rank, count, best);
       if (isBetter) best = { link, count, rank };
     }
     if (!best && awaited) logSyncWait(turn, this.#logThrottle, bucket, awaited);
@@ -175,13 +187,12 @@ export class PullScheduler {
   #hasCloserSource({ now }: Turn, bucket: BucketState, current: Link): boolean {
     if (!isCrossZone(current)) return false;
     const weight = weighSource(current, bucket);
-    return activeLinks(this.#core).some(
-      (link) =>
-        !isCrossZone(link) &&
-        bucket.backoff.rank(link, now) === 0 &&
-        weighSource(link, bucket) > weight &&
-        !isOutdatedNeighbour(this.#core, link, bucket),
-    );
+    return activeLinks(this.#core).some((link) => {
+      if (isCrossZone(link)) return false;
+      const hasFailedRecently = bucket.backoff.rank(link, now) !== 0;
+      if (hasFailedRecently) return false;
+      return weighSource(link, bucket) > weight && !isOutdatedNeighbour(this.#core, link, bucket);
+    });
   }
 
   /**

@@ -12,8 +12,10 @@ const EMPTY_HASH = new Uint8Array(16);
  * Returns the cutoff time used when hashing the values that have a TTL. Values that expire before the cutoff
  * are left out of the hash. The cutoff is in the future on the clocks of both peers.
  */
-const chooseCutoff = ({ now, wall }: ClockReading, link: Link): number =>
-  toCutoff(Math.max(wall, link.clock.lead + now));
+function chooseCutoff({ now, wall }: ClockReading, link: Link): number {
+  const remoteWall = link.clock.lead + now;
+  return toCutoff(Math.max(wall, remoteWall));
+}
 
 /** Builds the `ttl` field of a digest. The field is absent if no bucket stores a value with a TTL. */
 export function buildTtlDigest(

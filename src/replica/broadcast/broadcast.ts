@@ -38,7 +38,8 @@ export class Broadcast implements Component {
         // An offer of a large value lists only that value, so it does not show what the neighbour lacks.
         if (message.onRequest) return;
         const lacking = lazyPush.findLostDots(turn, link, message.lossTimeoutMs);
-        for (const [bucket, dots] of sent.without(link, lacking)) graftHandler.enqueue(link, bucket, dots);
+        sent.removeSent(link, lacking);
+        for (const [bucket, dots] of lacking) graftHandler.enqueue(link, bucket, dots);
       },
       graft: (turn, link, message) => graftHandler.onGraft(turn, link, message),
       prune: (turn, link, message) => graftHandler.onPrune(turn, link, message),

@@ -139,6 +139,7 @@ export class EagerPush {
       checkStampsRise(frame);
     }
     const isAllAccepted = isAllNew && this.#acceptsAll(turn, bucket, received);
+    // Without a `subset`, the frames are applied and forwarded as they arrived.
     const subset = isAllAccepted ? undefined : this.#select(turn, bucket, frames);
     this.#count(link, countWrites(frames), subset?.duplicates ?? 0);
     if (bucket.policy.hasTooManySiblings) {
@@ -262,11 +263,12 @@ export class EagerPush {
     return leavesGap && isFragmented(vector);
   }
 
-  /** Whether a collected tombstone that the sender has missed may have deleted one of the new writes. */
+  /** Whether the sender may have missed the delete of a new write. Its tombstone is already collected. */
   #mayBeDeleted(link: Link, bucket: BucketState, { writerId }: Frame, seqs: Intervals): boolean {
     const awaited = bucket.syncTarget?.awaited.get(writerId);
     if (!awaited) return false;
-    const hasAwaitedWrites = !equal(subtract(seqs, awaited), seqs);
+    const otherSeqs = subtract(seqs, awaited);
+    const hasAwaitedWrites = !equal(otherSeqs, seqs);
     return hasAwaitedWrites && isOutdatedNeighbour(this.#core, link, bucket);
   }
 

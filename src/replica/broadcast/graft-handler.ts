@@ -128,7 +128,8 @@ export class GraftHandler {
     }
     const [writerId, seqs] = first;
     const { entries, upTo } = this.#read(bucket, writerId, seqs);
-    requested.removeAll(writerId, [seqs[0] as number, upTo]);
+    const firstSeq = seqs[0] as number;
+    requested.removeAll(writerId, [firstSeq, upTo]);
     // Mark the whole examined range as sent, including superseded writes. Superseded writes are no longer
     // stored, and without the mark they would be looked up repeatedly.
     this.#sent.add(link, bucket, writerId, atMost(seqs, upTo));

@@ -171,7 +171,7 @@ export class LazyPush {
     if (links.some((link) => getSentAt(link) < this.#lastWriteAt)) this.#scheduleRound(turn.now);
   }
 
-  /** The general targets may include no holder of a placed bucket, so each such bucket adds its own. */
+  /** Lists the links that get `have` messages: a selection of all links, and of each placed bucket's holders. */
   #listTargets(): Link[] {
     const links = activeLinks(this.#core);
     const targets = new Set(selectTargets(this.#core, links));

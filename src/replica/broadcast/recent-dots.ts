@@ -111,12 +111,11 @@ export class SentFrames {
   }
 
   /** Removes the versions that were already sent on the link. It modifies `dots` in place. */
-  without(link: Link, dots: DotsByBucket): DotsByBucket {
+  removeSent(link: Link, dots: DotsByBucket): void {
     const frames = this.#frames.get(link);
-    if (!frames || dots.size === 0) return dots;
+    if (!frames || dots.size === 0) return;
     for (const { bucket, writerId, seqs } of frames) {
       dots.get(bucket)?.removeAll(writerId, seqs);
     }
-    return dots;
   }
 }

@@ -39,7 +39,7 @@ export const listSeedPeers = (core: ReplicaCore): PeerId[] =>
 const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
   [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
 
-/** Makes a candidate that has joined through this peer wait for the seeds of this peer. */
+/** Objects to another peer's bootstrap while a seed of this peer is unreached, and so may have the bucket. */
 export function explainUnknownSeed(core: ReplicaCore): string | undefined {
   const { name, usesDns } = core.options;
   if (usesDns && !core.addresses.isResolved) return `DNS has not returned any address to ${name} yet`;
@@ -55,9 +55,11 @@ export function explainUnknownSeed(core: ReplicaCore): string | undefined {
   return undefined;
 }
 
+/** Whether the bootstrap must wait for an answer from this address. */
 function isAwaited(core: ReplicaCore, { record, dialing, failures, hasAnswered }: KnownAddress): boolean {
   const peer = resolvePeerId(core, record.url);
-  if (peer && (isReachable(core, peer) || hasLeft(core, peer))) return false;
+  if (peer && isReachable(core, peer)) return false;
+  if (peer && hasLeft(core, peer)) return false;
   // In a partial view, a seed may answer and then refuse or close the link.
   if (core.isPartialView && hasAnswered) return false;
   // An address that is not a seed may be stale forever, so it gets only one attempt.
@@ -105,7 +107,10 @@ const describeUnreachableHolder = (name: string, peer: PeerId): string =>
 export const describeDistantHolder = (name: string): string =>
   `${name} has the bucket already, but is not a neighbour: link this peer to a holder with \`rumeur <config> addPeer\``;
 
-/** Every leader writes to the bucket. Restored writes prove no leader, but this peer has those too. */
+/**
+ * Whether a peer announces writes that this peer lacks, which shows that the bucket has had a leader. Writes
+ * from a backup do not count, because both peers have them.
+ */
 function announcesMissingWrites({ core, log }: GroupContext, peer: PeerId): boolean {
   const vectors = new Map(core.members.get(peer)?.vectors);
   const announced = vectors.get(log.bucket.name);

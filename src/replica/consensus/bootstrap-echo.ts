@@ -37,7 +37,7 @@ export class BootstrapEcho {
   readonly #core: ReplicaCore;
   readonly #answerLocally: (turn: Turn, query: BootstrapQuery) => string | undefined;
   /** Whether each recent poll has arrived along a chain of seeds. */
-  readonly #seen = new QuickLRU<string, boolean>({ maxSize: MIN_KEPT_VISITS });
+  readonly #seen = new QuickLRU<string, 'viaSeeds' | 'viaOthers'>({ maxSize: MIN_KEPT_VISITS });
   #visits = new QuickLRU<number, PollVisit>({ maxSize: MIN_KEPT_VISITS });
   #receivedIds = 0;
   #lastRound = 0;
@@ -60,13 +60,13 @@ export class BootstrapEcho {
     const { request, viaSeeds } = query;
     const reply: PollCallback = (later, result) =>
       trySend(later, link, { type: 'bootstrapReply', request, ...result });
-    // The candidate also waits for the reply to the first visit.
+    // A repeated query needs no result, because the reply to the first query carries it.
     if (!this.#recordVisit(query)) {
       reply(turn, NOTHING_TO_ADD);
       return;
     }
     let objection = this.#answerLocally(turn, query);
-    // The seeds of a peer that has only joined the candidate must not block it.
+    // Only the candidate's seeds, their seeds and so on may make the candidate wait for an unreached seed.
     if (viaSeeds) objection ??= explainUnknownSeed(this.#core);
     if (objection === undefined) this.#ask(turn, query, reply, link);
     else reply(turn, { ...NOTHING_TO_ADD, objection });
@@ -76,13 +76,13 @@ export class BootstrapEcho {
   #recordVisit({ candidate, session, round, viaSeeds }: BootstrapQuery): boolean {
     if (candidate === this.#core.self.peer) return false;
     const poll = `${session} ${round}`;
-    const wasViaSeeds = this.#seen.get(poll);
+    const earlierVisit = this.#seen.get(poll);
     // A visit along the seeds makes every check.
-    if (wasViaSeeds) return false;
+    if (earlierVisit === 'viaSeeds') return false;
     // Any other visit has left out only the check of the seeds.
-    const wasVisited = wasViaSeeds !== undefined;
-    if (wasVisited && !viaSeeds) return false;
-    this.#seen.set(poll, viaSeeds);
+    if (earlierVisit === 'viaOthers' && !viaSeeds) return false;
+    const visit = viaSeeds ? 'viaSeeds' : 'viaOthers';
+    this.#seen.set(poll, visit);
     return true;
   }
 

@@ -16,7 +16,8 @@ const MAX_TIMEOUT_MS = 60_000;
  * bootstrap" in docs/internals/consensus.md).
  *
  * Two connected candidates never both succeed. A peer consents only if it has no bootstrap config, and
- * abandons its own poll when it does. Each successful poll would thus have started after the other.
+ * abandons its own poll when it does. If both polls succeeded, each must have started after the other one,
+ * which is impossible.
  */
 export class BootstrapPoll {
   /** When `advance` must run next. */
@@ -31,7 +32,7 @@ export class BootstrapPoll {
     this.#context = context;
   }
 
-  /** A peer with the role `member` does not replicate a bucket without a definition. */
+  /** Whether the bucket is not replicated: it has no definition, and this peer has the role `member`. */
   get #isLocal(): boolean {
     const { placement, self } = this.#context.core;
     const { name } = this.#context.log.bucket;
@@ -41,7 +42,8 @@ export class BootstrapPoll {
   /** Polls until all peers consent. Returns the reason to wait, or `undefined` if the caller must bootstrap now. */
   advance(turn: Turn): string | undefined {
     if (this.#isLocal) return undefined;
-    const isDue = this.dueAt === Infinity || turn.now >= this.dueAt;
+    const isFirstAttempt = this.dueAt === Infinity;
+    const isDue = isFirstAttempt || turn.now >= this.dueAt;
     if (isDue && !this.#running?.result) this.#start(turn);
     const result = this.#running?.result;
     if (!result) return this.#reason;

@@ -213,7 +213,8 @@ export class Bootstrapper {
     const awaitsSeed = unmetSeed !== undefined;
     const voters = this.#proposeVoters(turn, unmetSeed);
     const proposedVoters = typeof voters === 'string' ? [] : voters.map(({ peer }) => peer);
-    if (proposedVoters.join() !== this.#proposedVoters.join() || awaitsSeed !== this.#awaitsSeed) {
+    const hasNewProposal = proposedVoters.join() !== this.#proposedVoters.join();
+    if (hasNewProposal || awaitsSeed !== this.#awaitsSeed) {
       this.#awaitsSeed = awaitsSeed;
       this.#proposedVoters = proposedVoters;
       this.#sendHelloToAll(turn);
@@ -256,10 +257,9 @@ export class Bootstrapper {
     const { core, options, log } = this.#context;
     if (core.options.temporary) return 'this peer is temporary, and waits for the voters';
     if (!core.isRecovered) return 'the store is recovering from corruption';
-    const { name, gcWatermark } = log.bucket;
-    // A restored bucket has a GC watermark that equals its vector.
+    const { name } = log.bucket;
     const isRestored = this.#isRestored;
-    if (isRestored && (gcWatermark.size === 0 || log.isBehindGcWatermark)) {
+    if (isRestored && !this.#hasRestoredData()) {
       return 'this peer is still fetching the restored data';
     }
     if (this.#hasHadLeader()) {
@@ -278,6 +278,12 @@ export class Bootstrapper {
       return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';
     }
     return this.#resolveVoterUrls();
+  }
+
+  /** A completely restored bucket has a GC watermark that equals its vector. */
+  #hasRestoredData(): boolean {
+    const { log } = this.#context;
+    return log.bucket.gcWatermark.size > 0 && !log.isBehindGcWatermark;
   }
 
   /** Whether the store holds a write of a leader of this cluster. */

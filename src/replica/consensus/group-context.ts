@@ -65,10 +65,10 @@ export type VoterCandidate = Pick<Voter, 'peer' | 'name' | 'url'>;
 /** Tracks the neighbours that replicate a leader bucket, and the latest `voterHello` message from each. */
 export class GroupPeers {
   /**
-   * The most recent peers that this process has seen as voters, including the current voters. The value is
-   * `false` for a peer that left only because it was not assigned, and may therefore return.
+   * The most recent peers that this process has seen as voters, including the current voters. The value says
+   * whether the peer may fill a vacancy. It may if it left only because the bucket was not assigned to it.
    */
-  readonly pastVoters = new QuickLRU<PeerId, boolean>({ maxSize: 4 * MAX_VOTERS });
+  readonly pastVoters = new QuickLRU<PeerId, { readonly mayReturn: boolean }>({ maxSize: 4 * MAX_VOTERS });
   /** The peers that this peer has selected as initial voters. It needs links to them for the bootstrap. */
   selected: readonly VoterCandidate[] = [];
   readonly #core: ReplicaCore;

@@ -160,8 +160,8 @@ export class Leader {
    */
   whenConfirmed(then: (turn: Turn) => void, isLazy = false): void {
     // One waiting client is enough to start the round without delay.
-    if (this.#isRoundRequested) this.#isRoundLazy &&= isLazy;
-    else this.#isRoundLazy = isLazy;
+    const hasWaitingClient = this.#isRoundRequested && !this.#isRoundLazy;
+    if (!hasWaitingClient) this.#isRoundLazy = isLazy;
     this.#confirmations.push({ upTo: this.pending.lastIndex, round: this.#round + 1, then });
   }
 

@@ -66,6 +66,7 @@ export class QuorumRecovery {
     const missing = listVoters(log.voterSets)
       .filter((voter) => !peers.isConnected(voter))
       .map(({ name }) => name);
+    // Without a bootstrap config, only an empty store is known to be consistent.
     const complete = log.hardState.bootstrapConfig ? log.isConsistent : base === 0;
     const result: QuorumRecoveryResult = {
       commitIndex: config.recoveries.at(-1)?.upTo ?? 0,
@@ -107,7 +108,8 @@ export class QuorumRecovery {
       return { ...config, baseIndex: chooseBaseIndex(turn, highestUsed) };
     }
     if (previous) addRecovery();
-    // Each recovery raises the base index. A lost config may have had several.
+    // A lost config may have had several recoveries. `addRecovery` extends `config.recoveries`, and so raises
+    // the base index.
     while (getBaseIndex(config) < highest(covered)) addRecovery();
     return config;
   }

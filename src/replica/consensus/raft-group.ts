@@ -46,7 +46,7 @@ export class RaftGroup {
   readonly #pinnedLinks: PinnedLinks;
   /** The log indexes that were in the store when the system keys were last read. */
   #lastCovered: Intervals | undefined;
-  /** Whether the copy was `joining` before this turn. It serves in the turn that brings its last writes. */
+  /** The previous turn's `copy === 'joining'`. When its last writes arrive, the copy is already `serving`. */
   #wasJoining: boolean;
   /** Whether the current `Replica.handle` call may have changed this group. */
   isDirty = true;
@@ -425,13 +425,14 @@ export class RaftGroup {
     if (!log.refresh(turn)) return;
     const { voters, bucket } = log;
     const assigned = listAssigned(this.context);
-    // A joining copy replays old changes, which the current placement cannot explain.
+    // A removed voter may return if the placement caused its removal. A joining copy cannot know the cause of
+    // the old changes that it replays, so it lets all removed voters return.
     for (const { peer } of before) {
       const isMisplaced = assigned !== undefined && !assigned.includes(peer);
       const mayReturn = this.#wasJoining || isMisplaced;
-      this.context.peers.pastVoters.set(peer, !mayReturn);
+      this.context.peers.pastVoters.set(peer, { mayReturn });
     }
-    for (const { peer } of voters) this.context.peers.pastVoters.set(peer, true);
+    for (const { peer } of voters) this.context.peers.pastVoters.set(peer, { mayReturn: false });
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
     if (voters.length === before.length || isGrowing) return;
     const warning = describeEvenVoters(voters.length);

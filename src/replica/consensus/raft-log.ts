@@ -69,9 +69,11 @@ export const getBaseIndex = ({ recoveries, baseIndex }: BootstrapConfig): number
 const BASE_INDEX_MARGIN = 2 ** 20;
 
 /**
- * Returns a base index for a rebuilt cluster, which cannot know the last index of the lost cluster. The time
- * in microseconds exceeds every index of `INDEXES_PER_EPOCH` ranges, and is a safe integer until 2255. It
- * also exceeds the indexes after an earlier such base, up to an average of a million writes per second.
+ * Returns a base index for a rebuilt cluster, which cannot know the last index of the lost cluster.
+ *
+ * It uses the time in microseconds, which is a safe integer until 2255. That is above all indexes of a cluster
+ * that was never rebuilt. It is also above those of a rebuilt one, unless that cluster has averaged over a
+ * million writes per second.
  * @param highestUsed the highest index that is known to be used
  */
 export const chooseBaseIndex = ({ wall }: Pick<Turn, 'wall'>, highestUsed: number): number =>

@@ -57,9 +57,10 @@ export function buildLeadership(
 function findWarning(context: GroupContext, voters: readonly VoterInfo[]): string | undefined {
   const { core, log, peers } = context;
   const bucket = toUserName(log.bucket.name);
-  const warning =
-    describeMissingVoters(bucket, voters) ?? describeVacancies(context) ?? describeEvenVoters(voters.length);
-  if (warning !== undefined) return warning;
+  const missing = describeMissingVoters(bucket, voters);
+  if (missing !== undefined) return missing;
+  const sizeWarning = describeVacancies(context) ?? describeEvenVoters(voters.length);
+  if (sizeWarning !== undefined) return sizeWarning;
   const isInMemoryVoter = !core.options.durable && log.voters.some(peers.isSelf);
   return isInMemoryVoter ? IN_MEMORY_VOTER_WARNING : undefined;
 }

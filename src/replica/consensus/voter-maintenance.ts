@@ -87,7 +87,8 @@ export function maintainVoters(context: GroupContext, leader: Leader, turn: Turn
 function wasRemoved({ core, peers }: GroupContext, { peer }: Voter): boolean {
   const record = core.members.get(peer);
   if (record && isEvicted(record)) return true;
-  return peers.pastVoters.get(peer) ?? false;
+  const pastVoter = peers.pastVoters.get(peer);
+  return pastVoter !== undefined && !pastVoter.mayReturn;
 }
 
 /** Replaces a voter that has lost its store. If the successor is a voter already, `old` is only removed. */
@@ -113,8 +114,8 @@ function moveVote(
 ): void {
   const [current = []] = leader.voterSets;
   const isVoter = (id: PeerId): boolean => current.some(({ peer }) => peer === id);
-  const areAllAssignedVoters = assigned.length > 0 && assigned.every(isVoter);
-  if (!spare && !areAllAssignedVoters) return;
+  const isEveryAssignedPeerVoter = assigned.length > 0 && assigned.every(isVoter);
+  if (!spare && !isEveryAssignedPeerVoter) return;
   const voters = current.filter((voter) => voter !== misplaced);
   if (spare) voters.push(spare);
   const isReady = (voter: Voter): boolean => isUpToDate(context, voter) && !context.isSuspect(voter.peer);

@@ -41,7 +41,7 @@ export interface BucketState {
   idleSince: number;
   /** Whether a crash would make this peer forget its voter id in a leader bucket. */
   hasUnflushedVoterId: boolean;
-  /** Set in a leader bucket: whether this peer can confirm that the group does not need a neighbour's vote. */
+  /** Leader buckets only. Returns whether a neighbour is known not to be a voter, and so may drop its copy. */
   mayRelease: ((peer: PeerId) => boolean) | undefined;
   readonly vector: VersionVector;
   readonly recentWriters: RecentWriters;

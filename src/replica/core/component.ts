@@ -21,9 +21,13 @@ type MessageHandler<T extends PeerMessage['type']> = (
 
 /** Handlers by message type. Several components may handle the same type. */
 export type MessageHandlers = { readonly [T in PeerMessage['type']]?: MessageHandler<T> };
+type InputHandler<T> = (turn: Turn, input: T) => void;
+
+/** Handlers by input kind. Each one receives the `ReplicaInput` of its kind. */
 export type InputHandlers = {
-  readonly [K in ReplicaInput['kind']]?: (turn: Turn, input: Extract<ReplicaInput, { kind: K }>) => void;
+  readonly [K in ReplicaInput['kind']]?: InputHandler<Extract<ReplicaInput, { kind: K }>>;
 };
+/** Listeners by event kind. Each one receives the `ReplicaEvent` of its kind. */
 export type EventListeners = {
   readonly [K in ReplicaEvent['kind']]?: (turn: Turn, event: ReplicaEventOf<K>) => void;
 };
@@ -74,9 +78,8 @@ const DONE: RequestOutcome = { kind: 'done' };
  * Wraps the handler of a `ReplicaInput` so that the request gets a reply: `done` on success, or the error
  * that the handler throws.
  */
-export const withReply =
-  <T extends { readonly request: number }>(perform: (turn: Turn, input: T) => void) =>
-  (turn: Turn, input: T): void => {
+export function withReply<T extends { readonly request: number }>(perform: InputHandler<T>): InputHandler<T> {
+  return (turn, input) => {
     try {
       perform(turn, input);
       turn.reply(input.request, DONE);
@@ -84,6 +87,7 @@ export const withReply =
       turn.reply(input.request, toRumeurError(error));
     }
   };
+}
 
 /** After a component's `wake` throws, that component is not woken again for this long. */
 const FAILURE_BACKOFF_MS = 1_000;

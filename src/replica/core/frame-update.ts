@@ -42,9 +42,9 @@ export class FrameUpdate implements ChangeList {
   }
 
   /** Adds the next write of the frame. */
-  add(check: number, before: Cell): void {
+  add(checksum: number, before: Cell): void {
     this.before.push(before);
-    if (isChange(check, before)) this.changeCount++;
+    if (isChange(checksum, before)) this.changeCount++;
   }
 
   /** Returns write `i` of the frame. It is the same object each time, because cells compare by identity. */
@@ -67,9 +67,9 @@ export class FrameUpdate implements ChangeList {
   }
 }
 
-/** Readers do not notice a tombstone that replaces no value. */
-export const isChange = (check: number, before: Cell): boolean =>
-  !isTombstoneChecksum(check) || before.some(hasValue);
+/** Whether readers notice a write: it stores a value, or it deletes one. */
+export const isChange = (checksum: number, before: Cell): boolean =>
+  !isTombstoneChecksum(checksum) || before.some(hasValue);
 
 /** Expands each list into its single changes. */
 export const listChanges = (updates: Effects['changes']): CellUpdate[] =>

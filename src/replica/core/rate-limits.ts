@@ -39,7 +39,8 @@ export function chargeMessageQuota({ quotas }: Link, message: PeerMessage, now: 
   if (type === 'probe') return trySpend(quotas.probes, now, 1);
   if (type === 'shuffle' && !trySpend(quotas.shuffles, now, 1)) return false;
   const hasAddresses = type === 'peers' || type === 'shuffle' || type === 'shuffled';
-  return !hasAddresses || trySpend(quotas.addresses, now, message.addresses.length);
+  if (!hasAddresses) return true;
+  return trySpend(quotas.addresses, now, message.addresses.length);
 }
 
 /** Spends `units` and returns `true`, or returns `false` without spending if the budget is exhausted. */

@@ -43,8 +43,9 @@ export function limitStamps<V extends MemberVersion>(core: ReplicaCore, link: Li
 }
 
 /**
- * A `member` may relay the announcements of known peers, as a cascade requires. An admin does not accept
- * those of other admins, because their labels decide the placement.
+ * Whether to accept a member record from this link. A neighbour with the role `member` may relay the records
+ * of known peers, because it may be their only path. The exception: an admin refuses the relayed record of
+ * another admin, because forged labels in it would change the placement.
  */
 export function acceptsAnnouncement(core: ReplicaCore, link: Link, record: MemberRecord): boolean {
   const state = core.options.trustStore?.state;
@@ -54,7 +55,8 @@ export function acceptsAnnouncement(core: ReplicaCore, link: Link, record: Membe
   const key = state.findKey(record.peer);
   if (key === undefined) return false;
   const role = state.getRole(key);
-  if (role === 'admin') return state.isRestricted;
+  const hasLocalMemberRole = state.isRestricted;
+  if (role === 'admin') return hasLocalMemberRole;
   return role === 'member';
 }
 

@@ -199,6 +199,7 @@ export class Turn {
       if (isInternalRecordKey(key) || policy.isReserved?.(key)) break;
       if (frame.meta(i)?.amends) break;
       const earlier = puts.find(key);
+      // An earlier write of this turn takes precedence over the store.
       const before = earlier?.after ?? stored?.[i] ?? this.#view.get(name, key);
       const check = frame.check(i);
       // Every policy admits the first write of a key.
@@ -379,7 +380,8 @@ export class Turn {
     this.#copies ??= [];
     this.#copies.push(row);
     if (!wipesBucket(row)) return;
-    if (this.#puts?.delete(row.bucket)) this.#otherChanges++;
+    const hadPuts = this.#puts?.delete(row.bucket);
+    if (hadPuts) this.#otherChanges++;
     const byBucket = [this.#vectors, this.#gcWatermarks, this.#dropped, this.#removals, this.#syncTargets];
     for (const changed of byBucket) {
       if (!changed) continue;
@@ -400,7 +402,10 @@ export class Turn {
    * so far are on disk.
    */
   requestFlush(core: { flushes: number }): number {
-    this.#flushMark ??= ++core.flushes;
+    if (this.#flushMark === undefined) {
+      core.flushes++;
+      this.#flushMark = core.flushes;
+    }
     return this.#flushMark;
   }
 

@@ -3,17 +3,18 @@ import type { Cell } from '../../model/cell.js';
 import type { CellChange } from '../state/store-interface.js';
 import type { FrameUpdate } from './frame-update.js';
 
-type OpenChange = Omit<CellChange, 'after'> & { after: Cell };
+type MutableChange = Omit<CellChange, 'after'> & { after: Cell };
 
 /** The keys of one bucket that the current `Replica.handle` call has changed. */
 export class UncommittedCells {
   readonly #bucket: BucketName;
   /**
-   * A number `n` refers to write `#indexes[n]` of the frame in `#updates[n]`. It is replaced by an
-   * `OpenChange` only if the key is used again, so most writes need no object.
+   * The change of each key. To save an object per write, a write from a frame is stored as a position in the
+   * two parallel arrays below. `find` turns that position into a `MutableChange`.
    */
-  readonly #keys = new Map<string, OpenChange | number>();
+  readonly #keys = new Map<string, MutableChange | number>();
   readonly #updates: FrameUpdate[] = [];
+  /** The index of each write in its frame. */
   readonly #indexes: number[] = [];
 
   constructor(bucket: BucketName) {
@@ -21,7 +22,7 @@ export class UncommittedCells {
   }
 
   /** Returns the change of a key, or `undefined` if the key is unchanged. The caller may set `after`. */
-  find(key: string): OpenChange | undefined {
+  find(key: string): MutableChange | undefined {
     const found = this.#keys.get(key);
     if (typeof found !== 'number') return found;
     const update = this.#updates[found] as FrameUpdate;
@@ -47,7 +48,7 @@ export class UncommittedCells {
     return Array.from(this.#keys.keys(), (key) => this.find(key) as CellChange);
   }
 
-  #add(key: string, before: Cell, after: Cell): OpenChange {
+  #add(key: string, before: Cell, after: Cell): MutableChange {
     const change = { bucket: this.#bucket, key, before, after };
     this.#keys.set(key, change);
     return change;

@@ -143,7 +143,8 @@ export class MemberTable {
 
   /** Whether the table has a record of any other peer. */
   get hasOthers(): boolean {
-    return this.#records.size > (this.own ? 1 : 0);
+    const ownRecords = this.own ? 1 : 0;
+    return this.#records.size > ownRecords;
   }
 
   /** Returns all records, including those of evicted members. */
@@ -252,8 +253,8 @@ export class MemberTable {
   mergeRecord(turn: Turn, link: Link, received: MemberRecord): void {
     const record = this.#core.options.internRecord?.(received) ?? received;
     const previous = this.#records.get(record.peer);
-    // Only the status of a neighbour is accepted from a third peer. The exception is the ban of a neighbour
-    // without a record, because there is nothing to merge that status into.
+    // A third peer may change a neighbour's status, but not its announcement. A ban is stored whole if the
+    // neighbour has no record yet, because there is nothing to merge the ban into.
     const bansNonMember = !previous && isBanned(record);
     if (this.#isSecondHand(link, record.peer) && !bansNonMember) {
       this.mergeVersion(turn, link, record);

@@ -132,7 +132,8 @@ export class Membership implements Component {
   }
 
   nextWakeAt(now: number): number {
-    const checkAt = this.members.size > 0 ? (this.#checkAt ?? 0) : Infinity;
+    const scheduledAt = this.#checkAt ?? 0;
+    const checkAt = this.members.size > 0 ? scheduledAt : Infinity;
     const first = Math.min(this.#sync.nextWakeAt(), checkAt, this.#replaced.dueAt);
     if (!this.#core.isRecovered) return first;
     return Math.min(first, this.#publisher.nextWakeAt(), this.#collector.nextWakeAt(now));

@@ -28,8 +28,9 @@ export class Retirement {
   }
 
   /**
-   * Bans this peer in the whole cluster. If the caller evicts the key, a ban would close the links before
-   * that record has crossed them. The neighbours then ban this peer in `onTrustChanged` instead.
+   * Bans this peer in the whole cluster.
+   * @param evictsKey Whether the caller also evicts this peer's key. The links must then stay open to carry
+   *   that eviction, so the ban is left to the neighbours (see `onTrustChanged`).
    */
   evictSelf(turn: Turn, request: number, evictsKey = false): void {
     const { self, options } = this.#core;

@@ -154,7 +154,7 @@ export class TombstoneCollector {
 
   /** Lists the holds of the bucket's durable consumers. */
   #listHolds(turn: Turn, { name }: BucketState): ConsumerHold[] {
-    // A hold has a TTL, so it counts as a tombstone of the system bucket.
+    // `tombstones` also counts the values with a TTL. Every hold has one, so a count of 0 means no holds.
     if (!this.#core.buckets.get(WRITERS_BUCKET)?.tombstones) return [];
     const cells = this.#core.view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(name) });
     return parseHolds(cells, turn.wall + getClockOffset(this.#core, turn));
@@ -189,7 +189,7 @@ export class TombstoneCollector {
       // A slow load still needs its placeholder.
       const isLease = bucket.policy.usesConsensus && hasTtl && isPlaceholder(row);
       if (isLease && expiresAt + PLACEHOLDER_RETENTION_MS > horizon) continue;
-      // A release proves to a returning owner that no user has deleted its key.
+      // The owner of an ephemeral key may reconnect. The release shows that no user has deleted that key.
       if (isRelease(row) && stampMillis(row.stamp) + EPHEMERAL_RESTORE_WINDOW_MS > horizon) continue;
       if (!this.#tryRemove(turn, bucket, row)) {
         progress.kept.add(row.writerId, row.seq, row.seq);

@@ -338,7 +338,9 @@ function hasQuorum({ placement }: ReplicaCore, waiter: Waiter, base: QuorumBase)
   const zones = getZoneCount(wanted);
   if (zones !== undefined) return listZones(placement, listAcked(waiter, base)).length >= zones;
   const needed = countNeededAcks(wanted, base);
-  return waiter.ackedBy.size >= needed && listAcked(waiter, base).length >= needed;
+  // Most acks do not complete the quorum, and need no list.
+  if (waiter.ackedBy.size < needed) return false;
+  return listAcked(waiter, base).length >= needed;
 }
 
 function countNeededAcks(wanted: Request['wanted'], { size }: QuorumBase): number {
@@ -349,9 +351,9 @@ function countNeededAcks(wanted: Request['wanted'], { size }: QuorumBase): numbe
 
 /**
  * The size includes each seed address that was never reached, because the peer at that address may be a
- * holder. An address from DNS counts only until another member is known, because DNS also lists second
- * addresses of the same peer, and peers that have stopped. So does any address for a placed bucket, which few
- * peers hold.
+ * holder. In two cases, such an address counts only until another member is known:
+ * - It comes from DNS, which also lists stopped peers, and second addresses of the same peer.
+ * - The bucket is placed, so few peers hold it.
  */
 function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   const { self, members, addresses, links, placement } = core;

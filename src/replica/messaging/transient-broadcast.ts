@@ -40,6 +40,7 @@ interface Sender {
   /** The highest message number received. `lastAtComparison` is its value when `seenSeqs` was last sent. */
   last: number;
   lastAtComparison: number;
+  /** When the last new message arrived. */
   at: number;
   /** `parent` is the link that delivers the sender's messages. `level` is their hop count on arrival. */
   parent: Link | undefined;
@@ -154,7 +155,8 @@ export class TransientBroadcast implements Component {
     }
     if (!isNew) return false;
     sender.numbers = add(sender.numbers, n, n);
-    if (sender.numbers.length > 2 * MAX_GAPS) sender.numbers = closeOldestGap(sender.numbers);
+    const intervalCount = sender.numbers.length / 2;
+    if (intervalCount > MAX_GAPS) sender.numbers = closeOldestGap(sender.numbers);
     sender.last = Math.max(sender.last, n);
     sender.at = turn.now;
     this.#compareAt = Math.min(this.#compareAt, turn.now + COMPARE_MS);

@@ -70,7 +70,8 @@ export class BanList {
     if (peerBanMs === 0 && hostBanMs === 0) return 0;
     let isUnknown = link.direction === 'in';
     for (const { record, isVerified } of addresses.active()) {
-      if (record.id !== peer && record.url !== link.url) continue;
+      const isPeerAddress = record.id === peer || record.url === link.url;
+      if (!isPeerAddress) continue;
       if (record.source !== 'gossip') return 0;
       if (isVerified) isUnknown = false;
     }

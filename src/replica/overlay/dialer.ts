@@ -142,7 +142,9 @@ export class Dialer {
   #countMissingLinks(): number {
     const { linkCount, minLinks } = this.#view;
     const missing = Math.max(0, minLinks - linkCount);
-    return Math.min(missing * (1 + this.#consecutiveFailures), this.#core.options.links - linkCount);
+    const dialsPerLink = 1 + this.#consecutiveFailures;
+    const freeSlots = this.#core.options.links - linkCount;
+    return Math.min(missing * dialsPerLink, freeSlots);
   }
 
   succeeded(): void {

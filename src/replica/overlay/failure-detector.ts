@@ -137,6 +137,7 @@ export class FailureDetector implements Liveness {
     if (findLink(this.#core, peer)) return false;
     const { members } = this.#core;
     const down = this.#suspected.get(peer)?.down;
+    // A new announcement has another number, and so ends the local verdict.
     const isDownLocally = down !== undefined && down.number === members.get(peer)?.number;
     return isDownLocally || members.isDown(peer);
   }
@@ -323,6 +324,7 @@ export class FailureDetector implements Liveness {
     if (wasKnown) {
       turn.log('debug', 'peer-down', `${message}; already reported by other peers`, fields);
     } else if (isConfirmed) {
+      // The `down` event has just marked the peer's member record, if it has one.
       const isMember = members.isDown(peer);
       const waiting = isMember ? '; tombstone collection waits for it' : '';
       const why = `${describeConfirmation(witnesses)}${waiting}`;

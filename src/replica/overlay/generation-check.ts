@@ -44,15 +44,16 @@ export function isUnjoined({ generation, isRecovered, buckets, links, writerId }
  * join a generation if it started empty after the backup was taken, because it has no data of the old cluster.
  */
 export function findEmptyAt(core: ReplicaCore): number | undefined {
-  if (!hasData(core) || !isUnjoined(core)) return undefined;
+  const hasOnlyOwnWrites = hasData(core) && isUnjoined(core);
+  if (!hasOnlyOwnWrites) return undefined;
   return core.emptyAt ?? undefined;
 }
 
 /** Whether this peer may join the generation of the peer on `link`. */
 function mayAdopt(core: ReplicaCore, link: Link, generation: Generation): boolean {
   // A peer with the role `member` could otherwise separate a new admin from its cluster.
-  const hasMemberRole = core.options.trustStore?.state.isRestricted ?? false;
-  if (isRestricted(core, link) && !hasMemberRole) return false;
+  const hasLocalMemberRole = core.options.trustStore?.state.isRestricted ?? false;
+  if (isRestricted(core, link) && !hasLocalMemberRole) return false;
   if (!isUnjoined(core)) return false;
   return !hasData(core) || wasEmptyAfter(core.emptyAt, generation.createdAt);
 }

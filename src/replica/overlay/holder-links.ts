@@ -6,6 +6,7 @@ import type { ReplicaCore } from '../core/replica-core.js';
 const RING_OFFSETS = [1, 2, 8, 32];
 /** The minimum interval between two updates, because every announcement changes the placement's version. */
 const UPDATE_MS = 500;
+/** Replaces the placement's version while no links need to be pinned. */
 const INACTIVE = -1;
 
 /**
@@ -23,7 +24,8 @@ export class HolderLinks {
 
   get #currentVersion(): number {
     const { isPartialView, placement } = this.#core;
-    return isPartialView && placement.catalog.version > 0 ? placement.version : INACTIVE;
+    const hasCatalog = placement.catalog.version > 0;
+    return isPartialView && hasCatalog ? placement.version : INACTIVE;
   }
 
   nextWakeAt(): number {
@@ -56,15 +58,17 @@ export function selectRingNeighbours<H extends Pick<AnnouncedCopy, 'peer' | 'url
 ): H[] {
   const ring = holders.filter(({ url }) => url !== null);
   const offsets = RING_OFFSETS.filter((offset) => offset <= ring.length);
-  // Lists the holders that a peer dials, given the index of the next holder on the ring.
-  const listTargets = (successor: number): H[] =>
-    offsets.map((offset) => ring[(successor + offset - 1) % ring.length] as H);
-  const ownSuccessor = ring.filter(({ peer }) => peer <= self).length;
-  const neighbours = listTargets(ownSuccessor);
-  let successor = 0;
+  // Lists the holders that the peer at a position of the ring dials. A peer outside the ring uses the
+  // position of the last ring holder before it, or -1 if there is none.
+  const listTargets = (position: number): H[] =>
+    offsets.map((offset) => ring[(position + offset) % ring.length] as H);
+  const ownPosition = ring.findLastIndex(({ peer }) => peer <= self);
+  const neighbours = listTargets(ownPosition);
+  let holderPosition = -1;
   for (const holder of holders) {
-    if (holder.url !== null) successor++;
-    const dialsSelf = listTargets(successor).some(({ peer }) => peer === self);
+    const isOnRing = holder.url !== null;
+    if (isOnRing) holderPosition++;
+    const dialsSelf = listTargets(holderPosition).some(({ peer }) => peer === self);
     if (dialsSelf) neighbours.push(holder);
   }
   return neighbours.filter(({ peer }) => peer !== self);

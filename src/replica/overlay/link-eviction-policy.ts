@@ -65,8 +65,9 @@ export class LinkEvictionPolicy {
   /** Returns the link to close to make room for a new link, or `undefined` if no link may be closed. */
   pickVictim(link: Link, hello: Hello, active: readonly Link[], now: number): Link | undefined {
     const { random } = this.#core;
+    const isRemoteIsolated = hello.links === 0;
     const isUrgent =
-      hello.links === 0 || link.direction === 'out' || this.#core.addresses.isPinned(hello.peer);
+      isRemoteIsolated || link.direction === 'out' || this.#core.addresses.isPinned(hello.peer);
     const { dialable, undialable } = this.#listEvictable(active);
     const outranksUndialable = isUrgent || canBeDialled(link, hello);
     if (outranksUndialable && undialable.length > 0) {

@@ -48,6 +48,7 @@ const CONNECT_LOG_RATE: Rate = { burst: 128, perMs: 1 / 2_000 };
 const DIAL_FAILURE_LOG_RATE: Rate = { burst: 32, perMs: 1 / 10_000 };
 
 type Table = Readonly<Record<string, unknown>>;
+type AnyHandler = (...args: unknown[]) => unknown;
 
 /**
  * The component that maintains this peer's links. It dials peers, performs handshakes, keeps one link per
@@ -155,14 +156,14 @@ export class Overlay implements Component {
 
   /** Wraps each handler of a table, so that it clears the cached wake time. */
   #withReschedule<T extends Table>(table: T): T {
-    const wrapped = Object.entries(table).map(([kind, handle]) => [
-      kind,
-      (...args: unknown[]): unknown => {
+    const wrapped: Record<string, AnyHandler> = {};
+    for (const [kind, handle] of Object.entries(table)) {
+      wrapped[kind] = (...args) => {
         this.#wakeAt = undefined;
-        return (handle as (...args: unknown[]) => unknown)(...args);
-      },
-    ]);
-    return Object.fromEntries(wrapped) as T;
+        return (handle as AnyHandler)(...args);
+      };
+    }
+    return wrapped as T;
   }
 
   #onOpened(

@@ -53,6 +53,7 @@ export class WriterTableNegotiation implements Component {
 
   #startNegotiations(turn: Turn, link: Link, { buckets, large = [] }: Hello): void {
     for (const [name, table] of link.patches.pending) {
+      // The peers negotiate only if the vector is large at both ends.
       const remote = large.includes(name) ? buckets.find(({ bucket }) => bucket === name) : undefined;
       if (remote) this.#compare(turn, link, name, table, remote.vectorHash);
       else finish(turn, link, name, undefined);

@@ -122,10 +122,10 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
     ...(formerOn && { formerOn }),
   };
   if (!change.recover) return next;
-  const isLost = listStoredNames(current).some((stored) =>
-    core.placement.listCopies(stored).every(({ state }) => state === 'joining'),
-  );
-  if (!isLost) {
+  const hasCompleteCopy = (stored: BucketName): boolean =>
+    core.placement.listCopies(stored).some(({ state }) => state !== 'joining');
+  const isIntact = listStoredNames(current).every(hasCompleteCopy);
+  if (isIntact) {
     throw new RumeurError('INVALID_STATE', `members still announce a complete copy of '${current.name}'`, {
       hint: 'start these members again, or evict them if their data is lost; `bucket show` lists them',
     });
@@ -152,9 +152,10 @@ function choosePolicy({ buckets }: ReplicaCore, current: BucketDefinition): Buck
 
 /** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */
 function listFormer(current: BucketDefinition, on: readonly string[]): string[] | undefined {
-  // An empty list of selectors matches every peer.
+  // The bucket is now on every peer, so no peer is a former holder.
   if (on.length === 0) return undefined;
-  if (current.on.length === 0 || current.formerOn?.length === 0) return [];
+  const wasOnEveryPeer = current.on.length === 0 || current.formerOn?.length === 0;
+  if (wasOnEveryPeer) return [];
   const { formerOn = [] } = current;
   const earlier = new Set([...current.on, ...formerOn]);
   const former = [...earlier].filter((selector) => !on.includes(selector));

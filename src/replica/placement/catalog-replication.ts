@@ -104,14 +104,15 @@ export class CatalogReplication {
   }
 
   /**
-   * Lists the definitions that this peer has used, and that the eviction of their signer has voided. Without
-   * a new signature, no name would select the data of these buckets.
+   * Lists the definitions that this peer has used, but that became invalid when their signer was evicted. They
+   * need a new signature, or the data of their buckets would be unreachable.
    * @param before the definitions before the latest records arrived
    */
   #listOrphaned(before: readonly BucketDefinition[], trust: TrustState): BucketDefinition[] {
     const { catalog } = this.#state;
     const isOrphaned = (definition: BucketDefinition): boolean => {
-      // A config bucket keeps its name anyway, and a stolen key could define it to share it with a `member`.
+      // A config bucket stays reachable without a definition. Signing one again is also unsafe: an attacker
+      // with the evicted key may have used it to place the bucket on a `member`.
       if (definition.id === CONFIG_ID) return false;
       return !catalog.get(definition) && !catalog.isDeleted(definition);
     };

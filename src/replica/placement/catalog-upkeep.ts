@@ -34,12 +34,13 @@ const LAYOUT_INTERVAL_MS = 600_000;
 
 /** When to check one bucket next, and what this peer knew when it decided that. */
 interface Check {
+  /** What the layout depends on, and the layout itself. Both are JSON, so that they are easy to compare. */
   readonly inputs: string;
   readonly layout: string;
   /** The number of times that this peer has published since `inputs` last changed. */
   published: number;
-  /** The time until which the past layouts use up the rate limit. */
-  readonly usedUntil: number;
+  /** When the rate limiter has its full burst again. Each layout adds `LAYOUT_INTERVAL_MS`. */
+  readonly refilledAt: number;
   dueAt: number;
 }
 
@@ -95,19 +96,21 @@ export class CatalogUpkeep {
     if (hasSameInputs && hasSameLayout) return last;
 
     const published = hasSameInputs ? last.published : 0;
-    let usedUntil = Math.max(last?.usedUntil ?? now, now);
-    if (this.#core.options.trustStore && !hasSameLayout) usedUntil += LAYOUT_INTERVAL_MS;
-    const check = { inputs, layout, published, usedUntil, dueAt: now };
+    let refilledAt = Math.max(last?.refilledAt ?? now, now);
+    if (this.#core.options.trustStore && !hasSameLayout) refilledAt += LAYOUT_INTERVAL_MS;
+    const check = { inputs, layout, published, refilledAt, dueAt: now };
     // A peer without a record or a role may still be a member. This peer then lets the others decide first.
-    const isInformed = !current || current.peers.every((peer) => state.isKnown(peer));
-    if (key === this.#changed && isInformed) return check;
+    const hasUnknownHolder = current !== undefined && current.peers.some((peer) => !state.isKnown(peer));
+    if (key === this.#changed && !hasUnknownHolder) return check;
 
     const hasSeenChange = last !== undefined && !hasSameInputs;
     const needsNewLayout = !current || hasSeenChange;
-    const mayActFirst = isInformed && needsNewLayout;
+    const mayActFirst = needsNewLayout && !hasUnknownHolder;
     const ownDelayMs = mayActFirst ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
-    const rateLimitDelayMs = Math.max(0, usedUntil - now - LAYOUT_BURST * LAYOUT_INTERVAL_MS);
-    check.dueAt += rateLimitDelayMs + ownDelayMs + FALLBACK_DELAY_MS * this.#getRank();
+    const nextAllowedAt = refilledAt - LAYOUT_BURST * LAYOUT_INTERVAL_MS;
+    const rateLimitDelayMs = Math.max(0, nextAllowedAt - now);
+    const fallbackDelayMs = FALLBACK_DELAY_MS * this.#getRank();
+    check.dueAt += rateLimitDelayMs + ownDelayMs + fallbackDelayMs;
     // Inputs that keep changing must not postpone the check forever.
     if (hasSameLayout) check.dueAt = Math.min(check.dueAt, last.dueAt);
     return check;

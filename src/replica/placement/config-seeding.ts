@@ -111,6 +111,7 @@ export class ConfigSeeding {
     const isSynced = links.some(
       (link) => link.completeVectors.has(name) && findMissingDots(link, this.#source).size === 0,
     );
-    return isSynced && (members.hasOthers || hasWaited);
+    if (!isSynced) return false;
+    return members.hasOthers || hasWaited;
   }
 }

@@ -85,6 +85,7 @@ export class CopyLifecycle {
         this.#copies.update(turn, bucket, 'serving');
       }
     }
+    // Makes `end` reconcile again.
     this.#version = -1;
   }
 
@@ -133,9 +134,9 @@ export class CopyLifecycle {
     const isWanted = placement.wantsCopy(name);
     const { policy } = definition;
     if (!bucket) {
-      const needsCopy = isFirst || isWanted;
-      const mustJoin = isWanted && !isFirst;
-      const mayOpen = mustJoin ? this.#takeSlot(definition) : needsCopy;
+      let mayOpen = isFirst || isWanted;
+// Every copy but the first must fetch the data, and needs a slot for that.
+if (isWanted && !isFirst) mayOpen = this.#takeSlot(definition);
       // A marker records the initial holder's decision, and keeps a config bucket closed after a restart.
       const needsMarker = isInitialHolder || definition.id === CONFIG_ID;
       if (mayOpen && this.#hasRoom(turn, name)) {

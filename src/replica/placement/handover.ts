@@ -49,9 +49,8 @@ export class Handover {
       this.#flush = { mark: turn.requestFlush(this.#core), completedAt: Infinity };
     }
     const dots = this.#listWrites(bucket);
-    // Announcements may be outdated, so two peers could each rely on the other. A report is newer than the
-    // start of this handover. Of two such peers, the one that started leaving later therefore gets no
-    // confirmation.
+    // Ask the neighbours directly. With outdated announcements, two leaving peers could each rely on the
+    // other's copy. With fresh reports, the second peer to leave learns that the first no longer serves.
     const sources = this.#queries.poll(turn, bucket);
     const isConfirmed = sources.some(({ latest }) => latest?.isServing && dots.within(latest.vector));
     if (!isConfirmed) return;
@@ -79,7 +78,10 @@ export class Handover {
     return isRecovered && assigned.length > 0 && assigned.every((peer) => serving.has(peer));
   }
 
-  /** After the reuse of a writer id, this peer's writes have new versions, and the former ones are void. */
+  /**
+   * Returns the writes that the new holders must have: those from before the copy began to leave, and this
+   * peer's own. Own writes may have new versions since then, if this peer has replaced a reused writer id.
+   */
   #listWrites(bucket: BucketState): VersionVector {
     const { writerId } = this.#core;
     const whenLeaving = this.#vectors.get(bucket) ?? bucket.vector;

@@ -20,8 +20,8 @@ export class LocalCopies {
   /** The stored buckets that are not open, such as a bucket that was removed from the config. */
   readonly #closed = new Map<BucketName, StoredBucket>();
   /**
-   * The writer id that each dropped copy may have contained. It is replaced when that copy opens again. A new
-   * id at each drop would add hundreds of ids to the remaining shards during a rebalance.
+   * This peer's writer id at the time when it dropped each copy. If the copy opens again under that id, the
+   * peer takes a new one. Taking one at each drop would create hundreds of ids during a rebalance.
    */
   readonly #wiped = new Map<BucketName, WriterId>();
 

@@ -276,7 +276,7 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('cautious changes: adds a removed voter again', /removed voter added again/, [
     'voter-maintenance',
-    'peers.pastVoters.get(peer) ?? false',
+    'pastVoter !== undefined && !pastVoter.mayReturn',
     'false',
   ]),
   mutant('outside the fault model: a voter votes twice', /two leaders/, [

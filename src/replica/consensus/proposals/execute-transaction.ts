@@ -23,6 +23,7 @@ import { MAX_TRANSACTION_BYTES, createTooLargeError } from '../limits.js';
 
 /** The change that an op makes to a key. Without a `value`, nothing is written. */
 interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {
+  /** The new value of a counter, or the number of set elements that were added or removed. */
   readonly sum?: number;
 }
 
@@ -43,9 +44,9 @@ export function executeTransaction(
 ): readonly OpResultRow[] {
   const idempotencyKey = ops[0]?.idempotencyKey;
   if (idempotencyKey === undefined) {
-    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    const { entries, buildRows } = dryRun(turn, pending, ops, now);
     pending.appendTransaction(entries);
-    return rowsUpTo(pending.lastIndex);
+    return buildRows(pending.lastIndex);
   }
   const key = toRecordId(idempotencyKey);
   const fingerprint = fingerprintRequest(ops);
@@ -58,9 +59,9 @@ export function executeTransaction(
     pending.appendTransaction(withRecord(pending, entries, key, record, now()));
   };
   try {
-    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
+    const { entries, buildRows } = dryRun(turn, pending, ops, now);
     // The last write is the idempotency record, so no row ends the transaction.
-    const rows = rowsUpTo(Infinity);
+    const rows = buildRows(Infinity);
     commit(entries, rows);
     return rows;
   } catch (error) {
@@ -72,7 +73,7 @@ export function executeTransaction(
 interface DryRun {
   readonly entries: readonly Entry[];
   /** Builds the result rows. @param last The index of the last write in the transaction. */
-  readonly rowsUpTo: (last: number) => OpResultRow[];
+  readonly buildRows: (last: number) => OpResultRow[];
 }
 
 /** Evaluates the ops in order without changing the pending state. Each op sees the writes of earlier ops. */
@@ -88,7 +89,8 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     const visible = filterVisible(cell, now);
     if ('ifVersion' in op) checkPrecondition(visible, op);
     // Limit the bytes read, so that a few small ops cannot make the leader rewrite large values many times.
-    if (!('value' in op)) bytesRead += visible[0]?.value?.length ?? 0;
+    const readsStoredValue = !('value' in op);
+    if (readsStoredValue) bytesRead += visible[0]?.value?.length ?? 0;
     if (bytesRead > MAX_TRANSACTION_BYTES) {
       throw createTooLargeError('transaction', bytesRead, MAX_TRANSACTION_BYTES);
     }
@@ -102,8 +104,8 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     }
     return { found: visible.length > 0, entry, sum };
   });
-  const rowsUpTo = (last: number): OpResultRow[] => outcomes.map((outcome) => toRow(outcome, last));
-  return { entries, rowsUpTo };
+  const buildRows = (last: number): OpResultRow[] => outcomes.map((outcome) => toRow(outcome, last));
+  return { entries, buildRows };
 }
 
 interface OpOutcome {
@@ -159,11 +161,14 @@ function applyIncrement(op: IncrementOp, current: Entry | undefined): KeyChange 
   );
 }
 
-function changeSetMembers({ key, members, areIn }: SetMembersOp, current: Entry | undefined): KeyChange {
+function changeSetMembers(
+  { key, members, areIn: isAdd }: SetMembersOp,
+  current: Entry | undefined,
+): KeyChange {
   const set = new Set(parseSetMembers(key, current?.value ?? undefined));
   const before = set.size;
   for (const element of members) {
-    if (areIn) set.add(element);
+    if (isAdd) set.add(element);
     else set.delete(element);
   }
   const sum = Math.abs(set.size - before);

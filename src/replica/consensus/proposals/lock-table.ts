@@ -118,6 +118,7 @@ export class LockTable {
       const [firstHolder] = holders.keys();
       if (firstHolder?.caller === caller) held++;
     }
+    // A caller's fair share is as many locks as are still free.
     if (held >= free) {
       throw new RumeurError('OVERLOADED', `this token has reached its fair share of ${held} locks`, { hint });
     }
@@ -135,6 +136,7 @@ export class LockTable {
     const lock = this.#locks.get(name);
     if (!lock) return {};
     const holder = findHolder(lock, id);
+    // End the lease now, so that `#grantAndExpire` removes the holder.
     if (holder) lock.holders.set(holder, turn.now);
     this.#removeWaiter(lock, id);
     this.#grantAndExpire(turn, name, lock);

@@ -31,7 +31,7 @@ interface QueuedProposal extends PendingProposal {
   /** The request id, if the caller is on this peer. Only such local requests are forwarded to the leader. */
   readonly request: number | undefined;
   readonly from: Link | undefined;
-  /** Set in flight, once a removed leader has declined the command. It then waits for the next leader. */
+  /** Whether a removed leader has declined the command. It stays in flight until there is a new leader. */
   isDeclined: boolean;
 }
 

@@ -38,10 +38,10 @@ export function evaluatePart(
   }
   if (failed.length > 0) return { verdict: { failed }, entries: [], expiring };
   try {
-    const { entries, rowsUpTo } = dryRun(turn, pending, ops, now);
-    // With an idempotency key, the last write is the idempotency record.
+    const { entries, buildRows } = dryRun(turn, pending, ops, now);
+    // With an idempotency key, the idempotency record ends the transaction, so no op has the last index.
     const lastIndex = idempotency ? Infinity : pending.lastIndex + entries.length;
-    const rows = rowsUpTo(lastIndex);
+    const rows = buildRows(lastIndex);
     return { verdict: { rows }, entries, expiring };
   } catch (error) {
     // This error depends on the stored data, like a failed check, so a retry must get it too.

@@ -37,7 +37,7 @@ export class KeyLocks {
   }
 
   /** Whether one of `keys` (default: any key) has an exclusive lock from the log index `upTo` or earlier. */
-  isLockedSince(upTo: number, keys: readonly string[] | undefined): boolean {
+  hasLockUpTo(upTo: number, keys: readonly string[] | undefined): boolean {
     if (this.#exclusive.size === 0) return false;
     if (keys) {
       return keys.some((key) => {
@@ -57,8 +57,8 @@ export class KeyLocks {
   release({ exclusive, shared }: LockedKeys): void {
     for (const key of exclusive) this.#exclusive.delete(key);
     for (const key of shared) {
-      const others = (this.#shared.get(key) ?? 0) - 1;
-      if (others > 0) this.#shared.set(key, others);
+      const remaining = (this.#shared.get(key) ?? 0) - 1;
+      if (remaining > 0) this.#shared.set(key, remaining);
       else this.#shared.delete(key);
     }
   }

@@ -109,7 +109,7 @@ export class Participant {
     const { verdict, entries } = evaluatePart(turn, this.#pending, part, () => this.#readClock(turn));
     // A transaction in one bucket is never prepared, so it has no id.
     const outcome = { ...part, id: '', verdict };
-    this.#pending.appendTransaction(this.#addReceipt(turn, entries, outcome));
+    this.#pending.appendTransaction(this.#withIdempotencyRecord(turn, entries, outcome));
     return { verdict };
   }
 
@@ -188,14 +188,14 @@ export class Participant {
     const record = this.records.get(id);
     // A rejection writes nothing but its idempotency record.
     if (!('rows' in verdict)) {
-      this.#pending.appendTransaction(this.#addReceipt(turn, [], command));
+      this.#pending.appendTransaction(this.#withIdempotencyRecord(turn, [], command));
       return { verdict };
     }
     // Rule "first decision": an abort has removed the prepare record, and other buckets may have followed it.
     if (!record) return {};
     // A repeated decision finds the record committed, and changes nothing.
     if (record.state === 'prepared') {
-      const entries = this.#addReceipt(turn, this.#createEntries(record), command);
+      const entries = this.#withIdempotencyRecord(turn, this.#createEntries(record), command);
       this.records.markCommitted(turn, id, entries);
     }
     return { verdict };
@@ -259,7 +259,7 @@ export class Participant {
   }
 
   /** Returns the entries, followed by the idempotency record if there is an idempotency key. */
-  #addReceipt(
+  #withIdempotencyRecord(
     turn: Turn,
     entries: readonly Entry[],
     { id, verdict, idempotency }: DecidedAttempt,

@@ -121,7 +121,7 @@ export class RecordTable {
     const { locks, lastIndex: upTo } = this.#pending;
     // The command has already waited for the locks that preceded it.
     if (proposal === this.#lastResumed) return false;
-    if (!locks.isLockedSince(upTo, keys)) return false;
+    if (!locks.hasLockUpTo(upTo, keys)) return false;
     this.#deferred.push({ proposal, keys, upTo });
     return true;
   }
@@ -152,7 +152,7 @@ export class RecordTable {
     for (const deferred of this.#deferred) {
       const { proposal, keys, upTo } = deferred;
       if (!proposal.isPending()) continue;
-      if (this.#pending.locks.isLockedSince(upTo, keys)) stillDeferred.push(deferred);
+      if (this.#pending.locks.hasLockUpTo(upTo, keys)) stillDeferred.push(deferred);
       else this.#resumed.push(proposal);
     }
     this.#deferred = stillDeferred;

@@ -18,9 +18,13 @@ interface WaitingWriter {
 }
 
 /**
- * Keeps overlapping checks from starving a writer. If a lock refuses a write, and a newer check refuses its
- * retry, no further check may lock the key until it is written. A single refusal reserves nothing, because
- * that writer may never retry. The table affects only fairness, so a new leader starts with an empty one.
+ * Keeps the shared locks of overlapping transactions from starving a writer:
+ *
+ * 1. A write fails, because its key is locked. This reserves nothing, because the writer may never retry.
+ * 2. Another transaction checks the key, and so locks it again. The writer is now *overtaken*.
+ * 3. The retry fails too. The writer is now *starving*, and no check may lock the key until it is written.
+ *
+ * The table affects only fairness, so a new leader starts with an empty one.
  */
 export class WaitingWriters {
   readonly #pending: PendingState;
@@ -36,6 +40,7 @@ export class WaitingWriters {
     for (const { key } of ops) {
       if (!locks.isLocked(key)) continue;
       const isOvertaken = this.#find(turn, key)?.isOvertaken ?? false;
+      // This refusal is step 3 if the writer was already overtaken.
       this.#byKey.set(key, { until: turn.now + RESERVATION_MS, index, isOvertaken, isStarving: isOvertaken });
     }
   }
