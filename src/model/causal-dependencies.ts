@@ -25,15 +25,19 @@ export function toDependencies(dots: VersionVector): Dependencies | undefined {
   return rows.length > 0 ? rows : undefined;
 }
 
-/** Adds dependencies to `dots`, and returns `dots`. */
-export function addDependencies(dots: VersionVector, after: Dependencies = []): VersionVector {
+export function addDependencies(dots: VersionVector, after: Dependencies = []): void {
   for (const [writerId, lo, hi] of after) dots.add(writerId, lo, hi);
+}
+
+export function fromDependencies(after: Dependencies | undefined): VersionVector {
+  const dots = new VersionVector();
+  addDependencies(dots, after);
   return dots;
 }
 
 /**
- * Returns the dependencies of a write that replaces earlier increments or renewals. It takes over those of
- * their dependencies that this peer has, which for the peer's own increments is all of them.
+ * Returns the dependencies of a write that replaces earlier increments or renewals. It inherits their
+ * dependencies, except those that this peer has not received.
  */
 export function inheritDependencies(
   own: Dependencies | undefined,
@@ -41,7 +45,7 @@ export function inheritDependencies(
   local: VersionVector,
 ): Dependencies | undefined {
   if (earlier.every((after) => after === undefined)) return own;
-  const dots = addDependencies(new VersionVector(), own);
+  const dots = fromDependencies(own);
   const inherited = new VersionVector();
   for (const after of earlier) addDependencies(inherited, after);
   dots.merge(inherited.intersect(local));
@@ -49,9 +53,12 @@ export function inheritDependencies(
 }
 
 /**
- * Returns the dependencies of a renewal. It repeats a value, so it keeps the original write of that value and
- * all of its causes, even those that this peer lacks. They stay apart from the causes of the renewal itself,
- * because a reader judges by the original write whether they are lost.
+ * Returns the dependencies of a TTL renewal. `after` has two parts, and `inherited` is the length of the first:
+ *
+ * 1. The original write of the value, and all of its dependencies, even those that this peer lacks.
+ * 2. The dependencies of this renewal and of earlier renewals.
+ *
+ * The parts stay separate, because a reader uses the original write to decide whether the first part is lost.
  */
 export function buildRenewalDependencies(
   own: Dependencies | undefined,
@@ -61,9 +68,9 @@ export function buildRenewalDependencies(
 ): CausalMeta | undefined {
   const { after = [], inherited } = renewed.meta ?? {};
   // Readers infer the earlier writes of the same writer.
-  if (renewed.writerId === writerId && after.length === 0) return own && { after: own };
+  if (renewed.writerId === writerId && after.length === 0) return own ? { after: own } : undefined;
   if (inherited === undefined || after.length === 0) {
-    // `renewed` counts as the original write of the value.
+    // `renewed` counts as the original write of the value. The row has its writer's writes from 1 up to it.
     const original = [renewed.writerId, 1, renewed.seq] as const;
     return joinDependencies([original, ...after], own);
   }

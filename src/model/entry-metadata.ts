@@ -34,7 +34,7 @@ export interface EntryMeta {
   readonly fromBackup?: true;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
   readonly after?: Dependencies;
-  /** In a renewal, how many leading rows of `after` belong to the value. The first ends at its original write. */
+  /** In a renewal, the number of leading rows of `after` that come from the renewed value. */
   readonly inherited?: number;
 }
 

@@ -62,7 +62,7 @@ export const toEphemeralRestoreVersion = ({ stamp, writerId }: Version, now: num
   seq: FIRST_EPHEMERAL_RESTORE_SEQ + Math.floor(now),
 });
 
-/** Whether the key has no entry that refers to the original write of a restore, or to a later write. */
+/** Whether the key is empty, or its current version is older than the write that the owner wants to restore. */
 export function lacksOriginal([current]: Cell, { stamp, writerId }: Version): boolean {
   if (!current) return true;
   const justBeforeOriginal = { stamp, writerId, seq: 0 };

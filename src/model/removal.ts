@@ -18,9 +18,9 @@ export interface Removal extends Dot {
 
 /** Summarizes the removals whose keys are no longer known. */
 export interface ForgottenRemovals {
-  /** Includes the version of each of them. */
+  /** A superset of their versions. */
   readonly dots: VersionVector;
-  /** No `expiredAt` of them is later than this time. */
+  /** An upper bound of their `expiredAt` times. */
   readonly expiredUpTo: number;
 }
 

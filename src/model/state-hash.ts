@@ -37,6 +37,7 @@ let last: { readonly writerId: WriterId; readonly seeds: Hash128 } | undefined;
 export function hashWrite(writerId: WriterId, seq: number, key: string, check: number): Hash128 {
   if (last?.writerId !== writerId) last = { writerId, seeds: getSeeds(writerId) };
   const wordRange = 2 ** 32;
+  // `scatter` truncates its argument to a 32-bit integer.
   const seqLow = scatter(seq);
   const seqHigh = scatter(seq / wordRange);
   const content = scatter(check);
@@ -125,7 +126,8 @@ export class SetHash {
    * hash.
    */
   remove(hash: Hash128): void {
-    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[LAST_WORD], 1);
+    const carry = 1;
+    this.#addWords(~hash[0], ~hash[1], ~hash[2], ~hash[LAST_WORD], carry);
   }
 
   update(by: 1 | -1, hash: Hash128): void {

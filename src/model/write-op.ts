@@ -99,8 +99,8 @@ export interface IncrementOp {
   /** The lowest result. The increment is raised as far as necessary to reach it. */
   readonly min?: number;
   /**
-   * Sets the counter to `increment`, for a restore. That value replaces the current totals, and also these
-   * totals, which it includes although this peer may not have received them. Not for leader buckets.
+   * Sets the counter to `increment`, for a restore. The list has the totals that the restored value includes.
+   * The value replaces them, even if they arrive later, and also the current totals. Not for leader buckets.
    */
   readonly resets?: readonly WriterTotal[];
   /** The expiry time, in milliseconds since 1970. It applies only if this increment creates the counter. */

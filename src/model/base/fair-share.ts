@@ -56,6 +56,8 @@ export class FairShare {
     const after = before + amount;
     if (after > 0) this.#usedByCaller.set(caller, after);
     else this.#usedByCaller.delete(caller);
-    this.#charged += Math.min(after, this.#maxCharge) - Math.min(before, this.#maxCharge);
+    const chargedBefore = Math.min(before, this.#maxCharge);
+    const chargedAfter = Math.min(after, this.#maxCharge);
+    this.#charged += chargedAfter - chargedBefore;
   }
 }

@@ -7,6 +7,7 @@ import { avalanche, fnv1a } from './hashes.js';
  */
 export function findHashTag(key: string): string | undefined {
   const start = key.indexOf('{') + 1;
+  // The key has no `{`.
   if (start === 0) return undefined;
   const end = key.indexOf('}', start);
   return end > start ? key.slice(start, end) : undefined;

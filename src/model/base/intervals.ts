@@ -61,7 +61,7 @@ export function union(a: Intervals, b: Intervals): Intervals {
   let i = 0;
   let j = 0;
   while (i < a.length || j < b.length) {
-    // Take the interval that starts first.
+    // Take the interval that starts first. Once one list has ended, take the rest of the other.
     const areBothLeft = i < a.length && j < b.length;
     const takeA = areBothLeft ? (a[i] as number) <= (b[j] as number) : i < a.length;
     const lo = (takeA ? a[i] : b[j]) as number;
@@ -98,6 +98,7 @@ export function subtract(a: Intervals, b: Intervals): Intervals {
   return out;
 }
 
+/** Returns the numbers that are in both sets: `a` without the numbers that only `a` has. */
 export const intersect = (a: Intervals, b: Intervals): Intervals => subtract(a, subtract(a, b));
 
 /** The part of the set at or above `from`. */

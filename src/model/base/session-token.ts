@@ -30,7 +30,7 @@ export const MAX_WIRE_TOKEN_LENGTH = 131_072;
 
 /** The bucket of the coarsest rows. */
 export const ALL_BUCKETS = '*';
-/** A witness that represents every known peer. It makes a barrier, and never replaces rows. */
+/** A witness that represents every known peer. Only barriers use it, never a shortened token. */
 export const ALL_WRITERS = '_____' as WriterId;
 export const PRUNED_MARK = '~';
 /** A short id has 30 random bits. `ROW` and `listWitnesses` repeat this number. */
@@ -117,7 +117,7 @@ export function formatSession({ cluster }: SessionHeader, rows: readonly Session
 /** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
   const radix = 36;
-  // Replaces witnesses that do not fit. It never answers, so the calls of the session fail by name.
+  // Replaces witnesses that do not fit. No peer can confirm it, so calls fail instead of reading stale data.
   const unknownWitness = '-----';
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;

@@ -38,7 +38,8 @@ export class ShardedMap<V> {
     const before = shard.size;
     shard.set(key, value);
     this.#size += shard.size - before;
-    if (this.#shards.length > 1 || shard.size < MAX_UNSHARDED) return;
+    const mustSplit = this.#shards.length === 1 && shard.size >= MAX_UNSHARDED;
+    if (!mustSplit) return;
     this.#shards = Array.from({ length: SHARD_COUNT }, () => new Map<string, V>());
     for (const [oldKey, oldValue] of shard) this.#findShard(oldKey).set(oldKey, oldValue);
   }
@@ -84,9 +85,11 @@ function chooseShard(key: string): number {
   const goldenPrime = 0x9e3779b1;
   const uint32Range = 2 ** 32;
   const hash = fnv1a(key, key.length - 1);
-  const uniform = (Math.imul(hash, goldenPrime) >>> 0) / uint32Range;
+  const unsignedHash = Math.imul(hash, goldenPrime) >>> 0;
+  const uniform = unsignedHash / uint32Range;
   // Skew the distribution, so that the first shard gets twice as many keys as the last. If the shards were
   // equally large, they would all double their hash tables at the same time.
+  // The curve x * (x + 2) maps [0, 1) to [0, 3), and is twice as steep at its end as at its start.
   const skewed = uniform * (uniform + 2);
   const skewedRange = 3;
   return Math.floor((SHARD_COUNT * skewed) / skewedRange);

@@ -1,7 +1,10 @@
-/* In a leader bucket, a lease names a placeholder. See "Load leases" in docs/internals/decisions.md. */
+/*
+ * A client takes a lease before it loads a missing value. A leader bucket records that lease in a placeholder
+ * entry under the key. See "Load leases" in docs/internals/decisions.md.
+ */
 import type { Entry } from '../entry.js';
 
-/** The start of such a lease. The whole lease is the first tag of its placeholder. */
+/** The prefix of such a lease's text. The placeholder stores that text as its first tag. */
 export const PLACEHOLDER_TAG = 'lease:';
 /** How long a placeholder is kept, in milliseconds. Each load that stores nothing leaves one behind. */
 export const PLACEHOLDER_RETENTION_MS = 900_000;

@@ -83,6 +83,13 @@ function rankPeers(shard: Shard, peers: readonly Holder[], replaced?: Holder): H
   });
 }
 
+/** Whether a move of the shard would leave fewer of its holders in the same zone. */
+function improvesZones(shard: Shard, from: Holder, to: Holder): boolean {
+  const matesAfter = countZoneMates(shard, to, from);
+  const matesBefore = countZoneMates(shard, from);
+  return matesAfter < matesBefore;
+}
+
 /** Gives a shard `size` holders, in zones that are as distinct as possible. */
 function spread(shard: Shard, size: number): void {
   for (;;) {
@@ -96,7 +103,7 @@ function spread(shard: Shard, size: number): void {
       assign(shard, best);
     } else if (worst && shard.holders.size > size) {
       unassign(shard, worst);
-    } else if (worst && best && countZoneMates(shard, best, worst) < countZoneMates(shard, worst)) {
+    } else if (worst && best && improvesZones(shard, worst, best)) {
       unassign(shard, worst);
       assign(shard, best);
     } else {

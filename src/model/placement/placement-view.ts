@@ -92,16 +92,29 @@ export interface CopyChange {
   readonly after: CopyState | undefined;
 }
 
-type Optional<T> = { readonly [K in keyof T]?: T[K] | undefined };
-
 /** The settings of a bucket that an update can change. */
-type MutableSettings = Optional<Pick<BucketDefinition, 'on' | 'replicas'>>;
+interface MutableSettings {
+  readonly on?: BucketDefinition['on'] | undefined;
+  readonly replicas?: number | undefined;
+}
+
+type FixedSettings = Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'>;
+
+interface BucketCreation extends FixedSettings, MutableSettings {
+  readonly do: 'create';
+}
+
+interface BucketUpdate extends BucketRef, MutableSettings {
+  readonly do: 'update';
+  /** Makes a new initial holder start an empty copy of each shard that has no complete copy. */
+  readonly recover?: boolean | undefined;
+}
+
+interface BucketDeletion extends BucketRef {
+  readonly do: 'delete';
+  /** Makes the checks, and changes nothing. */
+  readonly dryRun?: true;
+}
 
 /** A change of the catalog. The replica chooses the id, the revision and the initial holder. */
-export type BucketChange =
-  | ({ readonly do: 'create' } & Pick<BucketDefinition, 'name' | 'policy' | 'voters' | 'forward' | 'shards'> &
-      MutableSettings)
-  /** With `recover`, a new initial holder starts an empty copy of each shard that has no complete copy. */
-  | ({ readonly do: 'update'; readonly recover?: boolean | undefined } & BucketRef & MutableSettings)
-  /** A dry run makes the checks, and changes nothing. */
-  | ({ readonly do: 'delete'; readonly dryRun?: true } & BucketRef);
+export type BucketChange = BucketCreation | BucketUpdate | BucketDeletion;

@@ -50,8 +50,11 @@ function hashToHex(text: string): string {
 }
 
 /** The entries of `cell` that the context refers to. Does not validate the context. */
-export const selectEntries = (cell: Cell, { dots, stamp, hash }: WriteContext): Cell =>
-  cell.filter((entry) => (hash === undefined ? dots.covers(entry) : entry.stamp <= stamp));
+export function selectEntries(cell: Cell, { dots, stamp, hash }: WriteContext): Cell {
+  if (hash === undefined) return cell.filter((entry) => dots.covers(entry));
+  // A hashed context lists no versions. It refers to all entries up to its timestamp.
+  return cell.filter((entry) => entry.stamp <= stamp);
+}
 
 /** Whether this peer has received every write that the context refers to. */
 export function hasReceived(context: WriteContext, cell: Cell, vector: VersionVector): boolean {

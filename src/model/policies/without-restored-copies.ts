@@ -16,10 +16,12 @@ export function withoutRestoredCopies(values: Cell): Cell {
   if (values.length < 2 || !values.some(isFromBackup)) return values;
   const newest = new Map<string | null, Entry>();
   const kept = values.toReversed().filter((entry) => {
+    // The scan runs from newest to oldest, so the first entry with a value is its newest copy.
     const newestCopy = getOrCreate(newest, entry.value, () => entry);
-    // The backup itself may have equal siblings.
+    // Keep the newest copy. Keep its writer's other copies too, because the backup itself may have had them.
     if (newestCopy.writerId === entry.writerId) return true;
-    return !isFromBackup(entry) && !isFromBackup(newestCopy);
+    const isRestoredCopy = isFromBackup(entry) || isFromBackup(newestCopy);
+    return !isRestoredCopy;
   });
   return kept.reverse();
 }

@@ -30,8 +30,10 @@ const BUCKET = `\\*|${TOPICS}|${CLUSTER}|[a-z0-9][a-z0-9_-]{0,63}`;
 const ACCESSES = `${ACCESS}(?:,${ACCESS}){0,2}`;
 /** Any text without a star, a control character or a lone surrogate. */
 const KEY = '[^*\\p{Cc}\\p{Cs}]*';
-/** Captures the parts of `accesses bucket:key*`. A key or the star must follow the colon directly. */
-const GRANT = `^(${ACCESSES}) (${BUCKET}):(?=\\S)(${KEY})(\\*?)$`;
+/** Captures the key and the optional star. They must not both be absent, or start with white space. */
+const KEY_PATTERN = `(?=\\S)(${KEY})(\\*?)`;
+/** Captures the parts of `accesses bucket:key*`. */
+const GRANT = `^(${ACCESSES}) (${BUCKET}):${KEY_PATTERN}$`;
 
 /**
  * Parses a grant such as `read,write carts:user7/*`. Returns `undefined` if the grant is malformed, or if it

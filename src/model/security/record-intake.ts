@@ -20,17 +20,19 @@ export function addRecordsFromMember(store: TrustStore, records: readonly string
     if (isSignedByAdmin(store, state, by)) return true;
     return json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement);
   };
-  return records.every((json) => {
+  for (const json of records) {
     const verdict = { isAllowed: false };
     const isStored = store.add(json, (by, statement) => {
-      // Computing the state after each record would take quadratic time, so do it only before a rejection.
+      // An earlier record may have admitted the signer, so refresh `state` before a rejection. Refreshing it
+      // after each record would take quadratic time.
       if (!isAllowed(json, by, statement)) state = store.state;
       verdict.isAllowed = isAllowed(json, by, statement);
       return verdict.isAllowed;
     });
     // The store refuses an allowed record only because of its signature.
-    return isStored || !verdict.isAllowed;
-  });
+    if (verdict.isAllowed && !isStored) return false;
+  }
+  return true;
 }
 
 function isSignedByAdmin({ records }: TrustStore, state: TrustState, by: string): boolean {
@@ -76,7 +78,9 @@ export function buildAppeal({ records, state, self }: TrustStore): string[] {
 }
 
 /**
- * Adds evictions from an admin that this peer considers evicted, if they show that its eviction is invalid.
+ * Handles the appeal of an admin that this peer considers evicted. The admin offers other evictions, for example
+ * one of the admin that evicted it. They are stored only if they make its own eviction invalid.
+ *
  * Another admin must have signed them. A stolen key therefore cannot undo its eviction, however senior it is.
  */
 export function applyAppeal(store: TrustStore, key: string, evictions: readonly string[]): void {

@@ -64,7 +64,8 @@ export class TrustState {
   readonly #reached: Reached;
   /** The latest valid invitation of each key. */
   readonly #invitations = new Map<string, StatementOf<'admit'>>();
-  readonly #reinstated = new Set<string>();
+  /** The keys that any eviction names, even an invalid one. */
+  readonly #evictionSubjects = new Set<string>();
   #hash: string | undefined;
 
   constructor(self: string, records: readonly SignedRecord[]) {
@@ -164,7 +165,7 @@ export class TrustState {
 
   /** Whether the key is in the cluster although an admin has signed an eviction of it. */
   isReinstated(key: string): boolean {
-    return this.#reinstated.has(key) && this.isMember(key);
+    return this.#evictionSubjects.has(key) && this.isMember(key);
   }
 
   /**
@@ -222,7 +223,7 @@ export class TrustState {
       const ofOtherKeys = this.#applyTogether(group.filter((record) => !isRetirement(record)));
       valid.push(...retirements, ...ofOtherKeys);
     }
-    for (const { statement } of all) this.#reinstated.add(statement.subject);
+    for (const { statement } of all) this.#evictionSubjects.add(statement.subject);
     return valid;
   }
 
@@ -273,6 +274,7 @@ export class TrustState {
     return this.all(kind).filter((record) => this.#isValid(record));
   }
 
+  /** Whether an admission survives the evictions of its signer, so that `#walk` may follow it. */
   #isFollowed({ by, id, statement }: AdmissionRecord): boolean {
     // An eviction lists the admission of a `member` by its id, and that of an admin by its subject.
     const listedAs = statement.role === 'member' ? id : statement.subject;

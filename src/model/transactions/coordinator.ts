@@ -71,10 +71,11 @@ function combineVotes(
   buckets: readonly BucketName[],
   votes: readonly (StepResult | RumeurError)[],
 ): StepResult | RumeurError {
-  const [first] = votes;
+  const [deciderVote] = votes;
   // An outcome that the decider has recorded overrides the other votes. Their checks may fail now, because
   // the earlier attempt has changed the keys.
-  if (!(first instanceof RumeurError) && first?.replayOf !== undefined) return first;
+  const deciderResult = deciderVote instanceof RumeurError ? undefined : deciderVote;
+  if (deciderResult?.replayOf !== undefined) return deciderResult;
   const errors = votes.filter((vote) => vote instanceof RumeurError);
   // A retry is useless if any bucket has failed permanently.
   const error = errors.find(({ retryable }) => !retryable) ?? errors[0];
@@ -172,7 +173,7 @@ function describeIdempotency({ idempotencyKey: key, checks, ops }: TransactionPl
   const checkFields = checks.map((check) => [check.bucket, check.key, check.version]);
   const opFields = ops.map((op) => {
     const change = 'increment' in op ? op.increment : [op.value, op.tags];
-    // The list keeps a time distinct from a TTL with the same number.
+    // Wrap `expiresAt` in a list, so that it hashes differently from a TTL with the same number.
     const expiry = op.ttlMs ?? [op.expiresAt];
     return [op.bucket, op.key, change, expiry];
   });

@@ -96,7 +96,7 @@ export type TransactionCommand =
   | { readonly do: 'resolve'; readonly id: string; readonly startedAt: number }
   /** Refuses new prepares for `durationMs`. It replaces a pause with the same id, so 0 ends that pause. */
   | { readonly do: 'pause'; readonly id: string; readonly durationMs: number }
-  /** Unless the bucket stores decisions, ends its part in transactions for good. A dry run only lists them. */
+  /** Refuses all further prepares. In a dry run, or while the bucket has decisions, it only lists those. */
   | { readonly do: 'seal'; readonly dryRun: boolean }
   /** Asks whether a participant is still prepared. */
   | { readonly do: 'inquire'; readonly id: string };

@@ -201,7 +201,8 @@ export class VersionVector {
 
   /** Returns the versions that are in both vectors. */
   intersect(other: VersionVector): VersionVector {
-    return this.minus(this.minus(other));
+    const onlyHere = this.minus(other);
+    return this.minus(onlyHere);
   }
 
   /** Whether `other` contains every version in this vector. */

@@ -164,7 +164,7 @@ export class DigestExchange {
     // Skipping a rate-limited comparison loses nothing, because the next one sees the same differences.
     if (!this.#chargeComparison(turn, link, common)) {
       const isConfirmed = false;
-if (message.reply) this.#rounds.onVectorsResponse(turn, link, isConfirmed);
+      if (message.reply) this.#rounds.onVectorsResponse(turn, link, isConfirmed);
       return;
     }
     for (const [name, vector] of message.buckets) {

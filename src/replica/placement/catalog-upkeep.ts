@@ -100,7 +100,8 @@ export class CatalogUpkeep {
     if (this.#core.options.trustStore && !hasSameLayout) refilledAt += LAYOUT_INTERVAL_MS;
     const check = { inputs, layout, published, refilledAt, dueAt: now };
     // A peer without a record or a role may still be a member. This peer then lets the others decide first.
-    const hasUnknownHolder = current !== undefined && current.peers.some((peer) => !state.isKnown(peer));
+    const holders = current?.peers ?? [];
+    const hasUnknownHolder = holders.some((peer) => !state.isKnown(peer));
     if (key === this.#changed && !hasUnknownHolder) return check;
 
     const hasSeenChange = last !== undefined && !hasSameInputs;

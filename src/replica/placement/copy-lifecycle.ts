@@ -135,8 +135,8 @@ export class CopyLifecycle {
     const { policy } = definition;
     if (!bucket) {
       let mayOpen = isFirst || isWanted;
-// Every copy but the first must fetch the data, and needs a slot for that.
-if (isWanted && !isFirst) mayOpen = this.#takeSlot(definition);
+      // Every copy but the first must fetch the data, and needs a slot for that.
+      if (isWanted && !isFirst) mayOpen = this.#takeSlot(definition);
       // A marker records the initial holder's decision, and keeps a config bucket closed after a restart.
       const needsMarker = isInitialHolder || definition.id === CONFIG_ID;
       if (mayOpen && this.#hasRoom(turn, name)) {

@@ -54,7 +54,7 @@ export class PlacementState implements PlacementView {
     if (!configured) return defined;
     // The catalog overrides the config.
     if (this.catalog.get(plain) || this.catalog.isDeleted(plain)) return defined;
-    // A config bucket that needs a definition is unavailable until it has one.
+    // A config bucket that still waits for its definition is listed, although it has no open copy.
     const isPending = defined.length === 0 && !this.catalog.isDeleted(toConfigRef(name, configured));
     const isOpen = this.#getCore().buckets.has(name as BucketName);
     return isPending || isOpen ? [plain, ...defined] : defined;
@@ -77,6 +77,7 @@ export class PlacementState implements PlacementView {
       .filter(({ identity }) => this.mayHold(identity, stored))
       .flatMap(({ remoteBuckets }) => remoteBuckets.get(stored) ?? []);
     if (configured.shards === undefined) return remote.some(({ policy }) => policy !== configured.policy);
+    // The config asks for shards, so any unsharded copy contradicts it.
     return remote.length > 0 || core.buckets.has(stored) || this.listCopies(stored).length > 0;
   }
 
@@ -159,6 +160,7 @@ export class PlacementState implements PlacementView {
   /** Returns the copies that the other members announce, by stored name. */
   #indexAnnounced(): ReadonlyMap<BucketName, readonly AnnouncedCopy[]> {
     const { members, self } = this.#getCore();
+    // Changes of the local copies do not affect the index, so they are left out of its version.
     const version = this.version - this.copyChanges;
     if (this.#announced.version === version) return this.#announced.index;
     const index = new Map<BucketName, AnnouncedCopy[]>();

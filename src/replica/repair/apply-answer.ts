@@ -67,9 +67,9 @@ export function applyAnswer(
 }
 
 /**
- * Adopts the remote watermark in the commit that removes values, so that this peer knows even after a crash
- * which writes its data anticipates (rule "whole reads"). Claims in that watermark still need a finished purge
- * (rule "fresh purge").
+ * Adopts the remote GC watermark in the same commit that removes values. Even after a crash, this peer then
+ * knows that it has applied deletes which its vector lacks (rule "whole reads"). It may add those deletes to
+ * its vector only once a purge has finished (rule "fresh purge").
  */
 function recordPurge(turn: Turn, { bucket, mode, start }: StartedRepair): void {
   turn.emit({ kind: 'purge', bucket, remote: start });
@@ -130,7 +130,10 @@ function applyCompeting(
   } else {
     core.clock.observe(entry.stamp);
     invalidateIfCollected(turn, bucket, entry);
-    if (!mayBeCollected(bucket, entry) && turn.apply(bucket, entry)) stats.repaired++;
+    if (!mayBeCollected(bucket, entry)) {
+      const isApplied = turn.apply(bucket, entry);
+      if (isApplied) stats.repaired++;
+    }
     cover(turn, repair, entry);
   }
   return true;
@@ -146,8 +149,8 @@ function applyCompeting(
 function mustWait(core: ReplicaCore, turn: Turn, bucket: BucketState, entry: Entry): boolean {
   if (core.clock.isBeyondHorizon(entry.stamp, turn.wall)) return true;
   if (!canAddWriter(bucket.vector, entry.writerId)) return true;
-  if (bucket.vector.covers(entry) || !isLive(entry)) return false;
-  return isFragmented(bucket.vector);
+  const isNewLiveEntry = !bucket.vector.covers(entry) && isLive(entry);
+  return isNewLiveEntry && isFragmented(bucket.vector);
 }
 
 /**

@@ -40,6 +40,7 @@ export type RepairQuery =
   | { readonly kind: 'listing'; readonly items: readonly ListedEntry[]; readonly spans: readonly Span[] };
 
 const COARSEST: RangeLevel = 2;
+/** The level above the coarsest blocks. Its one span has all sequence numbers of a writer. */
 const WHOLE_WRITER_ID = 3;
 const LAST_INDEX = Math.floor(Number.MAX_SAFE_INTEGER / 2 ** RANGE_SHIFTS[COARSEST]);
 const FAN_OUT = 64;
@@ -200,7 +201,9 @@ export class HashTreeWalk {
       if (next > to) break;
       const first = Math.floor(firstSeq / size);
       const last = Math.min(to, Math.floor(lastSeq / size));
-      for (next = Math.max(next, first); next <= last; next++) {
+      // Several intervals can touch the same block, which must be yielded only once.
+      next = Math.max(next, first);
+      for (; next <= last; next++) {
         if (level === COARSEST) {
           if (this.#emptyLeft === 0) return undefined;
           this.#emptyLeft--;

@@ -63,6 +63,7 @@ export class RepairInitiator {
     const isUsable = !link.closing && getSharedBucket(this.#core, link, bucket.name) === bucket;
     const current = this.#repairs.get(bucket);
     if (!isUsable) return false;
+    // A `verify` changes nothing, so it may run beside a delta. It is never the bucket's `activeSync`.
     const blockingSync = mode === 'verify' ? current : bucket.activeSync;
     if (blockingSync) return false;
     if (current) this.#end(turn, current, 'interrupted');
@@ -241,7 +242,7 @@ export class RepairInitiator {
   }
 }
 
-/** A response without a session is a violation, unless it may have crossed the close of its bucket. */
+/** A response without a session is a violation, unless this peer has just closed a bucket on the link. */
 const rejectResponse = ({ withdrawn }: Link): 'unsolicited' | undefined =>
   withdrawn.size > 0 ? undefined : 'unsolicited';
 

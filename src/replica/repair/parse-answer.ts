@@ -68,14 +68,15 @@ function matchEntries(
     const sameKey = indexesByKey.get(entry.key) ?? [];
     const sameDot = indexesByDot.get(dotToText(entry)) ?? [];
     const candidates = new Set([...sameKey, ...sameDot]);
-    const against = [...candidates]
+    const competingIndexes = [...candidates]
       .sort((a, b) => a - b)
       .filter((index) => competesWith(bucket, entry, items[index] as ListedEntry));
-    const [index] = against;
-    if (index === undefined || index >= answer.answered) {
+    // The entry must compete with at least one of the answered items.
+    const [firstIndex] = competingIndexes;
+    if (firstIndex === undefined || firstIndex >= answer.answered) {
       throw new MalformedMessage('repair response contains an unrequested entry');
     }
-    return { entry, items: against.map((at) => items[at] as ListedEntry) };
+    return { entry, items: competingIndexes.map((at) => items[at] as ListedEntry) };
   });
 }
 

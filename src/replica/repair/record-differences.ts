@@ -69,8 +69,8 @@ function recordMissing(turn: Turn, { bucket, start, stats }: StartedRepair, entr
   // The difference is inconclusive if the entry was replaced locally by a write that the remote peer has not
   // received yet. If this peer stores nothing for the key, the replacing write may be a delete whose
   // tombstone has been garbage-collected.
-  const isInFlight =
-    cell.length > 0 ? cell.some((own) => !start.vector.covers(own)) : !bucket.vector.within(start.vector);
-  if (isInFlight) stats.inconclusive++;
-  else recordDifference(stats, entry, 'missing');
+  const remoteHasLocalWrites =
+    cell.length > 0 ? cell.every((own) => start.vector.covers(own)) : bucket.vector.within(start.vector);
+  if (remoteHasLocalWrites) recordDifference(stats, entry, 'missing');
+  else stats.inconclusive++;
 }

@@ -80,7 +80,7 @@ export class Verification {
     for (const bucket of this.#resolveBuckets(name)) {
       for (const peer of peers) {
         const link = findLink(this.#core, peer);
-        if (holds(link, bucket)) jobs.push({ peer, bucket });
+        if (isHeldByNeighbour(link, bucket)) jobs.push({ peer, bucket });
       }
     }
     this.#waiting.push({ request, jobs, comparisons: [], examplesLeft: MAX_EXAMPLES });
@@ -130,9 +130,16 @@ export class Verification {
     const { peer, bucket } = job;
     const link = findLink(this.#core, peer);
     job.until ??= turn.now + MAX_POSTPONE_MS;
-    if (!link) finishJob(verify, 'linkDown');
-    else if (getSharedBucket(this.#core, link, bucket.name) !== bucket) finishJob(verify, 'refused');
-    else if (this.#initiator.start(turn, link, bucket, 'verify')) this.#dueAt = Infinity;
+    if (!link) {
+      finishJob(verify, 'linkDown');
+      return;
+    }
+    if (getSharedBucket(this.#core, link, bucket.name) !== bucket) {
+      finishJob(verify, 'refused');
+      return;
+    }
+    const hasStarted = this.#initiator.start(turn, link, bucket, 'verify');
+    if (hasStarted) this.#dueAt = Infinity;
     else if (turn.now < job.until) this.#dueAt = turn.now + RETRY_MS;
     else finishJob(verify, 'busy');
   }
@@ -152,7 +159,7 @@ export class Verification {
   }
 }
 
-const holds = (link: Link | undefined, { name }: BucketState): boolean =>
+const isHeldByNeighbour = (link: Link | undefined, { name }: BucketState): boolean =>
   link !== undefined && (link.shared.has(name) || link.refused.has(name));
 
 /** Removes the first job and records its result. */

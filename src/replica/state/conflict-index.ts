@@ -4,8 +4,11 @@ import { withoutRestoredCopies } from '../../model/policies/without-restored-cop
 import { SortedKeys } from './sorted-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
 
-const isConflict = (cell: Cell): boolean =>
-  cell.length > 1 && withoutRestoredCopies(cell.filter(isLive)).length > 1;
+function isConflict(cell: Cell): boolean {
+  if (cell.length <= 1) return false;
+  const values = withoutRestoredCopies(cell.filter(isLive));
+  return values.length > 1;
+}
 
 /**
  * Indexes the keys of a bucket that have several concurrent values, so that they can be counted and listed

@@ -58,7 +58,9 @@ export function invalidateShadowedBy(turn: Turn, bucket: BucketState, entry: Ent
     // Look only at the key's entries that come after `entry`. These entries are hidden from readers by
     // `entry`, even if `entry` is itself hidden by an earlier entry.
     const index = cell.findIndex((stored) => isSameDot(stored, entry));
-    return index < 0 ? EMPTY_CELL : findShadowed(cell).slice(index);
+    if (index < 0) return EMPTY_CELL;
+    // `findShadowed` omits the first entry, so `index` is the position after `entry` in its result.
+    return findShadowed(cell).slice(index);
   };
   const hidden = listHidden();
   // A release that outlived the delete of its ephemeral key would let the owner restore the value.

@@ -72,13 +72,13 @@ export class RangeHashTree {
   ): Generator<BlockHash, undefined, undefined> {
     const all = this.#writerIds.get(writerId);
     if (!all) return undefined;
-    const first = Math.floor(from * getSizeRatio(level, COARSEST));
-    const last = Math.floor(to * getSizeRatio(level, COARSEST));
+    const first = toEnclosingIndex(from, level, COARSEST);
+    const last = toEnclosingIndex(to, level, COARSEST);
     const coarse = [...all.keys()].filter((index) => index >= first && index <= last);
     for (const index of coarse.sort(ascending)) {
       const sums = new Map<number, SetHash>();
       for (const [fine, sum] of all.get(index) ?? []) {
-        const block = Math.floor(fine * getSizeRatio(FINEST, level));
+        const block = toEnclosingIndex(fine, FINEST, level);
         if (block >= from && block <= to) getOrCreate(sums, block, createHash).add(sum.words);
       }
       for (const block of [...sums.keys()].sort(ascending)) {
@@ -93,8 +93,10 @@ const createBlocks = (): Blocks => new Map();
 const createHashes = (): Map<number, SetHash> => new Map();
 const createHash = (): SetHash => new SetHash();
 
-/** Returns the size of a block at level `finer` as a fraction of the size of a block at level `coarser`. */
-const getSizeRatio = (finer: RangeLevel, coarser: RangeLevel): number =>
-  2 ** (RANGE_SHIFTS[finer] - RANGE_SHIFTS[coarser]);
+/** Returns the index of the block at level `coarser` that contains a block at level `finer`. */
+function toEnclosingIndex(index: number, finer: RangeLevel, coarser: RangeLevel): number {
+  const blocksPerEnclosing = 2 ** (RANGE_SHIFTS[coarser] - RANGE_SHIFTS[finer]);
+  return Math.floor(index / blocksPerEnclosing);
+}
 
 const ascending = (a: number, b: number): number => a - b;

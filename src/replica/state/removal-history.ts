@@ -24,7 +24,7 @@ export class RemovalHistory {
   #trimmedCount = 0;
   /** No remembered removal has a later timestamp. */
   #latestStamp = createStamp(0);
-  /** The values of `count` and `forgotten` that the store has. */
+  /** The values of `count` and `forgotten` when the history was last stored. */
   #storedCount: number;
   #storedForgotten: ForgottenRemovals | undefined;
 
@@ -100,8 +100,8 @@ export class RemovalHistory {
 
   /**
    * Adds the result of another peer's `select`.
-   * @param dots the claims that are new to this peer. The other peer cannot affect any further versions.
-   * @param now limits the times, because a future time would expire every cursor
+   * @param dots the claims that are new to this peer. Removals of other versions are ignored.
+   * @param now caps the expiry times, because a future time would expire every feed cursor
    */
   adopt({ removals, forgotten }: RemovalList, dots: VersionVector, now: number): void {
     this.addForgotten({

@@ -21,7 +21,7 @@ interface Block {
 export class SortedKeys {
   readonly #blocks: Block[] = [{ from: '', keys: [], isSorted: true }];
   /** Caches the last block found, because consecutive keys often share a block. */
-  #last = 0;
+  #cachedIndex = 0;
   size = 0;
 
   /** Adds a key, which must not be in the set already. */
@@ -62,7 +62,8 @@ export class SortedKeys {
   }
 
   *#descend(lower: string, isBeyond: KeyBounds['isBeyond']): Generator<string, undefined, undefined> {
-    const end = lowerBound(this.#blocks.length, (at) => isBeyond((this.#blocks[at] as Block).from));
+    const startsBeyondRange = (at: number): boolean => isBeyond((this.#blocks[at] as Block).from);
+    const end = lowerBound(this.#blocks.length, startsBeyondRange);
     for (let at = end - 1; at >= 0; at--) {
       for (const key of sortBlock(this.#blocks[at] as Block).toReversed()) {
         if (compareUtf8(key, lower) < 0) return undefined;
@@ -80,11 +81,11 @@ export class SortedKeys {
       if (!block) return true;
       return isNative ? block.from > key : compareUtf8(block.from, key) > 0;
     };
-    const isInLastBlock = !startsAfterKey(this.#last) && startsAfterKey(this.#last + 1);
-    if (!isInLastBlock) {
-      this.#last = lowerBound(this.#blocks.length, startsAfterKey) - 1;
+    const isInCachedBlock = !startsAfterKey(this.#cachedIndex) && startsAfterKey(this.#cachedIndex + 1);
+    if (!isInCachedBlock) {
+      this.#cachedIndex = lowerBound(this.#blocks.length, startsAfterKey) - 1;
     }
-    return this.#last;
+    return this.#cachedIndex;
   }
 }
 

@@ -50,6 +50,7 @@ export class TtlHash {
   read(cutoff: number): Uint8Array {
     const low = Math.min(cutoff, this.#cutoff);
     const high = Math.max(cutoff, this.#cutoff);
+    // A later cutoff removes the minutes in between from the hash, and an earlier one adds them.
     const by = cutoff > this.#cutoff ? -1 : 1;
     for (const minute of this.#listMinutes(low, high)) {
       const hash = this.#byMinute.get(minute);

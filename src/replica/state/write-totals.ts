@@ -42,6 +42,7 @@ function count(
   expiresAt: number,
 ): void {
   const { hashTree } = totals;
+  // The checksum also encodes the kind of write. This one is a value without a TTL.
   if (isValueChecksum(check)) {
     hashTree.update(by, writerId, seq, hashWrite(writerId, seq, key, check));
     return;

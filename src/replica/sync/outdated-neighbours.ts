@@ -36,8 +36,10 @@ export function findPeerWithWrites(
     if (vector && hasWrites(vector)) return hello;
   }
   for (const record of core.members.all()) {
-    const announced = record.vectors.find(([bucket]) => bucket === name)?.[1];
-    if (!announced || !hasWrites(announced)) continue;
+    const row = record.vectors.find(([bucket]) => bucket === name);
+    if (!row) continue;
+    const [, announced] = row;
+    if (!hasWrites(announced)) continue;
     // A neighbour's own vector is newer than its announcement.
     if (findLink(core, record.peer)?.completeVectors.has(name)) continue;
     if (mayReturn(core, record) && core.placement.mayPeerHold(record.peer, name)) return record;
@@ -45,7 +47,7 @@ export function findPeerWithWrites(
   return undefined;
 }
 
-/** Silence does not prove that a member has lost its disk. Only an operator or a successor does. */
+/** Whether a member may return with its data. Only a ban, or a new peer in its place, rules that out. */
 function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolean {
   if (record.peer === self.peer || isBanned(record)) return false;
   if (!isEvicted(record) || record.url === null) return true;

@@ -29,12 +29,15 @@ export class PurgeRecord {
     this.#transferable = gcWatermark.within(vector) ? gcWatermark : new VersionVector();
   }
 
-  /** Whether no unchecked write has arrived, except through `accept`. */
+  /** The record is fresh until an unchecked write arrives, because that write may be a deleted value. */
   get isFresh(): boolean {
     return this.#unchecked.intersect(this.#copy.vector).size === 0;
   }
 
-  /** Returns whether this peer stores no value that a collected tombstone among `claims` has deleted. */
+  /**
+   * Whether this peer may add `claims` to its version vector. They may include collected tombstones, so the
+   * purge must have removed every value that those tombstones deleted.
+   */
   permits(source: Link, claims: VersionVector): boolean {
     if (!this.isFresh) return false;
     const claimable = source.id === this.responder ? this.#unchecked : this.#transferable;
@@ -42,11 +45,11 @@ export class PurgeRecord {
   }
 
   /**
-   * Keeps a fresh record fresh after a chunk, unless the source may store deleted values.
-   * @param known the source's version vector
+   * Call this after a chunk is applied. If its source has seen all deletes, the received writes count as checked.
+   * @param sourceVector the source's version vector
    */
-  accept(source: Link, known: VersionVector | undefined): void {
-    const hasAllDeletes = known !== undefined && this.#copy.gcWatermark.within(known);
+  accept(source: Link, sourceVector: VersionVector | undefined): void {
+    const hasAllDeletes = sourceVector !== undefined && this.#copy.gcWatermark.within(sourceVector);
     if (source.id === this.responder || hasAllDeletes) {
       this.#unchecked = this.#unchecked.minus(this.#copy.vector);
     }

@@ -1,5 +1,6 @@
 import QuickLRU from 'quick-lru';
 import type { Link } from '../../protocol/link-state.js';
+import { type Backoff, getBackoffMs } from '../../model/base/backoff.js';
 import type { PeerId } from '../../model/base/ids.js';
 
 /**
@@ -43,13 +44,12 @@ export function findYieldReason(
 ): 'slow' | 'long' | undefined {
   const ms = now - startedAt;
   if (ms < GRACE_MS) return undefined;
-  if (receivedBytes * 1000 < MIN_BYTES_PER_SECOND * ms) return 'slow';
+  const minBytes = (MIN_BYTES_PER_SECOND * ms) / 1000;
+  if (receivedBytes < minBytes) return 'slow';
   return ms < MAX_SYNC_MS ? undefined : 'long';
 }
 
-/** The backoff after the first failure. It doubles with each further failure, up to the maximum. */
-const FIRST_BACKOFF_MS = 60_000;
-const MAX_BACKOFF_MS = 960_000;
+const FAILURE_BACKOFF: Backoff = { firstMs: 60_000, maxMs: 960_000 };
 /** Failures are remembered for this long after the backoff has ended. */
 const FAILURE_TTL_MS = 3_600_000;
 /** The minimum number of peers whose sync failures are remembered. */
@@ -71,7 +71,7 @@ export class PeerBackoff {
   add({ hello }: Link, now: number): void {
     if (!hello) return;
     const failures = this.#countFailures(hello.peer, now) + 1;
-    const until = now + Math.min(FIRST_BACKOFF_MS * 2 ** (failures - 1), MAX_BACKOFF_MS);
+    const until = now + getBackoffMs(FAILURE_BACKOFF, failures);
     this.#byPeer.set(hello.peer, { failures, until });
   }
 

@@ -14,7 +14,8 @@ const INTERVAL_MS = 20;
 
 /**
  * Exchanges trust records on the links that have a peer with the role `member` at either end. Such links do
- * not share the trust bucket, because a `member` could fill it, or make its vector cover a withheld eviction.
+ * not share the trust bucket, because a `member` could fill it. It could also hide an eviction, by
+ * claiming the version of that record without sending it.
  */
 export class TrustExchange implements Component {
   readonly name = 'trust-exchange';
@@ -25,6 +26,7 @@ export class TrustExchange implements Component {
   readonly #queued = new Set<string>();
   /** The number of records that each link has received. */
   readonly #sent = new Map<Link, number>();
+  /** The size of the trust store when the outbox was last filled. */
   #queuedAtCount = 0;
   #sendAt = Infinity;
 

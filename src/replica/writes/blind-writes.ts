@@ -47,7 +47,8 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
       draft = new FrameDraft(core, turn, bucket, outcomes);
       drafts.set(bucket, draft);
     }
-    if (!draft.add(op)) break;
+    const isAdded = draft.add(op);
+    if (!isAdded) break;
   }
   for (const open of drafts.values()) open.commit();
   return outcomes;
@@ -101,7 +102,7 @@ class FrameDraft {
     const above = cell[0]?.stamp ?? this.bucket.droppedUpTo;
     const { clock } = this.#core;
     if (cell.length > 1 || above > clock.last) return false;
-    // If the clock is beyond the horizon, so is an earlier write of the same key in this draft.
+    // The clock is too far ahead. The general path must check whether this write replaces one from the future.
     if (clock.isBeyondHorizon(clock.last, this.#turn.wall)) return false;
     const meta = this.#buildMeta(op);
     this.#positions.push(this.#outcomes.length);
@@ -142,7 +143,8 @@ class FrameDraft {
       metas: this.#metas,
       checks: this.#checks,
     };
-    const frame = Frame.ofColumns(bucket.name, columns, 1);
+    const hops = 1;
+    const frame = Frame.ofColumns(bucket.name, columns, hops);
     bucket.ownSeq = frame.last;
     core.counters.writes += frame.count;
     const update = turn.applyUntilFallback(bucket, frame, 0, this.#stored);

@@ -112,7 +112,7 @@ export class LocalWriter {
   }
 
   write(turn: Turn, writes: readonly LocalWrite[], origin: 'caller' | 'internal' = 'caller'): void {
-    const isAwaited = origin === 'caller';
+    const hasCaller = origin === 'caller';
     const fresh: NewEntries = new Map();
     const delayed: NewEntries = new Map();
     const rejection = findClockError(this.#core, turn);
@@ -127,15 +127,15 @@ export class LocalWriter {
       this.#changeWriterId(turn, 'this peer has returned after it left the cluster', 'info');
     }
     // An internal write runs in an event listener, where an exception would not stop the replica.
-    const mayWriteBlind = isAwaited && !rejection;
+    const mayWriteBlind = hasCaller && !rejection;
     const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
-      const limitError = isAwaited ? findWriterLimitError(this.#core.buckets.get(write.bucket)) : undefined;
+      const limitError = hasCaller ? findWriterLimitError(this.#core.buckets.get(write.bucket)) : undefined;
       const newEntries = isDelayed ? delayed : fresh;
       outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
     }
-    if (isAwaited) turn.writeOutcomes = outcomes;
+    if (hasCaller) turn.writeOutcomes = outcomes;
     for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
     if (delayed.size === 0) return;
     for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
@@ -423,6 +423,7 @@ export class LocalWriter {
     const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
     const fresh = entries.map((entry, i) => {
       turn.remove(bucket, entry);
+      // `#issue` uses `ownSeq + 1`, which must be the entry's position in the moved batch.
       if (batch) bucket.ownSeq = entry.seq + shift - 1;
       const cell = turn.get(bucket, entry.key);
       return this.#issue(turn, bucket, entry.key, cell, contents[i] as WriteContent, batch, stamp);

@@ -14,9 +14,8 @@ import type { WriterId } from '../../model/base/ids.js';
 const ROLLBACK_CLAIM_WEIGHT = 34;
 
 /**
- * A rollback happens before the start, and neighbours usually reveal it at once. After this many
- * milliseconds, evidence that a peer with the role `member` could have forged affects only the bucket that
- * contains it.
+ * A rollback happens before the start, and neighbours usually reveal it within this many milliseconds. Later
+ * evidence may be forged by a peer with the role `member`. It then affects only the bucket that contains it.
  */
 const STARTUP_MS = 600_000;
 
@@ -64,7 +63,7 @@ export class RollbackDetector {
     return mayBeForged ? suspected : undefined;
   }
 
-  /** The link does not matter, because an admin also relays the writes that a member has forged. */
+  /** Whether a peer with the role `member` may hold the bucket. Its forgeries can then arrive on any link. */
   #isOpenToMemberRole({ name }: BucketState): boolean {
     const { options, placement } = this.#core;
     const trust = options.trustStore?.state;

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
-import { addDependencies, type CausalMeta } from '../../model/causal-dependencies.js';
+import { addDependencies, type CausalMeta, fromDependencies } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest, pairs, prefix } from '../../model/base/intervals.js';
@@ -152,12 +152,12 @@ export class ReadCauses {
     write: Dot,
     { after = [], inherited = 0 }: CausalMeta = {},
   ): VersionVector {
-    const causes = addDependencies(new VersionVector(), after.slice(inherited));
+    const causes = fromDependencies(after.slice(inherited));
     // In a renewal, the first `inherited` rows belong to the original write. The first row ends with that write.
     const [originalRow] = after;
     if (inherited === 0 || !originalRow) return causes;
     const [writerId, , seq] = originalRow;
-    const inheritedCauses = addDependencies(new VersionVector(), after.slice(0, inherited));
+    const inheritedCauses = fromDependencies(after.slice(0, inherited));
     causes.merge(this.#withoutLost(bucket, write, inheritedCauses, { writerId, seq }));
     return causes;
   }

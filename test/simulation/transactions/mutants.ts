@@ -44,7 +44,7 @@ export const MUTANTS: readonly TransactionMutant[] = [
   mutant('unanimous prepare: commits although a participant refused', ANOMALY, [
     COORDINATOR,
     'if (error) return error;',
-    'if (error) return first.verdict?.rows ? { verdict: { rows: [] } } : error;',
+    'if (error) return deciderVote.verdict?.rows ? { verdict: { rows: [] } } : error;',
   ]),
   mutant('unanimous prepare: ignores a failed check', ANOMALY, [
     COORDINATOR,
