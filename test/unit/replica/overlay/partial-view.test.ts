@@ -111,7 +111,8 @@ describe('the active view', () => {
     subject.advance(20_000);
     expect(subject.dials).toEqual([]);
     subject.advance(100_000);
-    expect([1, 2, 3, 4]).toContain(subject.dials.length);
+    expect(subject.dials.length).toBeGreaterThanOrEqual(1);
+    expect(subject.dials.length).toBeLessThanOrEqual(4);
   });
 
   test('gradually closes random surplus links, but keeps the configured peers', () => {
@@ -144,7 +145,8 @@ describe('the active view', () => {
   test('limits how many links a flood of new peers can displace', () => {
     const subject = createPartialView(12);
     subject.advance(6_000);
-    const before = new Set(listNeighbourNames(subject));
+    // The older half of the eight links is protected from eviction.
+    const oldestNeighbours = ['A', 'B', 'C', 'D'];
     for (let i = 0; i < 200; i++) {
       const { url, id } = buildFakeAddress(i);
       subject.connect('Z', { hello: { url, peer: id, name: 'new' } });
@@ -152,7 +154,7 @@ describe('the active view', () => {
     // Some of these links are closed only because the replica has exceeded its target number of links.
     const displaced = takeGoodbyeCodes(subject).filter((code) => code === 'SURPLUS');
     expect(displaced.length).toBeLessThanOrEqual(24);
-    expect(before.size).toBeGreaterThan(0);
+    expect(listNeighbourNames(subject)).toEqual(expect.arrayContaining(oldestNeighbours));
   });
 });
 
