@@ -5,8 +5,8 @@ import { BUDGET_ROWS, listRegressions, listUnchecked } from '../../../bench/repo
 import { type ResultRow, ROWS } from '../../../bench/report/result-table.js';
 import { ROOT } from '../../tools/markdown.js';
 
-const buildRow = (better: ResultRow['better'], ...ratios: [number, number, number]): ResultRow => {
-  const [min, median, max] = ratios;
+/** Builds a row from the lowest, the median and the highest ratio of its rounds. */
+const buildRow = (better: ResultRow['better'], min: number, median: number, max: number): ResultRow => {
   const summary = { min, median, max };
   return {
     scenario: 's',

@@ -8,6 +8,7 @@ test('zipfian ranks follow the distribution with the constant 0.99', () => {
   // Evenly spaced inputs give the distribution of the generator without sampling noise.
   const nextRank = createZipfian(count, () => draw++ / draws);
   const ranks = Array.from({ length: draws }, nextRank);
+  /** Sums the ideal weights of the ranks below `end`. */
   const weighBelow = (end: number): number => {
     const weights = Array.from({ length: end }, (_, rank) => (rank + 1) ** -0.99);
     return weights.reduce((sum, weight) => sum + weight);
@@ -18,8 +19,8 @@ test('zipfian ranks follow the distribution with the constant 0.99', () => {
     return Math.abs(observedShare - expectedShare);
   };
   // The first two ranks are exact, and the others are approximated.
-  expect(Math.max(...[1, 2].map(errorBelow))).toBeLessThan(0.001);
-  expect(Math.max(...[10, 100, 500].map(errorBelow))).toBeLessThan(0.02);
+  for (const end of [1, 2]) expect(errorBelow(end)).toBeLessThan(0.001);
+  for (const end of [10, 100, 500]) expect(errorBelow(end)).toBeLessThan(0.02);
   expect(ranks[0]).toBe(0);
   expect(ranks.at(-1)).toEqual(count - 1);
 });

@@ -36,8 +36,12 @@ const results: BenchResults = {
 
 /** Returns the cells after the label of a table row. */
 function findRow(table: string, label: string): string[] | undefined {
-  const rows = table.split('\n').map((line) => line.split('|').map((cell) => cell.trim()));
-  return rows.find((cells) => cells[1] === label)?.slice(2, -1);
+  for (const line of table.split('\n')) {
+    const cells = line.split('|').slice(1, -1);
+    const [rowLabel, ...values] = cells.map((cell) => cell.trim());
+    if (rowLabel === label) return values;
+  }
+  return undefined;
 }
 
 describe('the benchmark report', () => {

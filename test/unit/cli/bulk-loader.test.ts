@@ -18,7 +18,7 @@ class FakeWriter extends ImportWriter {
   /** Keys that the writer rejects with the given error code, whether they are sent alone or in a batch. */
   readonly refused = new Map<string, ErrorCode>();
   /** Errors with which the next batches fail, one per batch, regardless of their content. */
-  readonly next: (ErrorCode | undefined)[] = [];
+  readonly nextFailures: (ErrorCode | undefined)[] = [];
   inFlight = 0;
   maxInFlight = 0;
 
@@ -30,7 +30,7 @@ class FakeWriter extends ImportWriter {
     this.inFlight++;
     this.maxInFlight = Math.max(this.maxInFlight, this.inFlight);
     const refusal = entries.map(({ key }) => this.refused.get(key)).find((code) => code !== undefined);
-    const failure = this.next.shift() ?? refusal;
+    const failure = this.nextFailures.shift() ?? refusal;
     if (failure === undefined) {
       this.batches.push(entries.length);
       for (const { key, value } of entries) this.data.set(key, value);
@@ -42,13 +42,13 @@ class FakeWriter extends ImportWriter {
 }
 
 function createLoader(writer: FakeWriter, pipeline = createImportPipeline(5000)) {
-  const bad: number[] = [];
-  const loader = new BulkLoader<ImportRecord>(pipeline, writer, ({ number }) => bad.push(number));
+  const rejectedNumbers: number[] = [];
+  const loader = new BulkLoader<ImportRecord>(pipeline, writer, ({ number }) => rejectedNumbers.push(number));
   const finish = async (): Promise<void> => {
     await loader.flush();
     await pipeline.drain();
   };
-  return { loader, finish, bad };
+  return { loader, finish, rejectedNumbers };
 }
 
 describe('BulkLoader', () => {
@@ -76,10 +76,10 @@ describe('BulkLoader', () => {
   test('reports the invalid record of a rejected batch and writes the others', async () => {
     const writer = new FakeWriter();
     writer.refused.set('k5', 'KEY_TOO_LONG').set('k1500', 'VALUE_TOO_LARGE');
-    const { loader, finish, bad } = createLoader(writer);
+    const { loader, finish, rejectedNumbers } = createLoader(writer);
     for (let i = 0; i < 3000; i++) await loader.add([entry(i)]);
     await finish();
-    expect(bad.sort((a, b) => a - b)).toEqual([5, 1500]);
+    expect(rejectedNumbers.sort((a, b) => a - b)).toEqual([5, 1500]);
     expect(writer.data.size).toBe(2998);
     expect(loader.written).toBe(2998);
   });
@@ -89,7 +89,7 @@ describe('BulkLoader', () => {
     ['a peer with a failed disk', 'DISK_FAILED'],
   ] as const)('retries on %s, and never overwrites a newer value with an older one', async (_name, code) => {
     const writer = new FakeWriter();
-    writer.next.push(code);
+    writer.nextFailures.push(code);
     const { loader, finish } = createLoader(writer);
     for (let i = 0; i < 1000; i++) await loader.add([entry(i, `k${i}`, '"old"')]);
     for (let i = 0; i < 1000; i++) await loader.add([entry(1000 + i, `k${i + 500}`, '"new"')]);
@@ -101,7 +101,7 @@ describe('BulkLoader', () => {
 
   test('aborts the transfer on any other error', async () => {
     const writer = new FakeWriter();
-    writer.next.push(undefined, 'READ_ONLY');
+    writer.nextFailures.push(undefined, 'READ_ONLY');
     const { loader, finish } = createLoader(writer);
     const loadAll = async (): Promise<void> => {
       for (let i = 0; i < 100_000; i++) await loader.add([entry(i)]);
@@ -123,25 +123,25 @@ test('a retry keeps a valid record if the peer rejects a later record with the s
     }
   }
   const writer = new StrictWriter();
-  writer.next.push('OVERLOADED');
-  const { loader, finish, bad } = createLoader(writer);
+  writer.nextFailures.push('OVERLOADED');
+  const { loader, finish, rejectedNumbers } = createLoader(writer);
   for (let i = 0; i < 1000; i++) await loader.add([entry(i)]);
   await loader.add([entry(1000, 'k5', '"large"')]);
   await finish();
-  expect(bad).toEqual([1000]);
+  expect(rejectedNumbers).toEqual([1000]);
   expect(writer.data.get('k5')).toBe('5');
 });
 
 test('retries a failed batch in full before a later batch with the same key', async () => {
   const writer = new FakeWriter();
-  writer.next.push('OVERLOADED');
+  writer.nextFailures.push('OVERLOADED');
   const { loader, finish } = createLoader(writer);
   for (let i = 0; i < 1001; i++) await loader.add([entry(i, 'set')]);
   await finish();
   expect(writer.batches).toEqual([1000, 1]);
 });
 
-test.each([
+test.each<[code: ErrorCode, isRetriedByImport: boolean, isRetriedByRestore: boolean]>([
   ['KEY_LOCKED', true, true],
   ['NOT_LEADER', true, true],
   ['CATCHING_UP', true, true],
@@ -152,19 +152,16 @@ test.each([
   ['OUTCOME_UNKNOWN', false, true],
   ['PRECONDITION_FAILED', false, true],
   ['PEER_UNREACHABLE', false, false],
-] as const)(
-  'after %s, an import retries: %s, and a restore retries: %s',
-  async (code, byImport, byRestore) => {
-    async function isRetried({ comparesWithStore }: { comparesWithStore: boolean }): Promise<boolean> {
-      const writer = new FakeWriter();
-      writer.next.push(code);
-      const pipeline = new CallPipeline({ maxCalls: 4, retryTimeoutMs: 5000, comparesWithStore });
-      const { loader, finish } = createLoader(writer, pipeline);
-      await loader.add([entry(1)]);
-      await finish().catch(() => undefined);
-      return loader.written === 1;
-    }
-    expect(await isRetried({ comparesWithStore: false })).toBe(byImport);
-    expect(await isRetried({ comparesWithStore: true })).toBe(byRestore);
-  },
-);
+])('after %s, an import retries: %s, and a restore retries: %s', async (code, byImport, byRestore) => {
+  async function isRetried({ comparesWithStore }: { comparesWithStore: boolean }): Promise<boolean> {
+    const writer = new FakeWriter();
+    writer.nextFailures.push(code);
+    const pipeline = new CallPipeline({ maxCalls: 4, retryTimeoutMs: 5000, comparesWithStore });
+    const { loader, finish } = createLoader(writer, pipeline);
+    await loader.add([entry(1)]);
+    await finish().catch(() => undefined);
+    return loader.written === 1;
+  }
+  expect(await isRetried({ comparesWithStore: false })).toBe(byImport);
+  expect(await isRetried({ comparesWithStore: true })).toBe(byRestore);
+});

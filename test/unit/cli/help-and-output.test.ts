@@ -27,7 +27,8 @@ describe('help', () => {
     for (const [name, { aliases, summary, shortSummary }] of listCommands()) {
       expect(help).toContain([name, ...aliases].join('|'));
       const operation = OPERATIONS.find((candidate) => candidate.name === name);
-      expect(help).toContain(shortSummary ?? summary ?? operation?.summary);
+      const fullSummary = summary ?? operation?.summary;
+      expect(help).toContain(shortSummary ?? fullSummary);
     }
     expect(help).toContain('Usage: rumeur <config> <command> [arguments]');
   });

@@ -12,10 +12,11 @@ test.each([6, 7, 8, 9, 10, 11, 12])(
     const pairs = buildLinks(count);
     expect(pairs).toContainEqual(['peer1', 'peer3']);
     for (let peer = 1; peer <= count; peer++) {
-      const own = pairs.filter((pair) => pair.includes(`peer${peer}`));
-      expect([3, 4]).toContain(own.length);
+      const peerLinks = pairs.filter((pair) => pair.includes(`peer${peer}`));
+      expect(peerLinks.length).toBeGreaterThanOrEqual(3);
+      expect(peerLinks.length).toBeLessThanOrEqual(4);
       const nextInRing = `peer${(peer % count) + 1}`;
-      expect(own.flat()).toContain(nextInRing);
+      expect(peerLinks.flat()).toContain(nextInRing);
     }
   },
 );

@@ -71,8 +71,8 @@ test("all simulated peers share one copy of a member's announced vectors", () =>
     return records.find((record) => record.peer === subject)?.vectors;
   };
   const shared = getAnnouncedVectors(first);
-  const [, vector] = shared?.[0] ?? [];
-  expect(vector?.count()).toBe(1);
+  const [firstVector] = new Map(shared).values();
+  expect(firstVector?.count()).toBe(1);
   for (const peer of others) expect(getAnnouncedVectors(peer)).toBe(shared);
 });
 

@@ -8,9 +8,11 @@ type Fields = Partial<ClusterIdentity>;
 const OWN: ClusterIdentity = { name: 'shop', peerIds: ['a', 'b'], isDurable: true, isJoining: false };
 const MISMATCH = 'CLUSTER_MISMATCH';
 
+/** Connects a client to two peers in turn. Returns 'ok' if it accepts the second, or else the error code. */
 function admit(first: Fields, second: Fields, { isOnlyChoice }: { isOnlyChoice: boolean }): string {
   const cluster = new KnownCluster();
-  cluster.admit('first', { ...OWN, ...first }, true);
+  const wasOnlyChoice = true;
+  cluster.admit('first', { ...OWN, ...first }, wasOnlyChoice);
   try {
     cluster.admit('second', { ...OWN, peerIds: ['c'], ...second }, isOnlyChoice);
     return 'ok';

@@ -40,6 +40,7 @@ describe('StreamBuffer', () => {
     for (let i = 0; i < 20_000; i++) push(i);
     expect((await stream.next()).value).toBe(0);
     push(20_000);
+    // Read until an item is out of order.
     let last = 0;
     while (last < 20_000) {
       const item = await stream.next();
@@ -52,12 +53,12 @@ describe('StreamBuffer', () => {
 
   test('delivers 64 MiB of unread items and then fails with WATCH_OVERFLOW', async () => {
     const itemOverheadBytes = 256;
-    const half = 32 * 2 ** 20 - itemOverheadBytes;
+    const halfBufferBytes = 32 * 2 ** 20 - itemOverheadBytes;
     for (let i = 0; i < 10; i++) {
-      push(i, half);
+      push(i, halfBufferBytes);
       expect((await stream.next()).value).toBe(i);
     }
-    for (let i = 0; i < 3; i++) push(i, half);
+    for (let i = 0; i < 3; i++) push(i, halfBufferBytes);
     for (let i = 0; i < 2; i++) expect((await stream.next()).value).toBe(i);
     await expect(stream.next()).rejects.toMatchObject({
       code: 'WATCH_OVERFLOW',

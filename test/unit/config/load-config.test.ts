@@ -92,6 +92,6 @@ test('every example in configs/ is valid, and policies.json has a bucket of each
   const configs = await Promise.all(names.map((name) => loadConfig(join('configs', name))));
   const ports = configs.map(({ port }) => port);
   expect(new Set(ports).size).toBe(names.length);
-  const buckets = configs[names.indexOf('policies.json')]?.buckets ?? {};
+  const { buckets } = await loadConfig(join('configs', 'policies.json'));
   expect(Object.values(buckets).map(({ policy }) => policy)).toEqual([...BUCKET_POLICIES]);
 });

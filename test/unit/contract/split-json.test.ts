@@ -15,9 +15,11 @@ test('splits an array into the unchanged texts of its items', () => {
 });
 
 test('returns the text of the last member with a given name', () => {
-  const escaped = '{"a":[1.10,"]}"],"\\u0061":"\\\\\\""}';
+  const escapedValue = String.raw`"\\\""`;
+  // Both properties are named "a", because \u0061 is the escape for that letter.
+  const escaped = `{"a":[1.10,"]}"],"\\u0061":${escapedValue}}`;
   const spaced = '{"b" : {"a": 1}, "a" : 2e0 }';
-  expect(getPropertyText(escaped, 'a')).toBe('"\\\\\\""');
+  expect(getPropertyText(escaped, 'a')).toBe(escapedValue);
   expect(getPropertyText(spaced, 'a')).toBe(' 2e0 ');
   expect(getPropertyText(spaced, 'c')).toBeUndefined();
 });

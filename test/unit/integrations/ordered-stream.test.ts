@@ -21,7 +21,9 @@ function createPair() {
 }
 
 test('lines arrive once and in order when frames are dropped, repeated and reordered', () => {
+  // Lines that are much shorter than a frame, about as long, and several frames long.
   const lengths = fc.array(fc.constantFrom(0, 5, 16_382, 16_383, 40_000), { maxLength: 12 });
+  // Each fault picks a frame in transit, and delivers zero, one or two copies of it.
   const faults = fc.array(fc.tuple(fc.nat(), fc.constantFrom(0, 1, 2)), { maxLength: 30 });
   const property = fc.property(lengths, faults, (sizes, steps) => {
     const { inTransit, received, sender, receiver } = createPair();

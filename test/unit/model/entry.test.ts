@@ -111,10 +111,10 @@ describe('the checksum of an entry', () => {
   test('distinguishes a value from a tombstone, for any value and context', () => {
     fc.assert(
       fc.property(fc.json(), fc.option(fc.nat()), (json, seq) => {
-        const contextField =
-          seq === null ? {} : { context: new VersionVector([[base.writerId, [1, seq + 1]]]) };
-        const entries = [json, null].map((value) => sealEntry({ ...base, value, ...contextField }));
-        expect(entries.map(isLive)).toEqual([true, false]);
+        const fields = { ...base };
+        if (seq !== null) fields.context = new VersionVector([[base.writerId, [1, seq + 1]]]);
+        expect(isLive(sealEntry({ ...fields, value: json }))).toBe(true);
+        expect(isLive(sealEntry({ ...fields, value: null }))).toBe(false);
       }),
     );
   });

@@ -70,6 +70,7 @@ describe('dial failure reasons', () => {
     const server = createServer();
     const url = await serve(server);
     await new Promise((resolve) => server.close(resolve));
+    // The server is closed already, so drop its cleanup.
     disposals.pop();
     expect(await getDialFailure(url)).toBe(DIAL_FAILURES.refused);
     expect(await getDialFailure(url.replace('127.0.0.1', 'localhost'))).toBe(DIAL_FAILURES.refused);

@@ -99,7 +99,8 @@ describe('invalid input on the peer path', () => {
     // The server ignores this packet. The connection closes only when the 5 s connect timeout expires.
     ['an Engine.IO open packet', '0{"sid":"x"}'],
   ];
-  test.each(sampleRows(beforeJoining, beforeJoining.length - 1))(
+  const fastRowCount = beforeJoining.length - 1;
+  test.each(sampleRows(beforeJoining, fastRowCount))(
     'closes the connection without opening a link if %s arrives before the Socket.IO connect',
     async (_name, data) => {
       const ws = await dialRaw(victim.port, { join: false });

@@ -53,6 +53,7 @@ describe('dialling', () => {
   });
 
   test('the backoff grows with each failure, with jitter and within its limits', () => {
+    // One row per seed, with the pause after each of 12 consecutive failures.
     const pauses = Array.from({ length: 40 }, (_, seed) => {
       const book = new AddressBook([url('a')], [], OPTIONS, Random.fromNumber(seed));
       return Array.from({ length: 12 }, () => {

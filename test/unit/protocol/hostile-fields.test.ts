@@ -25,7 +25,8 @@ const short = new Uint8Array(8);
 
 /** Returns a function that lists the fields of a valid message in wire order, with some of them replaced. */
 function defineFields<Fields extends Record<string, unknown>>(valid: Fields) {
-  return (change: { [Name in keyof Fields]?: unknown }): unknown[] => Object.values({ ...valid, ...change });
+  return (change: Partial<Record<keyof Fields, unknown>>): unknown[] =>
+    Object.values({ ...valid, ...change });
 }
 
 const digest = defineFields({ type: 4, round: 1, buckets: ['a', hash, hash], membersHash: hash });
@@ -244,9 +245,11 @@ describe('the decoder', () => {
 
 test('accepts messages that are exactly at the limits', () => {
   const many = Array.from({ length: MAX_BLOCKS }, (_, i) => i);
+  // Indexes are delta-encoded, so this list means 0, 1, 2 and so on.
+  const consecutiveIndexes = [0, ...Array<number>(MAX_BLOCKS - 1).fill(1)];
   for (const message of [
     compare({ runs: [0, 0, 0, new Uint8Array(8 * MAX_BLOCKS)] }),
-    differ({ blocks: many.map((i) => Math.min(i, 1)) }),
+    differ({ blocks: consecutiveIndexes }),
     listing({ items: many.slice(0, MAX_LISTED_ENTRIES).flatMap((i) => [0, i + 1, 1, 'k', 5]) }),
     roster({ members: many.slice(0, MAX_MEMBERS).flatMap((i) => [buildId(i), 1, 0, 0, 0, 0]) }),
     withWriterIds(MAX_MEMBER_WRITER_IDS),

@@ -186,6 +186,8 @@ describe('the wire format', () => {
     // The type number follows the one-byte list header.
     const numbers = messages.map((message) => encodeMessage(message)[1]);
     // Type number 3 is obsolete. It formerly identified the `push` message.
-    expect(numbers).toEqual([1, 2, ...Array.from({ length: 18 }, (_, i) => i + 4)]);
+    const obsoleteType = 3;
+    const allTypes = Array.from({ length: 21 }, (_, i) => i + 1);
+    expect(numbers).toEqual(allTypes.filter((type) => type !== obsoleteType));
   });
 });

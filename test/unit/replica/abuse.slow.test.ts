@@ -167,7 +167,7 @@ describe('a GC watermark received during repair', () => {
 
 describe('closes the link and leaves the vector unchanged if claims would make the vector too large to send', () => {
   // The bounds of the intervals 1-3, 7-9, 13-15 and so on.
-  const gaps = Array.from({ length: 20_000 }, (_, i) => 3 * i + 1 - (i % 2));
+  const gaps = Array.from({ length: 10_000 }, (_, i) => [6 * i + 1, 6 * i + 3]).flat();
   const many = Array.from({ length: 70_000 }, (_, i) => String(i).padStart(21, 'x') as WriterId);
 
   test.each([

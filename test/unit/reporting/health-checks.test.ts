@@ -37,27 +37,29 @@ function cluster(count: number): ClusterStatus {
   return { self: '1', peers, writes: [], writesPerSecond: 0 };
 }
 
-const combine =
-  (...events: Change[]): Change =>
-  (clusterStatus) =>
-    events.reduce((now, event) => event(now), clusterStatus);
-const changePeers =
-  (targets: number[], change: Partial<ClusterPeer>): Change =>
-  (clusterStatus) => ({
-    ...clusterStatus,
-    peers: clusterStatus.peers.map((peer) =>
-      targets.includes(Number(peer.id)) ? { ...peer, ...change } : peer,
-    ),
+function combine(...changes: Change[]): Change {
+  return (initial) => changes.reduce((clusterStatus, change) => change(clusterStatus), initial);
+}
+
+function mapPeers(change: (peer: ClusterPeer) => ClusterPeer): Change {
+  return (clusterStatus) => ({ ...clusterStatus, peers: clusterStatus.peers.map(change) });
+}
+
+function changePeers(targets: number[], fields: Partial<ClusterPeer>): Change {
+  return mapPeers((peer) => {
+    const isTarget = targets.includes(Number(peer.id));
+    return isTarget ? { ...peer, ...fields } : peer;
   });
-const changeSummaries =
-  (change: (status: PeerSummary, n: number) => Partial<PeerSummary>): Change =>
-  (clusterStatus) => ({
-    ...clusterStatus,
-    peers: clusterStatus.peers.map((peer) => ({
-      ...peer,
-      status: peer.status && { ...peer.status, ...change(peer.status, Number(peer.id)) },
-    })),
+}
+
+/** Overrides fields in the summary of every peer that has one. `n` is the number of the peer. */
+function changeSummaries(getFields: (status: PeerSummary, n: number) => Partial<PeerSummary>): Change {
+  return mapPeers((peer) => {
+    if (!peer.status) return peer;
+    const fields = getFields(peer.status, Number(peer.id));
+    return { ...peer, status: { ...peer.status, ...fields } };
   });
+}
 const carts = (target: number, change: Partial<BucketSummary>): Change =>
   changeSummaries(({ buckets }, n) => {
     if (n !== target) return {};

@@ -19,11 +19,13 @@ describe('Inbox', () => {
   test('returns inputs in order, and merges consecutive inputs of the same kind', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
     const write = (n: number) => ({ bucket, ops: [{ key: `k${n}`, value: null }] });
-    expect(inbox.write(write(1), 2)).toBe(true);
-    expect(inbox.write(write(2), 2)).toBe(false);
+    const writeBytes = 2;
+    const writeStartsGroup = (n: number): boolean => inbox.write(write(n), writeBytes);
+    expect(writeStartsGroup(1)).toBe(true);
+    expect(writeStartsGroup(2)).toBe(false);
     for (const link of [FIRST, SECOND, FIRST]) inbox.received({ link, bytes: new Uint8Array(10) });
     inbox.add({ kind: 'wake' });
-    expect(inbox.write(write(3), 2)).toBe(true);
+    expect(writeStartsGroup(3)).toBe(true);
     expect(inbox.length).toBe(4);
     expect(drain(inbox)).toEqual([
       { kind: 'writes', writes: [write(1), write(2)] },

@@ -102,7 +102,7 @@ test('opens a store despite garbage, and fails with MEMORY_FULL if its keys do n
   await expect(check(78)).rejects.toMatchObject({ code: 'MEMORY_FULL' });
 });
 
-test.each([
+test.each<[flags: string, heapMiB: number, workerMiB: number | undefined, limitMiB: number]>([
   ['--max-old-space-size=128', 176, undefined, 128],
   ['--max-old-space-size=512 --max_old_space_size=128', 176, undefined, 128],
   ['', 112, 64, 64],

@@ -23,7 +23,8 @@ async function start(pendingWrites: number, durability: Durability = 'fsync', on
   disk.hold();
   const settings = { ...REPLICA_SETTINGS, pingMs: 10 };
   const ignore = (): void => undefined;
-  const replica = new Replica(settings, store.initial, store.view, [1, 2, 3, 4]);
+  const seed = [1, 2, 3, 4] as const;
+  const replica = new Replica(settings, store.initial, store.view, seed);
   const loop = new ReplicaLoop(replica, store, {
     durability,
     pendingWrites,
@@ -150,6 +151,7 @@ test('leave() waits for a stalled disk without busy-looping', async () => {
   });
   for (let i = 0; i < 50; i++) await turn();
   expect(hasLeft).toBe(false);
+  // Only the 50 turns of this test have called setImmediate.
   expect(scheduled.mock.calls.length).toBe(50);
   scheduled.mockRestore();
   disk.release();

@@ -36,7 +36,8 @@ function readKeys(peer: Peer): TrustStore {
 
 function createCertificate(): { key: string; cert: string } {
   const key = generateKey();
-  return { key, cert: createSelfSignedCertificate(key, ['127.0.0.1'], new Date(0), new Date(4e12)) };
+  const farFuture = new Date(4e12);
+  return { key, cert: createSelfSignedCertificate(key, ['127.0.0.1'], new Date(0), farFuture) };
 }
 
 /** Returns `accepted`, or the error's code and message. */
@@ -92,6 +93,7 @@ function hangUpOnHandshake(socket: TLSSocket): void {
   });
 }
 
+/** Returns a connection handler that answers one request with a body built from the TLS channel binding. */
 const respondWith =
   (build: (binding: string) => string) =>
   (socket: TLSSocket): void => {

@@ -7,6 +7,7 @@ const SMALL = { ...DEFAULT_SCENARIO, peers: 8, links: 3 };
 
 function countReachable(start: number, links: PeerGraph['links']): number {
   const reached = new Set([start]);
+  // Breadth-first search: the loop also visits the peers that it adds.
   for (const peer of reached) {
     for (const [a, b] of links) {
       if (a === peer || b === peer) reached.add(a).add(b);
@@ -39,6 +40,7 @@ test('builds a connected graph with connected halves and the requested number of
     });
     const { peers } = scenario;
     const { links, half } = buildRandomGraph(scenario);
+    // A link lists its lower peer first. Keep the links with both ends on the same side of `half`.
     const withinHalves = links.filter(([a, b]) => b < half || a >= half);
     const measured = {
       seed,

@@ -34,7 +34,7 @@ describe('the large vector of a member in the log', () => {
   test("is stored as a patch against the bucket's own vector", () => {
     expect(JSON.stringify(metadata).length).toBeLessThan(500);
     const { vectors } = decodeMember(metadata, () => own);
-    const [, decoded] = vectors[0] ?? [];
+    const decoded = new Map(vectors).get(BUCKET);
     expect(decoded?.toText()).toBe(announced.toText());
   });
 

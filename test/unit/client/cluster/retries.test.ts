@@ -12,15 +12,19 @@ import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/
 import type { OperationName } from '../../../../src/contract/operations/operation-map.js';
 import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
 
-const fail = (code: ErrorCode, details?: Record<string, unknown>) =>
+const createError = (code: ErrorCode, details?: Record<string, unknown>) =>
   new RumeurError(code, 'text', { details });
 const route = (name: OperationName, kind = WRITE, options = {}) => describeCall(name, ['k'], options, kind);
+
+function classify(error: RumeurError, call: ReturnType<typeof route>, { isLeaderBucket = false } = {}) {
+  return classifyError(error, call, isLeaderBucket);
+}
 
 describe('the retry rules', () => {
   /** Groups all error codes by their verdict, except for the codes that the caller gets at once. */
   function classifyAll(call: ReturnType<typeof route>): Record<string, string> {
     const verdicts = ['retry', 'elsewhere', 'unknown'].map((verdict) => {
-      const codes = ERROR_CODES.filter((code) => classifyError(fail(code), call, false) === verdict);
+      const codes = ERROR_CODES.filter((code) => classify(createError(code), call) === verdict);
       return [verdict, codes.sort().join(' ')] as const;
     });
     return Object.fromEntries(verdicts);
@@ -32,12 +36,12 @@ describe('the retry rules', () => {
       elsewhere: 'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
-    expect(classifyError(fail('TIMEOUT', { sent: true }), route('set'), false)).toBe('unknown');
+    expect(classify(createError('TIMEOUT', { sent: true }), route('set'))).toBe('unknown');
   });
 
   test('never treat a write that may have been applied as refused', () => {
     const doubtful = ERROR_CODES.filter((code) => ERROR_TABLE[code].mayHaveWritten);
-    const verdicts = doubtful.map((code) => classifyError(fail(code), route('set'), false));
+    const verdicts = doubtful.map((code) => classify(createError(code), route('set')));
     expect(new Set(verdicts)).toEqual(new Set(['unknown', 'fail']));
   });
 
@@ -52,14 +56,15 @@ describe('the retry rules', () => {
 
   test('repeat a write of several steps only if it has not started', () => {
     for (const call of [route('clear', LONG_WRITE), route('delete'), route('addPeer')]) {
-      expect(classifyError(fail('OVERLOADED'), call, false)).toBe('fail');
-      expect(classifyError(fail('OVERLOADED', { started: false }), call, false)).toBe('retry');
+      expect(classify(createError('OVERLOADED'), call)).toBe('fail');
+      expect(classify(createError('OVERLOADED', { started: false }), call)).toBe('retry');
     }
-    expect(classifyError(fail('CATCHING_UP'), route('set', WRITE, { acks: 3 }), true)).toBe('fail');
+    const waitingWrite = route('set', WRITE, { acks: 3 });
+    expect(classify(createError('CATCHING_UP'), waitingWrite, { isLeaderBucket: true })).toBe('fail');
   });
 
   test('pass on the error of an admin call about another peer', () => {
-    expect(classifyError(fail('PEER_UNREACHABLE'), route('verify', READ), false)).toBe('fail');
+    expect(classify(createError('PEER_UNREACHABLE'), route('verify', READ))).toBe('fail');
   });
 
   test('replay an unknown write only with an idempotency key, in a leader bucket, while its record exists', () => {
@@ -73,14 +78,14 @@ describe('the retry rules', () => {
   });
 
   test('keep an outcome unknown unless the replay returns the recorded one', () => {
-    const convert = (code: ErrorCode) => toUnknownOutcome('set', fail(code)).code;
+    const convert = (code: ErrorCode) => toUnknownOutcome('set', createError(code)).code;
     expect(convert('RATE_LIMITED')).toBe('OUTCOME_UNKNOWN');
     expect(convert('NOT_LEADER')).toBe('OUTCOME_UNKNOWN');
     expect(convert('PRECONDITION_FAILED')).toBe('PRECONDITION_FAILED');
   });
 
   test('count no caller error for the circuit breaker', () => {
-    const counted = ERROR_CODES.filter((code) => isPeerFailure(fail(code)));
+    const counted = ERROR_CODES.filter((code) => isPeerFailure(createError(code)));
     expect(counted).toEqual(['DISK_FAILED', 'INTERNAL']);
   });
 });

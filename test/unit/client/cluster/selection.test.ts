@@ -12,11 +12,13 @@ import type { BalanceRule } from '../../../../src/client/cluster/options.js';
 describe('balancing', () => {
   function countChoices(rule: BalanceRule, fields: object[], draws: number): number[] {
     const all = fields.map((overrides) => ({ weight: 1, rttMs: 1, inFlight: 0, credit: 0, ...overrides }));
-    // Step through all pairs of choices, in place of random numbers.
+    // A choice takes up to two random numbers. An even grid of 6 by 2 points gives exact counts.
+    const columns = 6;
+    const rows = 2;
     const chosen = Array.from({ length: draws }, (_, i) => {
-      const firstDraw = (i % 6) / 6;
-      const secondDraw = (Math.floor(i / 6) % 2) / 2;
-      const numbers = [firstDraw, secondDraw];
+      const column = i % columns;
+      const row = Math.floor(i / columns) % rows;
+      const numbers = [column / columns, row / rows];
       return chooseEndpoint(rule, all, () => numbers.shift() ?? 0);
     });
     return all.map((endpoint) => chosen.filter((candidate) => candidate === endpoint).length);
@@ -112,20 +114,20 @@ describe('health', () => {
 });
 
 describe('discovery', () => {
-  const dial = (url: string, needsTls: boolean): string[] => {
+  const dial = (url: string, { needsTls }: { needsTls: boolean }): string[] => {
     const urls = ['http://10.0.0.2:1', 'http://127.0.0.1:2', 'http://[::1]:3', 'ftp://x:4', null];
     const peers = urls.map((candidate) => ({ id: 'b', url: candidate }));
     return listDialablePeers({ url, report: { peers } }, needsTls).map((peer) => peer.url);
   };
 
   test('dials a loopback address only if a local peer reports it', () => {
-    expect(dial('http://db:1', false)).toEqual(['http://10.0.0.2:1']);
-    expect(dial('http://localhost:1', false)).toHaveLength(3);
+    expect(dial('http://db:1', { needsTls: false })).toEqual(['http://10.0.0.2:1']);
+    expect(dial('http://localhost:1', { needsTls: false })).toHaveLength(3);
   });
 
   test('dials only with TLS if there is a token, even on this machine', () => {
-    const schemes = dial('http://localhost:1', true).map((url) => url.slice(0, 6));
+    const schemes = dial('http://localhost:1', { needsTls: true }).map((url) => url.slice(0, 6));
     expect(schemes).toEqual(['https:', 'https:', 'https:']);
-    expect(dial('https://db:1', false)).toEqual(['https://10.0.0.2:1']);
+    expect(dial('https://db:1', { needsTls: false })).toEqual(['https://10.0.0.2:1']);
   });
 });

@@ -117,13 +117,15 @@ describe('a session token', () => {
     expect(encodeURI(token)).toBe(token);
     expect(coarse).toHaveLength(1);
     expect(coarse.flatMap(listWitnesses)).toHaveLength(writers);
-    const uncovered = rows.filter(({ bucket }) => !coarse.some((row) => coversBucket(row, bucket)));
+    const isCovered = (bucket: string) => coarse.some((row) => coversBucket(row, bucket));
+    const uncovered = rows.filter(({ bucket }) => !isCovered(bucket));
     expect(uncovered).toEqual([]);
   });
 });
 
 describe('concurrent replies', () => {
   test('lose only stable writes, in any order, and then mark the session as pruned', () => {
+    // `sentAt` picks the earlier state of the session that the call carried. Its reply adds the rows `seen`.
     const anyCall = fc.record({ sentAt: fc.nat(), seen: anyRows, prunes: fc.boolean() });
     fc.assert(
       fc.property(fc.array(anyCall, { maxLength: 8 }), anyRows, (calls, stableRows) => {
@@ -170,7 +172,8 @@ test.each(['sequential', 'concurrent'])('pruning bounds a row that every %s repl
   // The session makes every tenth write, and all earlier writes are stable by then.
   for (let seq = 10; seq <= 1000; seq += 10) {
     const extended = addRows(session, [{ bucket: 'default', writerId, seqs: [seq, seq] }]);
-    const received = pruneSession(extended, PRUNED, (row) => (isPruned(row) ? [] : [1, seq - 1]));
+    const findStable = (row: SessionRow) => (isPruned(row) ? [] : [1, seq - 1]);
+    const received = pruneSession(extended, PRUNED, findStable);
     session = kind === 'sequential' ? received : mergeReply(session, session, received);
   }
   const rows = [...session.rows.values()];

@@ -1,6 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { TokenBucket } from '../../../../src/model/base/token-bucket.js';
 
+// `spend(nowMs, tokens)` always takes the tokens, and returns whether at least one is left.
 const RATE = { burst: 10, perMs: 0.5 };
 
 test('a full bucket allows a burst, and then limits requests to the refill rate', () => {

@@ -31,9 +31,11 @@ const entry = fc
     value: fc.constantFrom(null, 'true', '[3,1]', '[4,0]'),
     context: fc.option(context, { nil: undefined }),
   })
-  .map(({ dot: { writerId, seq }, context: seen, ...rest }) =>
-    sealEntry({ key: 'k', writerId, seq, ...rest, ...(seen ? { context: seen } : {}) }),
-  );
+  .map((drawn) => {
+    const write = { key: 'k', ...drawn.dot, stamp: drawn.stamp, value: drawn.value };
+    if (!drawn.context) return sealEntry(write);
+    return sealEntry({ ...write, context: drawn.context });
+  });
 const entries = fc.uniqueArray(entry, { maxLength: 8, size: 'max', selector: dotToText });
 const shuffledTwice = (list: readonly Entry[]): fc.Arbitrary<Entry[]> =>
   fc.shuffledSubarray([...list, ...list], { minLength: 2 * list.length, maxLength: 2 * list.length });
@@ -63,9 +65,12 @@ describe.each(POLICIES)('the CRDT laws of %s, with arbitrary writes', (name) => 
   test('is associative: merging partial states equals applying all writes', () => {
     fc.assert(
       fc.property(entries, fc.nat(), fc.nat(), (list, x, y) => {
+        // A random suffix and a random prefix of the writes, which may overlap.
         const a = list.slice(x % (list.length + 1));
         const b = list.slice(0, y % (list.length + 1));
-        const merged = fold(policy, fold(policy, a), fold(policy, b));
+        const stateOfA = fold(policy, a);
+        const stateOfB = fold(policy, b);
+        const merged = fold(policy, stateOfA, stateOfB);
         expect(listDots(merged)).toEqual(listDots(fold(policy, [...a, ...b])));
       }),
       { numRuns },

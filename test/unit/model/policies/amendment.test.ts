@@ -31,12 +31,13 @@ test('sets, deletes, renewals and invalidations converge in any order, even if t
   );
   const histories = fc
     .array(drawn, { maxLength: 8 })
-    .map((rows) => rows.map(([value, amends], i) => write(i + 1, value, amends)))
-    .chain((entries) =>
-      fc.tuple(fc.constant(entries), fc.shuffledSubarray(entries, { minLength: entries.length })),
-    );
+    .map((rows) => rows.map(([value, amends], i) => write(i + 1, value, amends)));
+  const historiesWithShuffle = histories.chain((entries) => {
+    const shuffled = fc.shuffledSubarray(entries, { minLength: entries.length });
+    return fc.tuple(fc.constant(entries), shuffled);
+  });
   fc.assert(
-    fc.property(histories, ([entries, shuffled]) => {
+    fc.property(historiesWithShuffle, ([entries, shuffled]) => {
       expect(admitAll([...shuffled, ...shuffled])).toEqual(admitAll(entries));
     }),
   );

@@ -18,6 +18,7 @@ const WRITER_ID = 'o'.repeat(21) as WriterId;
 const OTHER = 'p'.repeat(21) as WriterId;
 const STATE = { writerId: WRITER_ID, firstSeq: 1, vector: new VersionVector(), droppedUpTo: STAMP_ZERO };
 const incrementBy = (increment: number): LocalOp => ({ key: 'k', increment });
+/** Builds a counter entry. `value` is the JSON text `[total, amount counted before the store was opened]`. */
 const total = (value: string, writerId = WRITER_ID, seq = 1, context?: VersionVector): Entry =>
   sealEntry({
     key: 'k',

@@ -34,11 +34,14 @@ function permute<T>(items: readonly T[]): T[][] {
 
 /** Returns the distinct values that readers see after the entries have arrived, over all orders. */
 function readInEveryOrder(entries: readonly Entry[], liveHosts = ['first', 'second']): unknown[] {
+  // A read takes a clock function that also carries the set of live hosts.
   const now = Object.assign(() => 100, { liveHosts: new Set(liveHosts) });
-  const cells = permute(entries).map((order) =>
-    order.reduce<Cell>((cell, entry) => lww.admit(cell, entry) ?? cell, []),
-  );
-  const values = cells.map((cell) => filterVisible(cell, now)[0]?.value ?? null);
+  const values = permute(entries).map((order) => {
+    let cell: Cell = [];
+    for (const entry of order) cell = lww.admit(cell, entry) ?? cell;
+    const [visible] = filterVisible(cell, now);
+    return visible?.value ?? null;
+  });
   return [...new Set(values)];
 }
 

@@ -47,7 +47,9 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
         const all = underKey(play(policy, list), 0);
         const a = pickWrites(all, x);
         const b = pickWrites(all, y);
-        const merged = fold(policy, fold(policy, b), fold(policy, a));
+        const stateOfB = fold(policy, b);
+        const stateOfA = fold(policy, a);
+        const merged = fold(policy, stateOfB, stateOfA);
         expect(listDots(merged)).toEqual(listDots(fold(policy, [...a, ...b])));
       }),
       { numRuns },

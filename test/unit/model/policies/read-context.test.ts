@@ -90,7 +90,8 @@ describe('the context of a read', () => {
   test('replaces all of many siblings, but not a write made after the read', () => {
     const cell = concurrent(50);
     const content = prepare(cell, buildReadContext(cell.slice(0, 49)));
-    const surviving = cell.filter((held) => content?.context?.covers(held) !== true);
+    const superseded = content?.context ?? new VersionVector();
+    const surviving = cell.filter((held) => !superseded.covers(held));
     expect(surviving).toEqual([cell[49]]);
   });
 

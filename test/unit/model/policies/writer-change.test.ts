@@ -88,6 +88,7 @@ const step = fc.oneof(
   },
 );
 const steps = fc.array(step, { maxLength: 30, size: 'max' });
+/** The type of the lists that `steps` generates. */
 type Steps = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
 /** @returns The resulting cluster, and all writes that the steps requested. */
@@ -107,9 +108,8 @@ function play(
       world.write(replica, buildOp(name, action.write.key, action.write.by, deletes));
     } else if (action.type === 'sync') {
       world.sync(world.replicas[action.from] as ModelReplica, replica, action.most);
-    }
-    // After a clean restart, the replica keeps its writer id.
-    else if (action.type === 'close') {
+    } else if (action.type === 'close') {
+      // After a clean restart, the replica keeps its writer id.
       replica.firstSeq = replica.written + 1;
     } else if (action.type === 'copy') {
       copies.push({ replica, copy: cloneState(replica) });
@@ -125,11 +125,11 @@ function play(
 }
 
 /** Returns the writer id of each current total of the counter. No writer id should appear twice. */
-const liveWriterIds = (world: ModelCluster, index: number): string[] =>
-  world.replicas
-    .slice(0, 1)
-    .flatMap((replica) => world.cell(replica, buildKey('counter', index)).filter(isLive))
-    .map(({ writerId }) => writerId);
+const liveWriterIds = (world: ModelCluster, index: number): string[] => {
+  const [replica] = world.replicas as [ModelReplica];
+  const cell = world.cell(replica, buildKey('counter', index));
+  return cell.filter(isLive).map(({ writerId }) => writerId);
+};
 
 describe('a store that is restored from an old copy', () => {
   test('no increment is lost or counted twice', () => {

@@ -19,8 +19,10 @@ function introduce(store: TrustStore, other: TrustStore): void {
 
 const evict = (by: TrustStore, target: TrustStore): unknown =>
   by.declare(by.state.buildEviction(target.self));
-const getMembership = ({ state }: TrustStore): boolean[] =>
-  [a, b, c, d].map(({ self }) => state.isMember(self));
+const listMembers = ({ state }: TrustStore): string[] =>
+  Object.entries({ a, b, c, d })
+    .filter(([, store]) => state.isMember(store.self))
+    .map(([name]) => name);
 const token = (name: string) =>
   ({
     kind: 'token',
@@ -49,7 +51,7 @@ test('an attacker cannot keep an added key or token by evicting the stolen key t
   b.declare(token('hidden'));
   evict(b, b);
   receiveRecords(c, b, d, a);
-  expect(getMembership(c)).toEqual([true, false, true, false]);
+  expect(listMembers(c)).toEqual(['a', 'c']);
   expect([...c.state.tokens.keys()]).toEqual([computeDigest('known')]);
 });
 
@@ -57,7 +59,7 @@ test('two admins of equal seniority that evict each other are both evicted', () 
   evict(a, b);
   evict(b, a);
   receiveRecords(c, a, b);
-  expect(getMembership(c)).toEqual([false, false, true, false]);
+  expect(listMembers(c)).toEqual(['c']);
 });
 
 test('ignores statements from a key that was never admitted', () => {
@@ -65,6 +67,6 @@ test('ignores statements from a key that was never admitted', () => {
   d.declare(token('own'));
   evict(d, b);
   receiveRecords(a, d);
-  expect(getMembership(a)).toEqual([true, true, true, false]);
+  expect(listMembers(a)).toEqual(['a', 'b', 'c']);
   expect(a.state.tokens.size).toBe(0);
 });

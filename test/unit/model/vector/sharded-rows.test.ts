@@ -4,6 +4,7 @@ import { toHex } from '../../../../src/model/base/bytes.js';
 import type { WriterId } from '../../../../src/model/base/ids.js';
 import { MAX_SMALL_WRITER_IDS, VersionVector } from '../../../../src/model/vector/version-vector.js';
 
+/** Returns the n-th writer id. The prime factor makes neighbouring ids differ in several digits. */
 const writer = (n: number): WriterId => String(n * 7919).padStart(21, 'w') as WriterId;
 /**
  * The number of writer ids. It is just above `MAX_SMALL_WRITER_IDS`, so that random changes take a vector

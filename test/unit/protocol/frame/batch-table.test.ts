@@ -68,6 +68,7 @@ test('a batch that exceeds the size limit is split across messages', () => {
   const value = JSON.stringify('v'.repeat(MAX_BATCH_BYTES / 3));
   const entry = sealEntry({ ...buildWrite(1, 0, { first: 1, last: 9 }), value });
   const cutter = new BatchCutter();
-  const cuts = [1, 2, 3].map(() => cutter.endsBefore(entry, entry, true));
+  const isFull = true;
+  const cuts = Array.from({ length: 3 }, () => cutter.endsBefore(entry, entry, isFull));
   expect(cuts).toEqual([false, false, true]);
 });

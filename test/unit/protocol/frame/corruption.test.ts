@@ -51,6 +51,7 @@ describe.each(Object.entries(FRAMES))('a corrupt %s frame', (_, frame) => {
 
   test('is rejected or decodes unchanged after any single-byte change', () => {
     for (let at = 0; at < bytes.length; at++) {
+      // Flip the lowest bit, the highest bit or all bits, or clear the byte by XOR with itself.
       for (const mask of [1, 0x80, 0xff, bytes[at] as number]) {
         const corrupt = Buffer.from(bytes);
         corrupt[at] = (corrupt[at] as number) ^ mask;
@@ -76,13 +77,15 @@ describe.each(Object.entries(FRAMES))('a corrupt %s frame', (_, frame) => {
           },
           0,
         );
-        let sent: string | undefined = 'detected';
+        let sent: string | undefined;
         try {
           sent = receive(unloaded.load().bytes);
         } catch (error) {
-          if (!(error instanceof MalformedMessage)) throw error;
+          // The load has detected the corruption.
+          if (error instanceof MalformedMessage) continue;
+          throw error;
         }
-        expect(['detected', formatWrites(frame)]).toContain(sent);
+        expect(sent).toBe(formatWrites(frame));
       }
     }
   });

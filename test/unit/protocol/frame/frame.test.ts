@@ -90,14 +90,11 @@ describe('a frame', () => {
   });
 
   test('has the documented layout', () => {
-    const first = { ...tombstone(1), value: '"one"' };
-    const second = tombstone(2);
-    const dense = [
-      { ...first, stamp: createStamp(0, 5) },
-      { ...second, stamp: createStamp(0, 6), key: 'l' },
-    ];
-    expect(Buffer.from(buildFrame(...dense).withHops(1))).toEqual(forge());
-    const listed = [dense[0] as UnsealedEntry, { ...(dense[1] as UnsealedEntry), seq: 9 }];
+    const first = { ...tombstone(1), value: '"one"', stamp: createStamp(0, 5) };
+    const second = { ...tombstone(2), stamp: createStamp(0, 6), key: 'l' };
+    expect(Buffer.from(buildFrame(first, second).withHops(1))).toEqual(forge());
+    // With a gap in the sequence numbers, each write lists its offset from the first number, and its stamp.
+    const listed = [first, { ...second, seq: 9 }];
     expect(Buffer.from(buildFrame(...listed).withHops(1))).toEqual(
       forge({
         listed: [
@@ -126,10 +123,8 @@ describe('a frame', () => {
   test('takes at most three times the estimated size of its writes, plus fixed overhead', () => {
     fc.assert(
       fc.property(ops, (list) => {
-        const escapes = list.reduce(
-          (sum, { key }) => sum + JSON.stringify(key).length - JSON.stringify('').length - key.length,
-          0,
-        );
+        const countEscapeCharacters = (key: string): number => JSON.stringify(key).length - `"${key}"`.length;
+        const escapes = list.reduce((sum, { key }) => sum + countEscapeCharacters(key), 0);
         const rough = list.reduce((sum, op) => sum + estimateSize(op), 0);
         const frames = buildFrames(DEFAULT_BUCKET, list.map(sealEntry));
         // A frame stores each writer id only once, however many contexts refer to it.

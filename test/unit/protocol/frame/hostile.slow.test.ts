@@ -28,6 +28,7 @@ const P = 'p'.repeat(21);
 
 const CHUNK = 8;
 const ANSWER = 19;
+/** Wraps frames in a `chunk` message whose other fields are valid. */
 const packChunk = (frames: unknown[]) => packList([CHUNK, 1, 0, frames, [], false, true, 0, 0n]);
 
 const RECEIVERS: Readonly<Record<string, (frame: Uint8Array) => void>> = {
@@ -41,7 +42,7 @@ const RECEIVERS: Readonly<Record<string, (frame: Uint8Array) => void>> = {
   answer: (frame) => void decodeMessage(packList([ANSWER, 1, 0, [], [frame], 1])),
 };
 
-/** Returns `n` intervals of sequence numbers, in ascending order and with gaps between them. */
+/** Returns `n` separate intervals in wire form: for each, the distance from the last one, and its span. */
 const manyIntervals = (n: number): number[] => [1, 0, ...Array.from({ length: n - 1 }, () => [2, 0]).flat()];
 /** Sets the context of the first write. The second write has none. */
 const context = (first: unknown, writerIds: readonly unknown[] = [P]): Partial<FrameParts> => ({
@@ -50,7 +51,11 @@ const context = (first: unknown, writerIds: readonly unknown[] = [P]): Partial<F
 const listed = (...rows: [above: number, stamp: bigint][]): Partial<FrameParts> => ({ listed: rows });
 const value = (first: string | Uint8Array): Partial<FrameParts> => ({ values: [first, null] });
 
-const HOSTILE: readonly (readonly [string, Partial<FrameParts>, string])[] = [
+type HostileCase = readonly [defect: string, parts: Partial<FrameParts>, reason: string];
+
+const INVALID_UTF8 = [[0xed, 0xa0, 0x80], [0xc0, 0x80], [0xf5, 0x80, 0x80, 0x80], [0xc3], [0xff, 0xfe]];
+
+const HOSTILE: readonly HostileCase[] = [
   ['with no writes', { count: 0 }, 'an invalid layout'],
   ['with more writes than rows', { count: 3 }, 'keys that are not JSON'],
   ['with more writes than bytes', { count: 1000 }, 'an invalid layout'],
@@ -89,13 +94,11 @@ const HOSTILE: readonly (readonly [string, Partial<FrameParts>, string])[] = [
   ['with an empty key', { keys: '["k",""]' }, 'invalid keys'],
   ['with a key that is too long', { keys: JSON.stringify(['k', 'é'.repeat(513)]) }, 'invalid keys'],
   ['with a lone surrogate in a key', { keys: '["k","\\ud800"]' }, 'invalid keys'],
-  ...[[0xed, 0xa0, 0x80], [0xc0, 0x80], [0xf5, 0x80, 0x80, 0x80], [0xc3], [0xff, 0xfe]].map(
-    (form): readonly [string, Partial<FrameParts>, string] => [
-      `with a key of the bytes ${Buffer.from(form).toString('hex')}`,
-      { keys: Buffer.concat([Buffer.from('["k","'), Buffer.from(form), Buffer.from('"]')]) },
-      'keys that are not UTF-8',
-    ],
-  ),
+  ...INVALID_UTF8.map((form): HostileCase => [
+    `with a key of the bytes ${Buffer.from(form).toString('hex')}`,
+    { keys: Buffer.concat([Buffer.from('["k","'), Buffer.from(form), Buffer.from('"]')]) },
+    'keys that are not UTF-8',
+  ]),
   [
     'with keys that are too long',
     { keys: `["k","l"${' '.repeat(MAX_KEYS_BYTES)}]` },

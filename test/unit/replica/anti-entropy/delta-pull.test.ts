@@ -165,6 +165,7 @@ describe('pulling a delta', () => {
   });
 
   describe('when the replica lacks writes whose tombstones the source has already collected', () => {
+    /** Returns what the replica requests next: the vector of a delta request, or 'compare' for a repair. */
     const requested = (subject: TestReplica): string => {
       subject.advance(100);
       const deltas = subject.sent('deltaRequest');
@@ -252,7 +253,8 @@ describe('writes with future timestamps (rule "deferred writes")', () => {
     expect(subject.covered).toBe('a:3-3');
     const held = subject.bucket.deferred.get(link);
     expect(formatVector(held?.dots ?? vector(''))).toBe('a:1-2 b:1-1');
-    expect(held?.until).toBe(deferredUntil - 60_000 + 1);
+    const maxClockDriftMs = 60_000;
+    expect(held?.until).toBe(deferredUntil - maxClockDriftMs + 1);
     expect(subject.logEvents).toContain('writes-deferred');
   });
 

@@ -109,7 +109,7 @@ describe('serving a delta', () => {
 
     source.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, new VersionVector()]] });
     // The bounds of the intervals 1-5, 7-11, 13-17 and so on.
-    const gaps = Array.from({ length: 60_000 }, (_, i) => 3 * i + 1 + (i % 2));
+    const gaps = Array.from({ length: 30_000 }, (_, i) => [6 * i + 1, 6 * i + 5]).flat();
     for (let i = 0; i < 5; i++) {
       const writerId = String(i).padStart(21, 'x') as WriterId;
       const remote = new VersionVector([[writerId, gaps]]);

@@ -25,12 +25,12 @@ class Fixture extends TestReplica {
     this.receive(this.a, vectors('z:1-900000'));
     this.receive(this.g, vectors('b:1-1'));
     this.advance(200);
-    this.lastRequest = this.takeRequestId(this.a);
+    this.lastRequest = this.expectDeltaRequest(this.a);
     return this;
   }
 
   /** Returns the id of the single delta request sent on a link since the last call. */
-  takeRequestId(link: LinkId): number {
+  expectDeltaRequest(link: LinkId): number {
     const requests = this.sent('deltaRequest', link);
     expect(requests).toHaveLength(1);
     return requests[0]?.request ?? 0;
@@ -60,7 +60,7 @@ describe('a slow delta', () => {
   test('yields to another neighbour if its chunks contain claims but no writes', () => {
     const fixture = new Fixture().begin();
     fixture.receiveChunks(30, claimsOnly);
-    fixture.takeRequestId(fixture.g);
+    fixture.expectDeltaRequest(fixture.g);
     expect(fixture.sent('cancel', fixture.a)).toMatchObject([{ reason: 'other sources are waiting' }]);
     expect(fixture.logEvents).toContain('slow-peer');
   });
@@ -72,7 +72,7 @@ describe('a slow delta', () => {
     expect(fixture.sent('deltaRequest')).toEqual([]);
     fixture.receive(fixture.g, vectors('b:1-1'));
     fixture.advance(5_000);
-    fixture.takeRequestId(fixture.g);
+    fixture.expectDeltaRequest(fixture.g);
   });
 
   test('gets a time slice on a 64 kbit/s link, yields to others, and then resumes', () => {
@@ -80,14 +80,15 @@ describe('a slow delta', () => {
     fixture.receiveChunks(110, entries);
     expect(fixture.sent('deltaRequest')).toEqual([]);
     fixture.receiveChunks(20, entries);
-    const request = fixture.takeRequestId(fixture.g);
+    const request = fixture.expectDeltaRequest(fixture.g);
     fixture.receive(
       fixture.g,
       chunk({ request, entries: [op('b', 1, 1, 'b')], claims: vector('b:1-1'), last: true }),
     );
     fixture.advance(100);
     const [next] = fixture.sent('deltaRequest', fixture.a);
-    expect(next?.vector.covers(op('z', 11, 0, ''))).toBe(true);
+    const receivedBeforeYield = op('z', 11, 0, '');
+    expect(next?.vector.covers(receivedBeforeYield)).toBe(true);
   });
 });
 
@@ -104,7 +105,7 @@ test('a slow repair session also yields to another neighbour', () => {
     }
     fixture.keepAlive(10);
   }
-  fixture.takeRequestId(fixture.g);
+  fixture.expectDeltaRequest(fixture.g);
   expect(fixture.logEvents).toContain('slow-peer');
 });
 
@@ -113,7 +114,7 @@ describe('backing off from a neighbour', () => {
     const fixture = new Fixture().begin();
     fixture.receive(fixture.a, chunk({ request: fixture.lastRequest, last: true }), vectors('z:1-900000'));
     fixture.advance(0);
-    fixture.takeRequestId(fixture.g);
+    fixture.expectDeltaRequest(fixture.g);
   });
 
   test('prefers another neighbour when the first requires a repair', () => {
@@ -124,7 +125,7 @@ describe('backing off from a neighbour', () => {
     const start = { vector: vector('z:1-900000'), gcWatermark: vector('') };
     fixture.receive(fixture.a, { type: 'differ', request: asked?.request ?? 0, n: 0, blocks: [], start });
     fixture.advance(0);
-    fixture.takeRequestId(fixture.g);
+    fixture.expectDeltaRequest(fixture.g);
   });
 
   test('doubles the backoff up to a limit, and eventually resets it', () => {

@@ -144,6 +144,7 @@ describe('vector exchange in a replica', () => {
       seq++;
       sendPatch(subject, link, vector(`a:1-${seq}`));
       const bounds = subject.getRemoteVector(link).get(writerId('a'));
+      // The replica updates its copy of the remote vector only when it compares the vectors.
       return bounds.join('-') === `1-${seq}`;
     };
     expect(isNextPatchCompared()).toBe(true);

@@ -77,6 +77,7 @@ describe('handling a graft', () => {
     const a = subject.connect('A');
     const b = subject.connect('B');
     const value = 'v'.repeat(60_000);
+    // The replica ignores a prune for an unknown writer, so make the writer known.
     subject.bucket.vector.add(writerId('a'), 9999, 9999);
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
     for (let seq = 1; seq <= 200; seq++) subject.receiveWrites(a, op('a', seq, seq, `k${seq}`, value));
@@ -94,6 +95,7 @@ describe('handling a graft', () => {
     const a = subject.connect('A');
     const b = subject.connect('B');
     const value = 'v'.repeat(60_000);
+    // The replica ignores a prune for an unknown writer, so make the writer known.
     subject.bucket.vector.add(writerId('a'), 9999, 9999);
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
     for (let seq = 1; seq <= 100; seq++) subject.receiveWrites(a, op('a', seq, seq, `k${seq}`, value));

@@ -121,6 +121,7 @@ describe('requesting announced writes', () => {
     const { subject, a, b } = createHub();
     const letters = 'bcdefghijklmnopqrstuvwxyz'.split('');
     for (let round = 0; round < 200; round++) {
+      // Each round announces 25 made-up writer ids.
       const roundLetter = letters[round % letters.length] ?? '';
       const madeUpIds = letters.map((letter, i) => `${letter}${roundLetter}${i}`.padEnd(21, `${round}`));
       const rows = madeUpIds.map((id) => [id, [1, 1]]);

@@ -23,11 +23,16 @@ function createPruned(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId
   const a = subject.connect('A');
   const b = subject.connect('B');
   const c = subject.connect('C');
-  subject.bucket.vector.add(writerId('a'), 99, 99);
+  introduceWriter(subject, 'a');
   for (const link of [b, c]) subject.receive(link, { type: 'prune', writerIds: [writerId('a')] });
   subject.advance(60);
   subject.clear();
   return { subject, a, b, c };
+}
+
+/** Records an unrelated write of a writer, because the replica ignores a prune for an unknown writer. */
+function introduceWriter(subject: TestReplica, letter: string): void {
+  subject.bucket.vector.add(writerId(letter), 99, 99);
 }
 
 const have = (rows: string, lossTimeoutMs = 10): Have => ({
@@ -63,7 +68,7 @@ describe('announcing writes on lazy links', () => {
     const subject = new TestReplica({ activeViewSize: 4, links: 8 });
     const letters = 'A B C D N O P'.split(' ');
     const links = new Map(letters.map((letter) => [letter, subject.connect(letter)]));
-    subject.bucket.vector.add(writerId('x'), 99, 99);
+    introduceWriter(subject, 'x');
     for (const link of links.values()) subject.receive(link, { type: 'prune', writerIds: [writerId('x')] });
     subject.advance(60);
     subject.clear();
@@ -105,7 +110,7 @@ describe('receiving an announcement', () => {
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
     subject.advance(40);
     for (const { id } of subject.sent('ping', b)) subject.receive(b, { type: 'pong', id, clock: EPOCH + 40 });
-    subject.bucket.vector.add(writerId('a'), 99, 99);
+    introduceWriter(subject, 'a');
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
     subject.clear();
     for (const seq of [1, 2, 3]) {
@@ -201,7 +206,7 @@ test('announces a large write once to each neighbour, including lazy ones', () =
 test('does not announce a write to a neighbour that sent a duplicate of it', () => {
   const { subject, a, b, c } = createPruned();
   const message = push(op('x', 1, 1, 'x'));
-  subject.bucket.vector.add(writerId('x'), 99, 99);
+  introduceWriter(subject, 'x');
   for (const link of [b, c]) {
     subject.receive(link, { type: 'prune', writerIds: [writerId('x')] });
   }

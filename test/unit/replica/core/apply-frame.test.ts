@@ -68,11 +68,25 @@ function describeState({ bucket, storage, covered, replica }: TestReplica): unkn
 
 const key = fc.constantFrom('a', 'b', 'c', 'd', 'é');
 const expiresAt = fc.constantFrom(undefined, undefined, EPOCH - 1, EPOCH + 90_000);
+interface RemoteWrite {
+  readonly key: string;
+  readonly value: string | null;
+  readonly expiresAt: number | undefined;
+  /** Picks an earlier write, which this write amends (`lww`) or has seen (causal policies). */
+  readonly refersTo: number | null;
+  /** Milliseconds since the previous write of the same writer. */
+  readonly delay: number;
+}
+
+interface RemoteFrame {
+  readonly writer: string;
+  readonly writes: readonly RemoteWrite[];
+}
+
 const remoteWrite = fc.record({
   key,
   value: fc.constantFrom('x', 'ü', null),
   expiresAt,
-  /** Picks an earlier write, which this write amends (`lww`) or has seen (causal policies). */
   refersTo: fc.option(fc.nat(), { freq: 2 }),
   delay: fc.integer({ min: 1, max: 3 }),
 });
@@ -80,14 +94,14 @@ const remoteFrame = fc.record({
   writer: fc.constantFrom('a', 'b', 'c'),
   writes: fc.array(remoteWrite, { minLength: 1, maxLength: 6 }),
 });
-type RemoteFrame = typeof remoteFrame extends fc.Arbitrary<infer T> ? T : never;
 
-function buildWrites(policy: PolicyName, { writer, writes }: RemoteFrame, all: UnsealedEntry[]) {
+/** Appends the writes of a frame to `history`, which later writes may refer to. Returns the new writes. */
+function appendWrites(policy: PolicyName, { writer, writes }: RemoteFrame, history: UnsealedEntry[]) {
   return writes.map((write) => {
-    const previous = all.findLast(({ writerId }) => writerId.startsWith(writer));
+    const previous = history.findLast(({ writerId }) => writerId.startsWith(writer));
     const previousAt = previous ? stampMillis(previous.stamp) - EPOCH : 0;
     const seq = (previous?.seq ?? 0) + 1;
-    const earlier = write.refersTo === null ? undefined : all[write.refersTo % all.length];
+    const earlier = write.refersTo === null ? undefined : history[write.refersTo % history.length];
     let entry = op(writer, seq, previousAt + write.delay, earlier?.key ?? write.key, write.value);
     if (write.expiresAt && write.value) entry = { ...entry, meta: { expiresAt: write.expiresAt } };
     if (earlier && policy === 'lww') {
@@ -95,7 +109,7 @@ function buildWrites(policy: PolicyName, { writer, writes }: RemoteFrame, all: U
     } else if (earlier) {
       entry = { ...entry, context: VersionVector.fromDots([earlier]) };
     }
-    all.push(entry);
+    history.push(entry);
     return entry;
   });
 }
@@ -107,9 +121,9 @@ describe('a received frame', () => {
     const run = (turns: RemoteFrame[][]): unknown => {
       const subject = new TestReplica({ buckets: { [BUCKET]: { policy } } });
       const link = subject.connect('A');
-      const all: UnsealedEntry[] = [];
+      const history: UnsealedEntry[] = [];
       const effects = turns.map((frames) => {
-        const pushes = frames.map((frame) => push(...buildWrites(policy, frame, all)));
+        const pushes = frames.map((frame) => push(...appendWrites(policy, frame, history)));
         return describeEffects(subject.receive(link, ...pushes));
       });
       expect(subject.closes).toEqual([]);
@@ -182,10 +196,10 @@ describe('blind local writes', () => {
           const subject = new TestReplica();
           Object.assign(subject.bucket, { policy: { ...subject.bucket.policy, hasBlindWrites } });
           const link = subject.connect('A');
-          const all: UnsealedEntry[] = [];
+          const history: UnsealedEntry[] = [];
           const effects = steps.map(({ remote, ops, skew }) => {
             subject.skew = skew;
-            if (remote) subject.receive(link, push(...buildWrites('lww', remote, all)));
+            if (remote) subject.receive(link, push(...appendWrites('lww', remote, history)));
             const writes = ops.map((write) => ({ bucket: BUCKET, ops: [write] }));
             return describeEffects(subject.handle({ kind: 'writes', writes }));
           });

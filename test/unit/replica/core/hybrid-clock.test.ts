@@ -48,6 +48,7 @@ describe('HybridClock', () => {
   });
 
   test('reports that it ran ahead when its own last timestamp is in the future', () => {
+    // The check tolerates one second on top of the drift limit.
     const clock = new HybridClock(createStamp(1000 + DRIFT), DRIFT);
     expect(clock.ranAhead(0)).toBe(false);
     expect(clock.ranAhead(-1)).toBe(true);

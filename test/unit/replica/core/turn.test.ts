@@ -18,7 +18,7 @@ interface TurnAction {
  * writes that have no frame, or removes keys.
  */
 const turnAction: fc.Arbitrary<TurnAction> = fc.record({
-  via: fc.constantFrom('frame', 'frame', 'alone', 'out'),
+  via: fc.constantFrom('frame', 'frame', 'alone', 'removal'),
   writes: fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c', 'd'), fc.nat(9)), { minLength: 1, maxLength: 3 }),
 });
 
@@ -53,10 +53,10 @@ describe('the store batch of a turn', () => {
           const ops = writes.map(([key, at], i) => op('a', seq + i + 1, at, key));
           seq += ops.length;
           for (const write of ops) {
-            if (via !== 'out') {
-              turn.apply(subject.bucket, sealEntry(write));
-            } else {
+            if (via === 'removal') {
               for (const old of turn.get(subject.bucket, write.key)) turn.remove(subject.bucket, old);
+            } else {
+              turn.apply(subject.bucket, sealEntry(write));
             }
           }
           if (via === 'frame') turn.keepFrame(buildFrame(...ops));
@@ -69,8 +69,9 @@ describe('the store batch of a turn', () => {
           const entries = collectEntries(persist.frames);
           expect(applyEntries(entries, held)).toEqual(next);
           const keys = new Set(entries.map(({ key }) => key));
-          const areNew = keys.size === entries.length && [...keys].every((key) => !held.has(key));
-          expect(persist.areNew).toBe(areNew);
+          const areDistinct = keys.size === entries.length;
+          const overwrites = [...keys].some((key) => held.has(key));
+          expect(persist.areNew).toBe(areDistinct && !overwrites);
         }
         subject.storage.commit(persist);
         held = next;

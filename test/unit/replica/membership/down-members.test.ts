@@ -8,7 +8,10 @@ import { BUCKET, EPOCH, peerId, formatVector, TestReplica, vector } from '../bui
 import { down, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';
 
-const PATIENT = { pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] } as const;
+// `formatMembers` prints `name@seconds` for an announcement, with `!` if evicted and `?` if down.
+
+/** Settings under which no link times out and no anti-entropy round starts. */
+const SLOW_TIMERS = { pingTimeoutMs: 1e9, antiEntropyMs: [1e8, 1e8] } as const;
 
 /**
  * Marks member `letter` as down, as the failure detector would. Returns the number of messages sent on each
@@ -32,7 +35,7 @@ const announcements = (subject: TestReplica, link: LinkId): MemberRecord[] =>
 
 describe('marking a member down', () => {
   test('notifies all neighbours immediately, stores the mark, and keeps waiting for the member', () => {
-    const subject = new TestReplica(PATIENT);
+    const subject = new TestReplica(SLOW_TIMERS);
     const links = [subject.connect('A'), subject.connect('B')];
     receiveMembers(subject, links[0] as LinkId, member('C', 5000, 'a:1-3'));
     expect(subject.replica.members.isDown(peerId('C'))).toBe(false);
@@ -53,7 +56,7 @@ describe('marking a member down', () => {
   });
 
   test('notifies a member in the next roster exchange that another peer has marked it down', () => {
-    const subject = new TestReplica(PATIENT);
+    const subject = new TestReplica(SLOW_TIMERS);
     const link = subject.connect('A');
     const markedLink = subject.connect('C');
     receiveMembers(subject, link);
@@ -67,7 +70,7 @@ describe('marking a member down', () => {
 });
 
 test('a down mark does not postpone the eviction of a silent member', () => {
-  const subject = new TestReplica({ ...PATIENT, evictAfterMs: 80_000 });
+  const subject = new TestReplica({ ...SLOW_TIMERS, evictAfterMs: 80_000 });
   const link = subject.connect('A');
   receiveMembers(subject, link, member('C', 1000));
   subject.advance(60_000);
@@ -79,7 +82,7 @@ test('a down mark does not postpone the eviction of a silent member', () => {
 
 describe('a peer that is marked down', () => {
   test('announces that it is alive immediately the first few times, then only at the normal interval', () => {
-    const subject = new TestReplica({ ...PATIENT, durable: true });
+    const subject = new TestReplica({ ...SLOW_TIMERS, durable: true });
     const link = subject.connect('A');
     subject.advance(3000);
     subject.clear();
@@ -104,7 +107,7 @@ describe('a peer that is marked down', () => {
   });
 
   test('caps the down stamp at its own latest announcement, and ignores a down stamp from the far future', () => {
-    const subject = new TestReplica({ ...PATIENT, durable: true });
+    const subject = new TestReplica({ ...SLOW_TIMERS, durable: true });
     const link = subject.connect('A');
     subject.advance(3000);
     const ahead = createStamp(EPOCH + 40_000);
@@ -132,7 +135,7 @@ describe('floods of down and eviction marks', () => {
   });
 
   test('stores nothing when a member that is already down is marked down again', () => {
-    const subject = new TestReplica(PATIENT);
+    const subject = new TestReplica(SLOW_TIMERS);
     const link = subject.connect('A');
     receiveMembers(subject, link, member('C', 5000));
     const rows = Array.from({ length: 20 }, (_, i) => {
@@ -146,7 +149,7 @@ describe('floods of down and eviction marks', () => {
   });
 
   test('stores a burst of 1,024 marks from one link, and then rate-limits that link', () => {
-    const subject = new TestReplica(PATIENT);
+    const subject = new TestReplica(SLOW_TIMERS);
     const link = subject.connect('A');
     receiveMembers(subject, link, member('C', 10));
     let rows = 0;
@@ -168,8 +171,8 @@ describe('floods of down and eviction marks', () => {
   });
 
   test('applies a down mark only after receiving the announcement that it refers to, and both peers converge', () => {
-    const left = new TestReplica(PATIENT);
-    const right = new TestReplica(PATIENT);
+    const left = new TestReplica(SLOW_TIMERS);
+    const right = new TestReplica(SLOW_TIMERS);
     const link = left.connect('R');
     right.connect('L');
     receiveMembers(left, link, down(member('C', 5000)));
@@ -187,7 +190,7 @@ describe('floods of down and eviction marks', () => {
 
 describe('a forged member record', () => {
   test('is ignored if it describes a neighbour, except for its down and eviction marks', () => {
-    const subject = new TestReplica(PATIENT);
+    const subject = new TestReplica(SLOW_TIMERS);
     const liar = subject.connect('L');
     const victim = subject.connect('V');
     receiveMembers(subject, victim, member('V', 5000, 'a:1-3'));
@@ -204,7 +207,7 @@ describe('a forged member record', () => {
   });
 
   test('that describes this peer is logged and refuted, and repeated forgery closes the link', () => {
-    const subject = new TestReplica({ ...PATIENT, durable: true });
+    const subject = new TestReplica({ ...SLOW_TIMERS, durable: true });
     const liar = subject.connect('L');
     const friend = subject.connect('F');
     subject.advance(3000);
@@ -231,7 +234,7 @@ describe('a forged member record', () => {
   });
 
   test('that describes this peer is harmless if this peer has no durable store and never announces itself', () => {
-    const subject = new TestReplica({ ...PATIENT, durable: false });
+    const subject = new TestReplica({ ...SLOW_TIMERS, durable: false });
     const link = subject.connect('L');
     receiveMembers(subject, link, member('M', 1000));
     subject.advance(5000);
@@ -242,10 +245,13 @@ describe('a forged member record', () => {
 
 describe('member addresses', () => {
   test('announces the local address, and announces again when it changes', () => {
-    const subject = new TestReplica({ ...PATIENT, durable: true });
+    const subject = new TestReplica({ ...SLOW_TIMERS, durable: true });
     subject.advance(1);
     expect(own(subject).url).toBe('http://subject:1');
-    const moved = new TestReplica({ ...PATIENT, durable: true, url: 'http://moved:1' }, reopened(subject));
+    const moved = new TestReplica(
+      { ...SLOW_TIMERS, durable: true, url: 'http://moved:1' },
+      reopened(subject),
+    );
     moved.now = 5000;
     moved.advance(1);
     expect(own(moved)).toEqual({ ...own(subject), url: 'http://moved:1', number: own(moved).number });

@@ -136,25 +136,26 @@ describe('announcements', () => {
   test('announces only after the flush, with the vector from the start of the flush', () => {
     const storage = new TestStore();
     const { replica } = new TestReplica({ durable: true }, storage);
-    const at = (mono: number): { mono: number; wall: number } => ({ mono, wall: EPOCH + mono });
-    const commit = (step: Effects): Effects => {
+    /** Handles an input at the time `mono` and commits its batch, but completes no flush. */
+    const handleAt = (mono: number, input: Parameters<typeof replica.handle>[0]): Effects => {
+      const step = replica.handle(input, { mono, wall: EPOCH + mono });
       if (step.persist) storage.commit(step.persist);
       return step;
     };
     const put = { key: 'k', value: '1' };
-    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] }, at(0)));
-    const { flushMark } = commit(replica.handle({ kind: 'wake' }, at(0)));
+    handleAt(0, { kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] });
+    const { flushMark } = handleAt(0, { kind: 'wake' });
     if (flushMark === undefined) throw new Error('no flush was requested');
-    commit(replica.handle({ kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] }, at(6000)));
-    const duringFlush = commit(replica.handle({ kind: 'wake' }, at(12_000)));
+    handleAt(6000, { kind: 'writes', writes: [{ bucket: BUCKET, ops: [put] }] });
+    const duringFlush = handleAt(12_000, { kind: 'wake' });
     expect(duringFlush.flushMark).toBeUndefined();
-    commit(replica.handle({ kind: 'flushed', mark: flushMark + 1 }, at(12_000)));
+    handleAt(12_000, { kind: 'flushed', mark: flushMark + 1 });
     expect(replica.members.own).toBeUndefined();
-    const flushed = commit(replica.handle({ kind: 'flushed', mark: flushMark }, at(12_001)));
+    const flushed = handleAt(12_001, { kind: 'flushed', mark: flushMark });
     expect(covered(replica.members.own)).toBe('m:1-1');
     expect(flushed.persist?.members).toEqual([replica.members.own]);
-    commit(replica.handle({ kind: 'flushed', mark: flushMark }, at(12_002)));
-    const afterFlush = commit(replica.handle({ kind: 'wake' }, at(17_001)));
+    handleAt(12_002, { kind: 'flushed', mark: flushMark });
+    const afterFlush = handleAt(17_001, { kind: 'wake' });
     expect(afterFlush.flushMark).toBe(flushMark + 1);
   });
 

@@ -4,6 +4,8 @@ import type { MemberRecord } from '../../../../src/protocol/member-records.js';
 import { EPOCH, peerId, TestReplica } from '../builders.js';
 import { evicted, formatMembers, member, receiveMembers } from './builders.js';
 
+// `formatMembers` prints `name@seconds` for an announcement, with `!` if the member is evicted.
+
 const HOUR = 3_600_000;
 const upTo = (at: number): Partial<MemberRecord> => ({ evictedUpTo: createStamp(EPOCH + at) });
 const ownNumber = (subject: TestReplica): number => {

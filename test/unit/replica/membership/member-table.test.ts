@@ -21,6 +21,8 @@ import {
 import { evicted, formatMembers, member, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';
 
+// `formatMembers` prints `name@seconds` for an announcement, with `!` if the member is evicted.
+
 /** Builds the record of a fake member. */
 const buildFakeMember = (n: number, at: number): MemberRecord => ({
   ...member('X', at),
@@ -64,7 +66,7 @@ describe('MemberTable', () => {
     expect(subject.replica.members.version).toBe(before);
     receiveMembers(subject, link, member('B', 6, 'a:1-2'));
     const record = subject.replica.members.get(peerId('B'));
-    const [, announced] = record?.vectors[0] ?? [];
+    const announced = new Map(record?.vectors).get(BUCKET);
     expect(formatVector(announced ?? vector(''))).toBe('a:1-2');
   });
 

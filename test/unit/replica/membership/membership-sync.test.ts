@@ -7,6 +7,8 @@ import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { BUCKET, writerId, TestReplica } from '../builders.js';
 import { down, evicted, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
 
+// `formatMembers` prints `name@seconds` for an announcement, with `!` if evicted and `?` if down.
+
 /** The id that each replica of a pair gives to the link between them. */
 const PAIR_LINK = 1 as LinkId;
 
@@ -124,8 +126,8 @@ describe('rosters', () => {
       member('D', 1000),
       member('E', 2000),
     );
-    let isIdle = false;
-    while (!isIdle) isIdle = exchange() === 0;
+    let delivered = exchange();
+    while (delivered > 0) delivered = exchange();
     expect(formatMembers(left)).toBe('B@6 C@9 D@1! E@2');
     expect(formatMembers(right)).toBe(formatMembers(left));
     expect(left.replica.members.hash()).toEqual(right.replica.members.hash());

@@ -50,6 +50,7 @@ function createFixture(settings: Partial<ReplicaSettings> = {}): Fixture {
 /** A delay that is long enough for one GC check to run and take effect. */
 const GC_CHECK_MS = 1300;
 
+/** Lists the stored keys, with a `-` before each tombstone. */
 const formatStore = ({ subject }: Fixture): string =>
   [...subject.storage.cells(BUCKET, {})]
     .flat()

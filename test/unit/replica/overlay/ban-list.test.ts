@@ -31,22 +31,24 @@ const canConnect = (subject: TestReplica, remotePeer?: RemotePeer): boolean =>
 /** Violates the protocol, so that the replica closes the link. */
 function violateProtocol(subject: TestReplica, link: LinkId): void {
   expect(isAdmitted(subject, link)).toBe(true);
-  subject.receive(link, buildHello('A'));
+  const secondHello = buildHello('A');
+  subject.receive(link, secondHello);
   subject.handle({ kind: 'linkClosed', link, reason: 'ended' });
 }
 
-/** Returns how long the replica keeps refusing a peer that retries every 500 ms. */
+/**
+ * Returns how long the replica keeps refusing a peer that retries every 500 ms. Once admitted, the peer
+ * violates the protocol again, which starts its next ban.
+ */
 function measureBan(subject: TestReplica, remotePeer: RemotePeer): number {
   const begun = subject.now;
   for (;;) {
     const link = connectFrom(subject, remotePeer);
-    const isRefused = !isAdmitted(subject, link);
-    if (isRefused) {
-      subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
-    } else {
+    if (isAdmitted(subject, link)) {
       violateProtocol(subject, link);
       return subject.now - begun;
     }
+    subject.handle({ kind: 'linkClosed', link, reason: 'refused' });
     subject.now += 500;
   }
 }

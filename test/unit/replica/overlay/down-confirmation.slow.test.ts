@@ -100,6 +100,7 @@ describe('indirect probes', () => {
   test('follows the majority when one neighbour falsely reports that the peer is alive', () => {
     const fixture = new MemberFixture('A', 'B', 'C');
     const [liar] = fixture.others;
+    // A probed neighbour reports how many milliseconds ago it last heard from X.
     const answer = (link: LinkId): number => (link === liar ? 0 : fixture.subject.now);
     // Peer X sends nothing on its link, and one neighbour reports that X is alive. That single report is not
     // enough to make the replica close the link.

@@ -3,6 +3,8 @@ import type { LinkId, PeerSessionId } from '../../../../src/model/base/ids.js';
 import { id, peerId } from '../builders.js';
 import { Neighbourhood, X } from './neighbourhood.js';
 
+// The callback of `fixture.advance` answers probes: the milliseconds since a neighbour heard from X, or null.
+
 describe('suspecting a neighbour', () => {
   test('starts after two unanswered pings, and ends with any message', () => {
     const fixture = new Neighbourhood();
@@ -146,7 +148,7 @@ describe('responding to a probe', () => {
     const fixture = new Neighbourhood('A');
     const [link] = fixture.others as [LinkId];
     const { subject } = fixture;
-    const hasNoViolation = (): boolean => {
+    const hasFullViolationBudget = (): boolean => {
       const budget = subject.replica.core.links.get(link)?.violationBudget;
       return budget?.isFull(subject.now) ?? false;
     };
@@ -156,9 +158,9 @@ describe('responding to a probe', () => {
     subject.advance(2_100);
     const late = { type: 'probed', id: probe?.id ?? 0, peer: X, heardMsAgo: 0 } as const;
     subject.receive(link, late);
-    expect(hasNoViolation()).toBe(true);
+    expect(hasFullViolationBudget()).toBe(true);
     subject.receive(link, late);
-    expect(hasNoViolation()).toBe(false);
+    expect(hasFullViolationBudget()).toBe(false);
     expect(fixture.isSuspect).toBe(true);
   });
 });

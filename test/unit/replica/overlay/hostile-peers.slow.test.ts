@@ -21,7 +21,8 @@ function join(subject: TestReplica, i: number, url: string | null = null): LinkI
   });
 }
 
-const isDialable =
+/** Returns a predicate under which only the neighbours named in `letters` can be dialled. */
+const onlyDialable =
   (letters: string) =>
   (letter: string): boolean =>
     letters.includes(letter);
@@ -66,14 +67,14 @@ describe('switching to a partial view', () => {
 
 describe('links to peers that cannot be dialled', () => {
   test('do not displace other links, because only two of them count towards the target number of links', () => {
-    const subject = createPartialView(12, {}, isDialable('ABCDEF'));
+    const subject = createPartialView(12, {}, onlyDialable('ABCDEF'));
     subject.advance(30_000);
     expect(listNeighbourNames(subject)).toHaveLength(12);
     expect(countNeighbours(subject, 'ABCDEF')).toBe(6);
   });
 
   test('are closed when the link limit is exceeded, except for the two oldest', () => {
-    const subject = createPartialView(20, {}, isDialable('EFGHJK'));
+    const subject = createPartialView(20, {}, onlyDialable('EFGHJK'));
     subject.advance(60_000);
     expect(listNeighbourNames(subject)).toHaveLength(12);
     expect(countNeighbours(subject, 'EFGHJK')).toBe(6);
@@ -81,7 +82,7 @@ describe('links to peers that cannot be dialled', () => {
   });
 
   test('do not stop a peer from dialling more neighbours', () => {
-    const subject = createPartialView(9, {}, isDialable('A'));
+    const subject = createPartialView(9, {}, onlyDialable('A'));
     const [a] = activeLinks(subject.replica.core);
     subject.receive(a?.id as LinkId, { type: 'peers', addresses: buildFakeAddresses(0, 10) });
     subject.advance(1);
@@ -92,7 +93,7 @@ describe('links to peers that cannot be dialled', () => {
   });
 
   test('can be displaced by newer undialable peers and by dialable peers', () => {
-    const subject = createPartialView(12, {}, isDialable('ABCD'));
+    const subject = createPartialView(12, {}, onlyDialable('ABCD'));
     subject.connect('Y', { hello: { ...buildAddress('Y'), links: 3 } });
     for (let i = 0; i < 100; i++) join(subject, i);
     expect(listNeighbourNames(subject)).toHaveLength(12);
@@ -105,7 +106,7 @@ describe('links to peers that cannot be dialled', () => {
 test.each([null, 'http://stranger:1'])(
   'a flood of new peers (url %s) cannot displace the older half of the links or two undialable links',
   (url) => {
-    const subject = createPartialView(10, {}, isDialable('ABCDEFGH'));
+    const subject = createPartialView(10, {}, onlyDialable('ABCDEFGH'));
     subject.advance(20_000);
     for (let i = 0; i < 1_000; i++) {
       subject.now += 30;

@@ -46,7 +46,7 @@ describe('negotiating past writers', () => {
     const pastRows = new VersionVector(pastWriters.map((pastWriter) => [pastWriter, [1, 1]]));
     subject.receive(link, hashed(pastRows.hash()));
     const [vectors] = subject.sent('vectors');
-    const [, rows] = vectors?.buckets[0] ?? [];
+    const rows = new Map(vectors?.buckets).get(BUCKET);
     expect(rows?.size).toBe(RECENT_WRITERS);
     expect(vectors?.patches?.length).toBe(1);
   });
@@ -55,7 +55,7 @@ describe('negotiating past writers', () => {
     const { subject, link } = createLinked();
     for (let round = 0; round < 5; round++) subject.receive(link, except(), hashed(OTHER_HASH));
     const [vectors] = subject.sent('vectors');
-    const [, rows] = vectors?.buckets[0] ?? [];
+    const rows = new Map(vectors?.buckets).get(BUCKET);
     expect(rows?.size).toBe(WRITERS.length);
     expect(vectors?.patches).toBeUndefined();
   });

@@ -30,8 +30,9 @@ const event: fc.Arbitrary<WriterStep> = fc.record({
   from: fc.nat(2),
 });
 
-/** Generates one random number per write. A 0 means that the peer missed that write. */
-const missedWrites = fc.array(fc.nat(9), { minLength: MAX_EVENTS, maxLength: MAX_EVENTS });
+/** Generates, for each write, whether a peer stores it. The peer has lost about one write in ten. */
+const isStored = fc.nat(9).map((n) => n > 0);
+const storedFlags = fc.array(isStored, { minLength: MAX_EVENTS, maxLength: MAX_EVENTS });
 
 class Writer {
   readonly known = new Map<string, Entry>();
@@ -51,9 +52,11 @@ class Writer {
     const storeKey = name === 'set' ? `${key}\u0000member` : key;
     const cell = this.cells.get(storeKey) ?? EMPTY_CELL;
     const value = name === 'set' ? 'true' : JSON.stringify(`${letter}${at}`);
+    // An `fww` bucket has no deletes, so the step becomes a put.
     const asksToDelete = kind === 'delete' && name !== 'fww';
     const put = { key: storeKey, value: asksToDelete ? null : value };
-    const op = name === 'counter' && !asksToDelete ? { key: storeKey, increment: 1 } : put;
+    const isIncrement = name === 'counter' && !asksToDelete;
+    const op = isIncrement ? { key: storeKey, increment: 1 } : put;
     // In an `fww` bucket, a writer may write a key only if it has never seen that key.
     if (name === 'fww' && cell.length > 0) return;
     const state = { writerId: writerId(letter), firstSeq: 1, vector: this.vector, droppedUpTo: STAMP_ZERO };
@@ -104,12 +107,12 @@ describe.each(POLICIES)('%s', (policy) => {
     fc.assert(
       fc.property(
         fc.array(event, { minLength: 1, maxLength: MAX_EVENTS }),
-        missedWrites,
-        missedWrites,
-        (events, missedByA, missedByB) => {
+        storedFlags,
+        storedFlags,
+        (events, isStoredByA, isStoredByB) => {
           const writes = runHistory(policy, events);
-          const a = createSide('A', policy, writes, (i) => missedByA[i] !== 0);
-          const b = createSide('B', policy, writes, (i) => missedByB[i] !== 0);
+          const a = createSide('A', policy, writes, (i) => isStoredByA[i] === true);
+          const b = createSide('B', policy, writes, (i) => isStoredByB[i] === true);
           const storedByB = listEntries(b);
           const common = new Set(listEntries(a).filter((text) => storedByB.includes(text)));
           for (let round = 0; round < 3 && a.live !== b.live; round++) repairBoth(a, b);

@@ -44,6 +44,12 @@ function item(...args: Parameters<typeof op>): ListedEntry {
   return { writerId: from, seq, stamp, key, check };
 }
 
+/** Fills a listing with versions of one key that are older than every stored write. */
+function listOldVersions(key: string): ListedEntry[] {
+  const firstAt = -5000;
+  return Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) => item('x', i + 1, firstAt + i, key, 'old'));
+}
+
 /** Adds another link to the peer. */
 function addLink(side: RepairPeer, id: number, peer: string): Link {
   const link = openLink(id as LinkId, 'in', 'remote', undefined, side.now);
@@ -67,9 +73,7 @@ describe('the work of responding to a listing', () => {
     const b = new RepairPeer('B');
     b.applyWrites(op('x', 5000, 9, 'k', LARGE));
     b.cover(vector('x:1-5000'));
-    const items = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) =>
-      item('x', i + 1, i - 5000, 'k', 'old'),
-    );
+    const items = listOldVersions('k');
     b.receive(listing(items));
     const reads = jest.spyOn(b.storage, 'get');
     b.wake();
@@ -100,9 +104,7 @@ describe('the work of responding to a listing', () => {
     const b = new RepairPeer('B', 'siblings');
     b.applyWrites(...Array.from({ length: 100 }, (_, i) => op('y', i + 1, i, 'k')));
     b.cover(vector('x:1-5000'));
-    const items = Array.from({ length: MAX_LISTED_ENTRIES }, (_, i) =>
-      item('x', i + 1, i - 5000, 'k', 'old'),
-    );
+    const items = listOldVersions('k');
     b.receive(listing(items));
     b.wake();
     const [answer] = b.takeSent() as [AnswerMessage];

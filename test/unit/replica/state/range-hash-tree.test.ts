@@ -29,16 +29,18 @@ const dot = fc.tuple(fc.constantFrom('a', 'b'), seq);
 
 describe('RangeHashTree', () => {
   test('hashes exactly the current entries, in total and in every block of every level', () => {
+    const bound = dot.map(([, seqOfDot]) => seqOfDot);
     const steps = fc.array(dot, { maxLength: 40 });
     fc.assert(
-      fc.property(steps, dot, dot, (dots, [, firstBound], [, secondBound]) => {
+      fc.property(steps, bound, bound, (dots, firstBound, secondBound) => {
         const sums = new RangeHashTree();
         const held = new Map<string, Entry>();
         // If a version is generated a second time, remove its entry instead of adding it.
         for (const [letter, at] of dots) {
           const name = `${letter}${at}`;
           const entry = sealEntry(op(letter, at, 1, `k${at}`));
-          if (held.delete(name)) {
+          if (held.has(name)) {
+            held.delete(name);
             sums.update(-1, entry.writerId, at, hashEntry(entry));
           } else {
             held.set(name, entry);
@@ -50,11 +52,12 @@ describe('RangeHashTree', () => {
         const low = Math.min(firstBound, secondBound);
         const high = Math.max(firstBound, secondBound);
         for (const level of LEVELS) {
+          const ranges = [
+            { from: 0, to: Infinity },
+            { from: getBlockIndex(low, level), to: getBlockIndex(high, level) },
+          ];
           for (const letter of ['a', 'b', 'c']) {
-            for (const [from, to] of [
-              [0, Infinity],
-              [getBlockIndex(low, level), getBlockIndex(high, level)],
-            ] as const) {
+            for (const { from, to } of ranges) {
               const own = all.filter((entry) => entry.writerId === writerId(letter));
               const occupied = new Set(own.map((entry) => getBlockIndex(entry.seq, level)));
               const indexes = [...occupied]

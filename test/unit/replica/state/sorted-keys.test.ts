@@ -3,7 +3,7 @@ import fc, { scaleRuns } from '../../../tools/properties.js';
 import { compareUtf8 } from '../../../../src/model/base/bytes.js';
 import { SortedKeys } from '../../../../src/replica/state/sorted-keys.js';
 
-type Step = readonly ['put' | 'remove' | 'read', number];
+type Step = readonly [action: 'put' | 'remove' | 'read', keyIndex: number];
 
 /**
  * The pool of keys. It is small enough that keys are often removed and added again, but large enough to fill

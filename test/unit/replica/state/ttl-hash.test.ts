@@ -10,7 +10,7 @@ import { op } from '../builders.js';
 const step = fc.record({
   expiresAt: fc.integer({ min: 1, max: 600_000 }),
   removes: fc.boolean(),
-  cutoff: fc.nat(12),
+  cutoffMinute: fc.nat(12),
 });
 
 test('the TTL hash covers exactly the stored values that expire after the cutoff', () => {
@@ -18,7 +18,7 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const hash = new TtlHash();
       const stored: Entry[] = [];
-      for (const [i, { expiresAt, removes, cutoff }] of steps.entries()) {
+      for (const [i, { expiresAt, removes, cutoffMinute }] of steps.entries()) {
         const removed = removes ? stored.shift() : undefined;
         if (removed) {
           hash.update(-1, getExpiry(removed), hashEntry(removed));
@@ -29,9 +29,9 @@ test('the TTL hash covers exactly the stored values that expire after the cutoff
         }
         const expected = new SetHash();
         for (const value of stored) {
-          if (getExpiry(value) > cutoff * 60_000) expected.add(hashEntry(value));
+          if (getExpiry(value) > cutoffMinute * 60_000) expected.add(hashEntry(value));
         }
-        expect(hash.read(cutoff)).toEqual(expected.toBytes());
+        expect(hash.read(cutoffMinute)).toEqual(expected.toBytes());
         expect(hash.isEmpty).toBe(stored.length === 0);
       }
     }),

@@ -31,7 +31,7 @@ function createAtLimit(room = 0): { subject: TestReplica; link: LinkId } {
   return { subject, link };
 }
 
-const covers = ({ bucket }: TestReplica, letter: string): number[] => [
+const getCoveredIntervals = ({ bucket }: TestReplica, letter: string): number[] => [
   ...bucket.vector.get(writerId(letter)),
 ];
 const countWarnings = ({ logEvents: notes }: TestReplica): number =>
@@ -80,8 +80,8 @@ describe('at the limit of writer ids', () => {
     const { subject, link } = createAtLimit();
     subject.receiveWrites(link, op('x', 1, 1, 'x'), op('y', 1, 1, 'y'), op('b', 2, 2, 'b2'));
     expect(subject.data).toEqual({ b: 'b', b2: 'b2' });
-    expect(covers(subject, 'x')).toEqual([]);
-    expect(covers(subject, 'b')).toEqual([1, 2]);
+    expect(getCoveredIntervals(subject, 'x')).toEqual([]);
+    expect(getCoveredIntervals(subject, 'b')).toEqual([1, 2]);
     expect(subject.closes).toEqual([]);
     expect(countWarnings(subject)).toBe(1);
     subject.now += 60_000;
@@ -110,8 +110,8 @@ describe('at the limit of writer ids', () => {
       chunk({ request, entries: [kept, ignored], claims: vector('b:2-5 x:1-1'), last: true }),
     );
     expect(subject.data).toEqual({ b: 'b', b3: 'b3' });
-    expect(covers(subject, 'x')).toEqual([]);
-    expect(covers(subject, 'b')).toEqual([1, 1, 3, 3]);
+    expect(getCoveredIntervals(subject, 'x')).toEqual([]);
+    expect(getCoveredIntervals(subject, 'b')).toEqual([1, 1, 3, 3]);
     expect(subject.closes).toEqual([]);
     expect(countWarnings(subject)).toBe(1);
     // The replica defers the missing writes and retries much later.
@@ -127,8 +127,8 @@ describe('at the limit of writer ids', () => {
       link,
       chunk({ request, entries: [op('b', 5, 5, 'b')], claims: vector('b:2-5 x:1-1'), last: true }),
     );
-    expect(covers(subject, 'x')).toEqual([]);
-    expect(covers(subject, 'b')).toEqual([1, 5]);
+    expect(getCoveredIntervals(subject, 'x')).toEqual([]);
+    expect(getCoveredIntervals(subject, 'b')).toEqual([1, 5]);
     const [found] = subject.replica.core.links.values();
     expect(found && subject.bucket.backoff.rank(found, subject.now)).toBe(0);
   });

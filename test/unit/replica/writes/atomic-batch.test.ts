@@ -16,7 +16,7 @@ import {
   vector,
 } from '../builders.js';
 
-/** Builds the writes of one batch from writer `o`, starting at sequence number `first`. */
+/** Builds the writes of one batch from `writer`, starting at sequence number `first`. */
 function buildBatch(writer: string, first: number, at: number, keys: readonly string[]): UnsealedEntry[] {
   const batch = { first, last: first + keys.length - 1 };
   return keys.map((key, i) => ({ ...op(writer, first + i, at, key, writer), batch }));
@@ -127,7 +127,9 @@ describe('a receiver', () => {
     const { subject, a } = createLinked();
     subject.receive(a, announce('a:1-5'));
     subject.advance(100);
-    const { request: id } = subject.sent('deltaRequest', a)[0] ?? request();
+    const [deltaRequest] = subject.sent('deltaRequest', a);
+    if (!deltaRequest) throw new Error('no delta was requested');
+    const id = deltaRequest.request;
     const entries = [
       ...buildBatch('a', 1, 1, ['x', 'y']).slice(1),
       ...buildBatch('a', 3, 2, ['v', 'w']),

@@ -93,10 +93,10 @@ describe('unknown writes under the local writer id', () => {
     };
     const expectNewWriterId = (subject: TestReplica): void => {
       subject.advance(1);
-      const now = subject.replica.core.writerId;
-      expect(now).not.toBe(writerId('m'));
-      expect(subject.get('z1')?.writerId).toBe(now);
-      expect(subject.get('z2')?.writerId).toBe(now);
+      const currentId = subject.replica.core.writerId;
+      expect(currentId).not.toBe(writerId('m'));
+      expect(subject.get('z1')?.writerId).toBe(currentId);
+      expect(subject.get('z2')?.writerId).toBe(currentId);
       // The replica has removed the reused sequence numbers from its version vector, so that it will fetch
       // the original writes from other peers.
       expect(subject.bucket.vector.get(writerId('m'))).toEqual([1, 1]);

@@ -139,7 +139,7 @@ describe('replaying salvaged writes', () => {
     subject.clear();
     subject.receive(link, { type: 'vectors', reply: true, buckets: [[BUCKET, vector('')]] });
     const [sent] = subject.sent('vectors', link);
-    const [, advertised] = sent?.buckets[0] ?? [];
+    const advertised = new Map(sent?.buckets).get(BUCKET);
     expect(formatVector(advertised ?? vector(''))).toBe('a:1-1');
   });
 

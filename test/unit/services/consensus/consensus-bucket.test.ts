@@ -12,13 +12,13 @@ function createInconsistentBucket(replies: number): {
   state: { isConsistent: boolean };
 } {
   const state = { isConsistent: false, isReadable: false };
-  let left = replies;
+  let inconsistentRepliesLeft = replies;
   const engine = {
     state: { error: undefined },
     consensusState: () => state,
     request: () => {
-      state.isConsistent = left <= 0;
-      left--;
+      state.isConsistent = inconsistentRepliesLeft <= 0;
+      inconsistentRepliesLeft--;
       return Promise.resolve(state.isConsistent);
     },
   };

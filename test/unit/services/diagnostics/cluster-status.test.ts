@@ -7,7 +7,10 @@ import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics
 
 const toId = (name: string): string => name.repeat(21);
 const write = (seq: number) => ({ bucket: 'b', version: `${toId('o')}.${seq}`, key: `k${seq}`, at: seq });
-const from = (name: string, at: number): WriteArrival => ({ at, from: { peer: toId(name), via: 'push' } });
+const pushedBy = (name: string, at: number): WriteArrival => ({
+  at,
+  from: { peer: toId(name), via: 'push' },
+});
 
 /**
  * Builds the summary of a peer that has all writes up to sequence number `last`. The request is sent at time
@@ -32,6 +35,7 @@ const buildSummary = (name: string, last: number, more: object = {}, status: obj
   },
   ...more,
 });
+/** Builds a summary, and parses it as the response of that peer. */
 const respond = (...args: Parameters<typeof buildSummary>): PeerResponse =>
   parseResponse(buildSummary(...args), 0, 10) as PeerResponse;
 
@@ -89,8 +93,8 @@ describe('TraceBuilder', () => {
 
   test('corrects for clock offsets, and never lists a peer before the peer that sent it the write', () => {
     const trace = traced(
-      respond('c', 1, { arrivals: [from('b', 103)] }),
-      respond('b', 1, { clock: 60_010, arrivals: [from('a', 60_107)] }),
+      respond('c', 1, { arrivals: [pushedBy('b', 103)] }),
+      respond('b', 1, { clock: 60_010, arrivals: [pushedBy('a', 60_107)] }),
       respond('a', 1, { arrivals: [{ at: 100 }] }),
     );
     expect(trace).toEqual([
@@ -102,8 +106,8 @@ describe('TraceBuilder', () => {
 
   test('terminates when two peers report each other as the sender', () => {
     const trace = traced(
-      respond('a', 1, { arrivals: [from('b', 1)] }),
-      respond('b', 1, { arrivals: [from('a', 1)] }),
+      respond('a', 1, { arrivals: [pushedBy('b', 1)] }),
+      respond('b', 1, { arrivals: [pushedBy('a', 1)] }),
     );
     expect(trace).toEqual([
       { peer: 'a', hops: null, ms: null },
@@ -118,7 +122,7 @@ test('the sampler stays bounded under load, and keeps tracing a slow write', () 
     sampler.update([respond('a', last, {}, { writes: [write(last)] }), respond('b', 1)], last);
   }
   expect(sampler.builders).toHaveLength(32);
-  const responses = [respond('a', 199), respond('b', 2, { arrivals: [from('a', 5_002)] })];
+  const responses = [respond('a', 199), respond('b', 2, { arrivals: [pushedBy('a', 5_002)] })];
   for (const builder of sampler.builders) builder.update(responses, 0);
   expect(sampler.update(responses, 0)).toEqual([5_000]);
   expect(sampler.update(responses, 0)).toEqual([]);
@@ -128,7 +132,7 @@ test('the sampler ignores the delay of a write that a new peer fetched an hour l
   const sampler = new TraceSampler();
   const responses = [
     respond('a', 1, {}, { writes: [write(1)] }),
-    respond('b', 1, { arrivals: [from('a', 3_600_000)] }),
+    respond('b', 1, { arrivals: [pushedBy('a', 3_600_000)] }),
   ];
   sampler.update(responses, 3_600_000);
   for (const builder of sampler.builders) builder.update(responses, 0);

@@ -34,13 +34,11 @@ test('one token can use only half of the keys of a peer, however many connection
     seq++;
     return `key-${seq}`;
   };
-  const write = (owner: LocalOwner, key = nextKey()): Promise<boolean> =>
-    service
-      .write(owner, { bucket, key, restores: undefined }, () => store(key, owner))
-      .then(
-        () => true,
-        () => false,
-      );
+  /** Returns whether the service accepted the write. */
+  const write = (owner: LocalOwner, key = nextKey()): Promise<boolean> => {
+    const writing = service.write(owner, { bucket, key, restores: undefined }, () => store(key, owner));
+    return writing.then(() => true).catch(() => false);
+  };
   try {
     const flood = Array.from({ length: 30 }, () => service.openOwner('flood'));
     for (const owner of flood) {
@@ -66,7 +64,8 @@ test('one token can use only half of the keys of a peer, however many connection
 test('a host with keys becomes live even if heartbeats have filled the table of hosts', () => {
   const monitor = new HostMonitor(engine, { hasKeys: () => true, onChange: ignore, onSilence: ignore });
   for (let i = 0; i <= MAX_HOSTS; i++) monitor.onHeartbeat(`host-${i}`);
-  monitor.track('writer', true);
+  const isRecentWrite = true;
+  monitor.track('writer', isRecentWrite);
   monitor.stop();
   expect(monitor.isLive(`host-${MAX_HOSTS}`)).toBe(false);
   expect(monitor.isLive('writer')).toBe(true);

@@ -5,7 +5,9 @@ import type { Entry } from '../../../../src/model/entry.js';
 import { eventually } from '../../../tools/eventually.js';
 
 test('reports simultaneous expiries in write order, and yields to the event loop between them', async () => {
-  const entry = { check: 2, meta: { expiresAt: 5 } } as Entry;
+  // The two lowest bits of a checksum encode the kind of the entry.
+  const valueWithTtl = 2;
+  const entry = { check: valueWithTtl, meta: { expiresAt: 5 } } as Entry;
   const keys = Array.from({ length: 50 }, (_, i) => `k${i}`);
   const expired: string[] = [];
   let now = 0;

@@ -114,7 +114,8 @@ describe('a scan over many deleted keys', () => {
   test.each(['lww', 'siblings', 'counter'] as const)(
     'is split into several pages in a %s bucket',
     async (policy) => {
-      const totals: Content = content.map(([key, value]) => [key, value === null ? null : `[${value},0]`]);
+      const toCounterTotal = (value: string | null) => (value === null ? null : `[${value},0]`);
+      const totals: Content = content.map(([key, value]) => [key, toCounterTotal(value)]);
       const stored = policy === 'counter' ? totals : content;
       const { reader, bucket, visited } = open(policy, stored);
       const range: ScanRange = { limit: 1000 };

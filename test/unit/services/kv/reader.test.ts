@@ -7,7 +7,7 @@ import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import { toSetMemberKey } from '../../../../src/model/policies/set.js';
 import type { PolicyName } from '../../../../src/model/policies/policy.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { type BucketState, openBucket } from '../../../../src/replica/core/bucket-state.js';
+import { openBucket } from '../../../../src/replica/core/bucket-state.js';
 import type { IndexRange } from '../../../../src/model/key-range.js';
 import type { StoreView } from '../../../../src/replica/state/store-interface.js';
 
@@ -42,8 +42,10 @@ function open(policy: PolicyName, cells: readonly Cell[]) {
 test('during recovery, rejects reads that could return a missing key, a partial sum or a partial list', () => {
   const cells: Cell[] = [[write('a', '[1,0]')]];
   const error = new RumeurError('DISK_FAILED', 'the store is recovering');
-  const buckets = (['lww', 'counter', 'set', 'siblings'] as const).map((policy) => open(policy, []).bucket);
-  const [lww, counter, set, siblings] = buckets as [BucketState, BucketState, BucketState, BucketState];
+  const lww = open('lww', []).bucket;
+  const counter = open('counter', []).bucket;
+  const set = open('set', []).bucket;
+  const siblings = open('siblings', []).bucket;
   const reader = new Reader(buildView(cells), Date.now, undefined, () => error);
   expect(reader.read(lww, 'a')).toBe('[1,0]');
   for (const read of [

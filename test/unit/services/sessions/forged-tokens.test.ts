@@ -60,11 +60,11 @@ test('a commit does not compare the whole token of each waiting call again', asy
 test('a cookie that is longer than any issued token is rejected', () => {
   const db = { session: (token: string) => ({ parsed: parseSession(token), sessionToken: () => token }) };
   const response = { writeHead: jest.fn(), removeHeader: jest.fn(), appendHeader: jest.fn() };
-  const read = (count: number) => (): unknown => {
+  const read = (count: number): unknown => {
     const forged = forge(listWriters(count));
     const headers = { cookie: `rumeur-session=${forged}` };
     return sessionFromCookie(db as unknown as Database, { headers }, response);
   };
-  expect(read(50)).not.toThrow();
-  expect(read(500)).toThrow(expect.objectContaining({ code: 'SESSION_INVALID' }));
+  expect(() => read(50)).not.toThrow();
+  expect(() => read(500)).toThrow(expect.objectContaining({ code: 'SESSION_INVALID' }));
 });

@@ -18,8 +18,10 @@ describe('WindowedHistogram', () => {
       for (let i = 1; i <= 100; i++) histogram.add(i * unit, 1);
       const { p50Ms, p95Ms, p99Ms, count } = histogram.read()?.times ?? {};
       expect(count).toBe(100);
-      const getRelativeError = (measuredMs: unknown, units: number) =>
-        Math.abs(Number(measuredMs) / units / unit - 1);
+      const getRelativeError = (measuredMs: unknown, percentile: number): number => {
+        const exactMs = percentile * unit;
+        return Math.abs(Number(measuredMs) - exactMs) / exactMs;
+      };
       expect(getRelativeError(p50Ms, 50)).toBeLessThan(0.125);
       expect(getRelativeError(p95Ms, 95)).toBeLessThan(0.125);
       expect(getRelativeError(p99Ms, 99)).toBeLessThan(0.125);

@@ -15,7 +15,8 @@ import { member, receiveMembers } from '../../replica/membership/builders.js';
 function getSyncState({ replica }: TestReplica): { inSync: boolean | undefined; lacking: number[] } {
   const { core, members } = replica;
   const links = activeLinks(core);
-  const statuses = buildBucketStatuses(core, links, false, members, core.view);
+  const hasStopped = false;
+  const statuses = buildBucketStatuses(core, links, hasStopped, members, core.view);
   const lacking = listPeerLags(core, links, replica).map(({ ahead }) => ahead);
   return { inSync: statuses[BUCKET]?.inSync, lacking };
 }

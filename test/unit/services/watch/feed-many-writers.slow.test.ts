@@ -21,6 +21,7 @@ function buildVector(writers: number, seq: number): VersionVector {
   return new VersionVector(rows);
 }
 
+/** Returns the n-th writer id. The prime factor makes neighbouring ids differ in several digits. */
 const writer = (n: number): WriterId => String(n * 7919).padStart(21, 'w') as WriterId;
 
 /**
@@ -219,7 +220,8 @@ describe('writer tables', () => {
     } as const;
     const reader = data.open(cursorToText({ bucket: BUCKET, prefix: '' }, cursor));
     expect(reader.isAheadOf(data.bucket)).toBe(true);
-    expect(reader.cursor).not.toContain('*');
+    const tableMarker = '*';
+    expect(reader.cursor).not.toContain(tableMarker);
     expect(data.system.keys).toBe(0);
     expect(data.bucket.vector.size).toBe(0);
   });

@@ -14,6 +14,7 @@ test('delivers a change to the watchers with a matching prefix, without visiting
       listener: ({ key }) => void received.push(`${prefix}<${key}`),
       onEnd: () => undefined,
     });
+  /** Emits a change, and returns its deliveries as `prefix<key`. */
   const emit = (key: string): string[] => {
     watchers.emitRow(bucket, { bucket, key, value: '1', version: '', timestamp: '' });
     return received.splice(0).sort();

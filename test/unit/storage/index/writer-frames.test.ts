@@ -31,7 +31,8 @@ test('yields the entries of a range in order, even from overlapping frames', () 
         const all = list.map(location);
         for (const located of all) frames.add(located);
         const left = all.filter(({ segment }) => segment !== removedSegment);
-        expect(frames.forget(removedSegment)).toBe(left.length > 0);
+        const hasFramesLeft = frames.forget(removedSegment);
+        expect(hasFramesLeft).toBe(left.length > 0);
         const hi = lo + more;
         const listSeqs = ({ frame }: FrameLocation): number[] => {
           const inFrame = Array.from({ length: frame.last - frame.first + 1 }, (_, i) => frame.first + i);

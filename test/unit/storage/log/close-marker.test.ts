@@ -20,7 +20,8 @@ test('a close marker is ignored once a later segment exists, even an unreadable 
     throw error;
   };
   await new Promise((closed) => {
-    const log = new Log(fs, replay(fs), ids, { failed }, () => log.close(closed));
+    const closeOnceOpen = (): void => log.close(closed);
+    const log = new Log(fs, replay(fs), ids, { failed }, closeOnceOpen);
   });
   expect(replay(fs)).toMatchObject({ isUntouched: true, ids, next: 2 });
   fs.create('2.log');
