@@ -15,6 +15,7 @@ function startCluster(seed: number) {
   const second = world.addPeer({ peers: [first.url] });
   const third = world.addPeer({ peers: [first.url] });
   const run = (ms: number): boolean => world.run(world.now + ms);
+  /** Stores the hold of a consumer that has read the writes `covered`, and lets it replicate. */
   const hold = (covered = first.bucket.vector): void => {
     const value = formatHold(covered, world.time);
     first.write(WRITERS_BUCKET, { key: KEY, value, expiresAt: world.time + HOLD_MS });
@@ -95,6 +96,7 @@ describe.each([1, 2, 3])('the hold of a consumer (seed %i)', (seed) => {
     first.delete('a');
     world.run(world.now + 30_000, () => countTombstones().every((count) => count === 1));
     world.run(world.now + 30_000, () => countTombstones().includes(0));
+    // One peer has collected the tombstone. A peer that still has it now writes an older hold.
     const writer = [first, second, third].find(({ bucket }) => bucket.tombstones === 1) ?? first;
     const value = formatHold(before, world.time);
     writer.write(WRITERS_BUCKET, { key: KEY, value, expiresAt: world.time + HOLD_MS });

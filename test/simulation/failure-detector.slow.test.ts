@@ -6,7 +6,7 @@ import { isFullMesh } from './mesh.js';
 
 /** An idle cluster in a full mesh. It counts the dials and the closed links after the mesh has formed. */
 class Mesh extends World {
-  #dials = 0;
+  #dialsToFormMesh = 0;
   closed = 0;
 
   constructor(size: number, seed: number) {
@@ -15,7 +15,7 @@ class Mesh extends World {
     for (let i = 1; i < size; i++) this.addPeer({ peers: [first.url] });
     this.run(20_500);
     expect(isFullMesh(this)).toBe(true);
-    this.#dials = this.network.dials;
+    this.#dialsToFormMesh = this.network.dials;
     this.observer = {
       handled: (_, __, { closes }) => {
         this.closed += closes.length;
@@ -25,7 +25,7 @@ class Mesh extends World {
 
   /** Dials since the mesh was formed. */
   get dials(): number {
-    return this.network.dials - this.#dials;
+    return this.network.dials - this.#dialsToFormMesh;
   }
 
   /** URLs of the peers that any peer has declared down. */
@@ -43,17 +43,17 @@ const countSuspecting = (world: World, { replica }: SimPeer): number =>
 describe('the failure detector with 20 peers', () => {
   test('suspects a peer that pauses for 5 s, but does not close its links or declare it down', () => {
     const world = new Mesh(20, 1);
-    let max = 0;
+    let mostSuspecting = 0;
     for (const index of sampleRows([7, 0], 1)) {
       world.run(world.now + 3_000);
       const stalled = world.peers[index] as SimPeer;
       stalled.stop(5_000);
       world.run(world.now + 4_900);
-      max = Math.max(max, countSuspecting(world, stalled));
+      mostSuspecting = Math.max(mostSuspecting, countSuspecting(world, stalled));
       world.run(world.now + 6_700);
       expect(world.running.map((peer) => countSuspecting(world, peer))).toEqual(world.peers.map(() => 0));
     }
-    expect(max).toBeGreaterThan(10);
+    expect(mostSuspecting).toBeGreaterThan(10);
     // The same must hold for a slow peer that processes events only every 2 s.
     (world.peers[4] as SimPeer).slowDown(2_000, 40_000);
     world.run(world.now + 40_000);

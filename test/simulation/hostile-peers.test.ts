@@ -73,9 +73,10 @@ longTest(
       // The seed is an earlier peer that can be dialled, which means one with an even index.
       const dialablePeers = Math.max(1, Math.ceil(i / 2));
       const seedUrl = buildPeerUrl(2 * world.random.integer(0, dialablePeers - 1));
+      const address = isHidden ? { url: null } : {};
       world.addPeer({
         peers: i === 0 ? [] : [seedUrl],
-        settings: { fullMeshMaxPeers: 12, ...(isHidden ? { url: null } : {}) },
+        settings: { fullMeshMaxPeers: 12, ...address },
         durable: false,
       });
       world.run(world.now + 200);

@@ -26,8 +26,12 @@ function buildMesh(seed: number): World {
 function runOneMinute(world: World): Map<string, number> {
   const before = new Map(world.network.sent);
   world.run(world.now + MINUTE_MS);
-  const rows = [...world.network.sent].map(([kind, n]) => [kind, n - (before.get(kind) ?? 0)] as const);
-  return new Map(rows.filter(([, n]) => n > 0));
+  const sent = new Map<string, number>();
+  for (const [kind, total] of world.network.sent) {
+    const count = total - (before.get(kind) ?? 0);
+    if (count > 0) sent.set(kind, count);
+  }
+  return sent;
 }
 
 describe('an idle cluster', () => {

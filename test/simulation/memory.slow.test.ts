@@ -34,7 +34,7 @@ function commit(world: World, peer: SimPeer, ops: LocalOp[], bucket: BucketName 
   return outcome;
 }
 
-function openPair(seed: number): [World, SimPeer, SimPeer] {
+function openPair(seed: number): [world: World, large: SimPeer, small: SimPeer] {
   const world = new World(seed);
   const large = world.addPeer({});
   const small = world.addPeer({ peers: [buildPeerUrl(0)] });
@@ -130,9 +130,12 @@ describe('a leader bucket', () => {
     leaderOnlyAck: false,
   });
 
-  function openVoters(): [LeaderCluster, SimPeer, SimPeer] {
+  function openVoters(): [cluster: LeaderCluster, leader: SimPeer, follower: SimPeer] {
     const cluster = new LeaderCluster(1);
-    const [leader, follower] = [0, 1, 2].map(() => cluster.add([0, 1, 2])) as [SimPeer, SimPeer];
+    const voters = [0, 1, 2];
+    const leader = cluster.add(voters);
+    const follower = cluster.add(voters);
+    cluster.add(voters);
     cluster.within(1_000);
     expect(cluster.leaders).toEqual([leader]);
     cluster.execute(leader, write('old', '1'));

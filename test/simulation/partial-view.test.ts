@@ -19,7 +19,9 @@ function buildGraph(world: World): Map<SimPeer, SimPeer[]> {
 /** Returns the distance from the first peer to each reachable peer. */
 function distances(graph: ReadonlyMap<SimPeer, readonly SimPeer[]>): number[] {
   const [first] = graph.keys();
-  const reached = new Map(first ? [[first, 0]] : []);
+  if (!first) return [];
+  const reached = new Map([[first, 0]]);
+  // Breadth-first search: the loop also visits the peers that it adds.
   for (const [peer, distance] of reached) {
     for (const other of graph.get(peer) ?? []) {
       if (!reached.has(other)) reached.set(other, distance + 1);

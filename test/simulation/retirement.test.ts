@@ -41,7 +41,11 @@ test('a peer on another machine with the same name and loopback address replaces
   const world = new World(1);
   const hub = world.addPeer();
   const take = hub.take.bind(hub);
-  hub.take = (input) => take(input.kind === 'linkOpened' ? { ...input, remote: '192.0.2.1' } : input);
+  // Make every link of the hub appear to come from another machine.
+  hub.take = (input) => {
+    if (input.kind === 'linkOpened') take({ ...input, remote: '192.0.2.1' });
+    else take(input);
+  };
   const options = { peers: [hub.url], settings: { name: 'app', url: 'http://127.0.0.1:3001' } };
   const offline = world.addPeer(options);
   world.run(10_000);

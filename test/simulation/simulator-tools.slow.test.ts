@@ -17,19 +17,19 @@ describe('plan reduction', () => {
     const plan = drawPlan(3);
     const needed = [plan.actions[17], plan.actions[90], plan.actions[91]] as PlanAction[];
     const fails = ({ actions }: typeof plan): boolean => needed.every((action) => actions.includes(action));
-    const { plan: smallest } = reduce(plan, fails, () => 0, 1);
+    const stoppedClock = (): number => 0;
+    const timeLimitMs = 1;
+    const { plan: smallest } = reduce(plan, fails, stoppedClock, timeLimitMs);
     expect(smallest.actions).toEqual(needed);
   });
 
   test('returns a failing plan when it runs out of time', () => {
     const plan = drawPlan(3);
     let now = 0;
-    const { plan: smaller, tries } = reduce(
-      plan,
-      ({ actions }) => actions.length >= 2,
-      () => now++,
-      5,
-    );
+    const tickingClock = (): number => now++;
+    const timeLimitMs = 5;
+    const fails = ({ actions }: typeof plan): boolean => actions.length >= 2;
+    const { plan: smaller, tries } = reduce(plan, fails, tickingClock, timeLimitMs);
     expect(tries).toBeLessThan(6);
     expect(smaller.actions.length).toBeGreaterThanOrEqual(2);
   });

@@ -32,8 +32,12 @@ function createScenario() {
       executor.execute({ at: 0, peer: world.peers.indexOf(peer), bucket: 'a', ...action });
       world.run(world.now + 500);
     },
-    dropIf: (isLost: (message: PeerMessage, to: SimPeer) => boolean): void =>
-      rewriteMessages((message, _from, to) => (isLost(message, to) ? undefined : message))(world),
+    dropIf: (isLost: (message: PeerMessage, to: SimPeer) => boolean): void => {
+      const installFilter = rewriteMessages((message, _from, to) =>
+        isLost(message, to) ? undefined : message,
+      );
+      installFilter(world);
+    },
   };
 }
 

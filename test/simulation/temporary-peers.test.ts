@@ -94,11 +94,11 @@ test('a temporary peer becomes a voter neither by the config, nor by a change, n
 test('a peer that was admitted as temporary cannot link as a permanent peer', () => {
   within(2_000);
   const liar = world.addPeer({ peers: [first.url] });
-  world.network.authenticate = () => (peer) => ({
-    key: peer.url,
-    url: null,
-    isGuest: peer === liar ? true : undefined,
-  });
+  const identify = (peer: SimPeer) => {
+    const isGuest = peer === liar ? (true as const) : undefined;
+    return { key: peer.url, url: null, isGuest };
+  };
+  world.network.authenticate = () => identify;
   within(10_000);
   expect(activeLinks(first.replica.core).map(({ hello }) => hello?.url)).toEqual([second.url]);
   expect(first.replica.members.size).toBe(2);

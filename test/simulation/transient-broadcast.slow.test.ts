@@ -48,7 +48,8 @@ const topicsSent = (): number => world.network.sent.get('topic') ?? 0;
 
 test('in a partial view, the heartbeats of a host reach exactly the peers on its side of a partition', () => {
   const [host, ...others] = startCluster(4, 16, 8) as [SimPeer, ...SimPeer[]];
-  const sendHeartbeats = (name: string): SimPeer[] => {
+  /** Sends three heartbeats, and returns the peers that received none of them. */
+  const findUnreached = (name: string): SimPeer[] => {
     for (let i = 0; i < 3; i++) {
       host.take({ kind: 'hostAlive', host: name });
       world.run(world.now + 1_000);
@@ -57,15 +58,15 @@ test('in a partial view, the heartbeats of a host reach exactly the peers on its
   };
   const isolated = others.at(-1) as SimPeer;
   expect(host.replica.core.isPartialView).toBe(true);
-  expect(sendHeartbeats('before')).toHaveLength(0);
+  expect(findUnreached('before')).toHaveLength(0);
   for (const peer of world.peers) {
     if (peer !== isolated) world.network.partition(peer, isolated);
   }
-  const unreached = sendHeartbeats('during');
+  const unreached = findUnreached('during');
   expect(unreached.map(({ url }) => url)).toEqual([isolated.url]);
   world.heal();
   world.run(world.now + 30_000);
-  expect(sendHeartbeats('after')).toHaveLength(0);
+  expect(findUnreached('after')).toHaveLength(0);
 });
 
 describe('topics', () => {
@@ -128,6 +129,7 @@ describe('topics', () => {
 
 describe('write confirmation', () => {
   let requests = 1000;
+  /** Writes a key and requests its confirmation. Returns a function that reads the outcome. */
   function confirm(peer: SimPeer, wanted: Quorum, withinMs = 5_000): () => RequestOutcome | undefined {
     const request = ++requests;
     peer.set(`k${request}`, 'v');

@@ -5,6 +5,8 @@ import { buildPeerUrl } from '../../../simulator/world.js';
 import type { CommandResult } from '../../../src/model/consensus/leader-command-types.js';
 import { getRaftGroup, LeaderCluster } from './cluster.js';
 
+// `cluster.add` takes the configured voters: either their number, or a list of peer indexes.
+
 const SETTLE_MS = 10_000;
 const LOCK = { do: 'lock', mode: 'exclusive', ttlMs: 100, waitMs: 0, waitedMs: 0, by: 'test' } as const;
 

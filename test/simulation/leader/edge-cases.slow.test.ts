@@ -116,10 +116,10 @@ describe('a voter', () => {
   test('cannot vote twice through a copy of its data directory', () => {
     const [one, two, , copy] = startCluster(3, 4);
     copy.crash();
-    const copiedFiles = [...two.disk.copy()].map(
-      ([name, { bytes }]) => [name, { inode: -1, bytes }] as const,
-    );
-    copy.disk.restore(new Map(copiedFiles), false);
+    const copiedFiles = new Map(two.disk.copy());
+    for (const [name, { bytes }] of copiedFiles) copiedFiles.set(name, { inode: -1, bytes });
+    const isUnnoticed = false;
+    copy.disk.restore(copiedFiles, isUnnoticed);
     copy.start();
     cluster.within(2_000);
     expect(cluster.execute(one, { do: 'voters', peers: listIds(one, two, copy) })).toEqual({});
@@ -256,10 +256,12 @@ describe('limits and invalid input', () => {
   test('a full lock queue does not block the holder, and the client that has waited longest gets the lock next', () => {
     const [one] = startCluster(1);
     cluster.execute(one, lock('holder'));
+    const longestWaiter = 7;
     const granted: number[] = [];
     const refused: string[] = [];
     for (let i = 0; i < 1_100; i++) {
-      cluster.send(one, lock(`w${i}`, { waitMs: 900, waitedMs: i === 7 ? 5_000 : 0 }), (result) => {
+      const waitedMs = i === longestWaiter ? 5_000 : 0;
+      cluster.send(one, lock(`w${i}`, { waitMs: 900, waitedMs }), (result) => {
         if (result instanceof Error) refused.push(result.code);
         else if (result.held) granted.push(i);
       });
@@ -269,7 +271,7 @@ describe('limits and invalid input', () => {
     });
     cluster.execute(one, { do: 'unlock', name: 'jobs', id: 'holder' });
     cluster.within(100);
-    expect(granted).toEqual([7]);
+    expect(granted).toEqual([longestWaiter]);
     expect(refused).toEqual(new Array(100).fill('OVERLOADED'));
   });
 

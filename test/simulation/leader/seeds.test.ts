@@ -16,7 +16,8 @@ test(
   () => {
     const seedCount = isLong ? 1_000 : 16;
     const played = Array.from({ length: seedCount }, (_, i) => runLeaderSeed(i + 1));
-    expect(played.filter((result) => 'kind' in result)).toEqual([]);
+    const violations = played.filter((result) => 'kind' in result);
+    expect(violations).toEqual([]);
   },
   10 * MINUTES,
 );

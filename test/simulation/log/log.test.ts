@@ -53,7 +53,7 @@ describe('the disk usage of a log', () => {
   /**
    * Writes to the keys in round-robin order. Returns the peak disk usage minus the allowed usage, in bytes.
    */
-  function fill(seed: number, rounds: readonly { writes: number; keys: number }[]): number {
+  function measurePeakExcess(seed: number, rounds: readonly { writes: number; keys: number }[]): number {
     const random = Random.fromNumber(seed);
     const disk = new Disk(random);
     const fs = new FaultyFileSystem(disk, random, 0);
@@ -81,7 +81,8 @@ describe('the disk usage of a log', () => {
         turn.apply('lww' as BucketName, entry);
         log.commit(turn.batch());
         log.when('flushed', () => undefined);
-        while (fs.step());
+        let hasPendingIo = true;
+        while (hasPendingIo) hasPendingIo = fs.step();
         const used = [...disk.names.values()].reduce((sum, { size }) => sum + size, 0);
         const segment = Math.max(LIMITS.segmentBytes, log.index.liveBytes / 8);
         const allowed = 2.5 * log.index.liveBytes + LIMITS.slackBytes + 2 * segment;
@@ -98,6 +99,6 @@ describe('the disk usage of a log', () => {
       { writes: 600, keys: 2 },
       { writes: 300, keys: 300 },
     ];
-    for (let seed = 1; seed <= seedCount; seed++) expect(fill(seed, rounds)).toBeLessThan(0);
+    for (let seed = 1; seed <= seedCount; seed++) expect(measurePeakExcess(seed, rounds)).toBeLessThan(0);
   });
 });

@@ -112,10 +112,9 @@ class PartitionModel {
     if (!first) return [];
     const trusted = listTrusted(first);
     for (const peer of valid) expect(listTrusted(peer)).toEqual(trusted);
-    const evicted = this.#evictions.flatMap(([by, target]) =>
-      this.#isValidMember(by) ? getKey(target) : [],
-    );
-    expect(trusted.filter((subject) => evicted.includes(subject) || this.#isVoid(subject))).toEqual([]);
+    const validEvictions = this.#evictions.filter(([by]) => this.#isValidMember(by));
+    for (const [, target] of validEvictions) expect(trusted).not.toContain(getKey(target));
+    expect(trusted.filter((subject) => this.#isVoid(subject))).toEqual([]);
     for (const [subject, by] of this.#granted) {
       const wasEvicted = this.#evictions.some(([, target]) => getKey(target) === subject);
       if (this.#isValidMember(by) && !wasEvicted) expect(trusted).toContain(subject);
@@ -140,7 +139,8 @@ test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(
   'partitioned halves that admit, evict and rotate keys agree after healing, and eviction wins (seed %i)',
   (seed) => {
     const world = new SecureWorld(seed);
-    for (let left = world.random.integer(4, 6); left > 0; left--) world.admit(world.random.pick(world.peers));
+    const peerCount = world.random.integer(4, 6);
+    for (let i = 0; i < peerCount; i++) world.admit(world.random.pick(world.peers));
     world.advance(20_000);
     let members = [...world.peers];
     for (let round = 0; round < 2; round++) {
