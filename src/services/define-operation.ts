@@ -242,10 +242,13 @@ type ReplyValue<N extends OperationName> = HandlerReply<N>['value'];
 type OutputFor<N extends OperationName> = ZodType<{ value: ShapeOf<ReplyValue<N>> }>;
 
 /** The option set of a definition that declares no options: an object without keys. */
-type NoOptions = Pick<OptionSet, never>;
+type NoOptions = Readonly<Record<string, never>>;
 
 /** The value of each declared option, by name. All are made required, to compare them with `ExpectedOptions`. */
-type DeclaredOptions<O extends OptionSet> = Required<OptionalFields<InferOptions<O>>>;
+type OptionValues<O extends OptionSet> = Required<OptionalFields<InferOptions<O>>>;
+
+/** The options that a definition declares. "No options" becomes `object`, which has no fields to compare. */
+type DeclaredOptions<O extends OptionSet> = O extends NoOptions ? object : OptionValues<O>;
 
 /** No definition declares `session`, because the dispatcher accepts it for every operation. */
 type ExpectedOptions<N extends OperationName> = Required<Omit<OptionsOf<N>, 'session'>>;
