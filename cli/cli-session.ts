@@ -83,7 +83,7 @@ export class CliSession {
     let file = this.#config;
     if (this.options.url === undefined) file ??= findDefaultConfig();
     if (file !== undefined) return loadConfig(findConfig(file), undefined, env);
-    const overrides = new EnvironmentOverrides(env, true);
+    const overrides = new EnvironmentOverrides(env, { isOnlySource: true });
     // Only the `start` command prints the warnings about misspelled environment variables.
     const ignoreWarning = (): void => undefined;
     if (!overrides.isEmpty) return loadConfig(configFromEnv(env, ignoreWarning));

@@ -39,7 +39,7 @@ export const command: CommandModule = {
     const stopped = waitForShutdown();
     // Import lazily: the help needs none of these modules, and config errors are reported sooner.
     const { EnvironmentOverrides } = await import('../../src/config/environment.js');
-    for (const warning of new EnvironmentOverrides(process.env, false).warnings) {
+    for (const warning of new EnvironmentOverrides(process.env, { isOnlySource: false }).warnings) {
       printDiagnostic(`warning: ${warning}`);
     }
     const config = await cliSession.config();

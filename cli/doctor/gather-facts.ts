@@ -111,7 +111,11 @@ async function readLocalFacts(config: Config): Promise<LocalFacts> {
       files.push({ setting, error: toRumeurError(error).message });
     }
   }
-  return { config, files, variableWarnings: new EnvironmentOverrides(process.env, false).warnings };
+  return {
+    config,
+    files,
+    variableWarnings: new EnvironmentOverrides(process.env, { isOnlySource: false }).warnings,
+  };
 }
 
 function listExpiries(pem: string): number[] {

@@ -132,7 +132,7 @@ async function draftConfig(url: string): Promise<ConfigInput> {
   const inviterPort = Number(new URL(url).port);
   const firstPort = inviterPort < FIRST_UNPRIVILEGED_PORT ? DEFAULT_PORT : inviterPort;
   const [shortHostname = 'peer'] = /^[\w-]{1,64}/.exec(hostname()) ?? [];
-  return new EnvironmentOverrides(process.env, false).applyTo({
+  return new EnvironmentOverrides(process.env, { isOnlySource: false }).applyTo({
     name: shortHostname,
     host: WILDCARD_HOST,
     port: await findNextFreePort(firstPort, WILDCARD_HOST),

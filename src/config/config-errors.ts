@@ -70,6 +70,7 @@ export const findSection = (schema: JsonSchema): JsonSchema | undefined =>
   [schema, ...(schema.anyOf ?? [])].find(({ properties }) => properties);
 
 function listFieldNames(schema: JsonSchema, path: readonly PropertyKey[]): string[] {
+  // JSON Schema allows `true` or `false` in place of a schema. Neither has fields.
   let node: JsonSchema | boolean | undefined = schema;
   for (const step of path) {
     if (typeof node !== 'object') return [];

@@ -17,6 +17,7 @@ import { getPolicy } from '../model/policies/get-policy.js';
 /** The config as written in a file or passed to `Peer.open`. Only `port` is required. */
 export type ConfigInput = ReadonlyDeep<z.input<typeof configSchema>>;
 
+/** Like `Readonly`, but also for nested objects and arrays. */
 type ReadonlyDeep<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
 
 type Fields = ReadonlyDeep<z.output<typeof configSchema>>;
@@ -28,16 +29,14 @@ type Fields = ReadonlyDeep<z.output<typeof configSchema>>;
 export type Durability = NonNullable<Fields['durability']>;
 export type LogConfig = Fields['log'];
 
+type BucketFields = Fields['buckets'][string];
+type NormalizedBucket = Omit<BucketFields, 'voters'> & { readonly voters?: readonly string[] | number };
+
 /** A validated config with all defaults filled in. `docs/reference/config.md` describes each field. */
 export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | 'cluster'> {
   readonly cluster: ClusterConfig;
   /** The buckets by name. A list of voters is normalised to canonical URLs. */
-  readonly buckets: Readonly<
-    Record<
-      string,
-      Omit<Fields['buckets'][string], 'voters'> & { readonly voters?: readonly string[] | number }
-    >
-  >;
+  readonly buckets: Readonly<Record<string, NormalizedBucket>>;
   readonly name: string;
   /**
    * The URL that the peer advertises, in canonical form. If undefined, the peer advertises an `http://` URL
@@ -54,7 +53,7 @@ export interface Config extends Omit<Fields, '$schema' | 'peers' | 'buckets' | '
   readonly durability: Durability;
 }
 
-const NO_ENVIRONMENT = new EnvironmentOverrides({}, false);
+const NO_ENVIRONMENT = new EnvironmentOverrides({}, { isOnlySource: false });
 
 /**
  * Validates a config and fills in the defaults.
@@ -103,7 +102,7 @@ export function parseConfig(
 
 /** Adds the default bucket, and converts the addresses of voters to canonical URLs. */
 function normalizeBuckets(buckets: Fields['buckets']): Config['buckets'] {
-  const normalized: Record<string, Config['buckets'][string]> = { default: { policy: 'lww' } };
+  const normalized: Record<string, NormalizedBucket> = { default: { policy: 'lww' } };
   for (const [name, { voters, ...rest }] of Object.entries(buckets)) {
     if (voters === undefined) normalized[name] = rest;
     else if (typeof voters === 'number') normalized[name] = { ...rest, voters };

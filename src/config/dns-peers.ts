@@ -13,8 +13,13 @@ export interface DnsPeers {
 const HOST_ENTRY = /^dns:(?<host>[\w.-]{1,253}):(?<port>\d{1,5})$/;
 const SERVICE_ENTRY = /^dns\+srv:(?<service>[\w.-]{1,253})$/;
 
-/** Whether an address has the scheme `dns:` or `dns+srv:`. `dns:3001` is a port of the host `dns`. */
-export const isDnsEntry = (address: string): boolean => /^dns(\+srv:|:(?!\d+$))/i.test(address.trim());
+/** Whether an address has the scheme `dns:` or `dns+srv:`. */
+export function isDnsEntry(address: string): boolean {
+  const text = address.trim().toLowerCase();
+  // `dns:3001` is a port of a host named `dns`.
+  if (/^dns:\d+$/.test(text)) return false;
+  return text.startsWith('dns:') || text.startsWith('dns+srv:');
+}
 
 /** Returns `undefined` if the address is not a well-formed DNS entry. */
 export function parseDnsEntry(address: string | number): DnsPeers | undefined {

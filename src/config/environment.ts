@@ -58,9 +58,10 @@ export class EnvironmentOverrides {
   /** One message for each unknown variable that looks like a typo. Other unknown variables are ignored. */
   readonly warnings: string[] = [];
 
-  /** @param isOnlySource true if the environment is the only source of config */
-  constructor(variables: EnvironmentVariables, isOnlySource: boolean) {
+  /** Set `isOnlySource` if there is no config file. */
+  constructor(variables: EnvironmentVariables, { isOnlySource }: { readonly isOnlySource: boolean }) {
     this.#isOnlySource = isOnlySource;
+    // Maps each `RUMEUR_` name to the variable that sets it: the name itself, or an alias such as `PORT`.
     const found = new Map<string, string>();
     if (isOnlySource) {
       for (const [variable, name] of Object.entries(GENERIC_VARIABLES)) {
@@ -125,21 +126,22 @@ const MAX_TYPOS = 3;
  * Returns the known variable that the user probably meant by `name`. Longer names are allowed a greater edit
  * distance.
  */
-function findIntendedVariable(name: string, known: readonly string[]): string | undefined {
+function findIntendedVariable(name: string, validNames: readonly string[]): string | undefined {
   const upper = name.toUpperCase();
   const sortLetters = (text: string): string => text.split('').sort().join('');
-  const transposed = known.find(
-    (variable) => distance(upper, variable) <= 2 && sortLetters(variable) === sortLetters(upper),
-  );
+  // Swapping two letters counts as two edits.
+  const hasSwappedLetters = (variable: string): boolean =>
+    distance(upper, variable) <= 2 && sortLetters(variable) === sortLetters(upper);
+  const transposed = validNames.find(hasSwappedLetters);
   if (transposed !== undefined) return transposed;
-  const nearest = closest(upper, known);
+  const nearest = closest(upper, validNames);
   const editsForLength = Math.floor((name.length - PREFIX.length) / CHARS_PER_TYPO);
   const maxEdits = Math.min(MAX_TYPOS, Math.max(1, editsForLength));
   if (distance(upper, nearest) <= maxEdits) return nearest;
   // Check whether the name lacks a suffix, for example RUMEUR_CLUSTER_SECRET instead of
   // RUMEUR_CLUSTER_SECRET_FILE. This check skips the CLI's variables, because scripts commonly define their
   // own RUMEUR_TOKEN, which is not a typo for RUMEUR_TOKEN_FILE.
-  const suffixed = known.find((variable) =>
+  const suffixed = validNames.find((variable) =>
     [`${upper}_MS`, `${upper}_BYTES`, `${upper}_FILE`].includes(variable),
   );
   if (suffixed === undefined || CLI_VARIABLES.includes(suffixed)) return undefined;

@@ -6,7 +6,11 @@ import * as z from 'zod';
  */
 
 /** Adds thousands separators. It avoids `toLocaleString`, which would spend 10 ms loading locale data. */
-const formatNumber = (value: number): string => String(value).replace(/\B(?=(\d{3})+$)/g, ',');
+function formatNumber(value: number): string {
+  // Matches each position between digits that is followed by whole groups of three digits.
+  const groupBoundary = /\B(?=(\d{3})+$)/g;
+  return String(value).replace(groupBoundary, ',');
+}
 
 export function integerField(min: number, max: number, description: string) {
   const error = `an integer from ${formatNumber(min)} to ${formatNumber(max)}`;

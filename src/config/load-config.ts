@@ -9,6 +9,8 @@ import { EnvironmentOverrides, type EnvironmentVariables } from './environment.j
 const MAX_FILE_BYTES = 1_048_576;
 /** The limit of the config field `name`. */
 const MAX_NAME_LENGTH = 64;
+/** The form in which `lossless-json` reports a syntax error. */
+const SYNTAX_ERROR_MESSAGE = /^(?<problem>.*) at position (?<position>\d+)$/s;
 
 /**
  * Loads a config from a file or an object, and makes its paths absolute.
@@ -26,7 +28,7 @@ export async function loadConfig(
   if (typeof from !== 'string') return resolvePaths(parseConfig(applyStorageDefault(from)), cwd);
   const path = resolve(cwd, from);
   const input = await parseJson(await readText(path), from);
-  const environment = new EnvironmentOverrides(variables, false);
+  const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
   const config = parseConfig(input, from, toPeerName(path), environment);
   return resolvePaths(config, isInstalled(path) ? cwd : dirname(path));
 }
@@ -43,7 +45,7 @@ export function configFromEnv(
   variables: Readonly<Record<string, string | undefined>> = process.env,
   warn: (message: string) => void = (message) => process.emitWarning(message, 'RumeurWarning'),
 ): ConfigInput {
-  const environment = new EnvironmentOverrides(variables, true);
+  const environment = new EnvironmentOverrides(variables, { isOnlySource: true });
   for (const message of environment.warnings) warn(message);
   parseConfig({}, 'the environment', undefined, environment);
   return environment.applyTo({}) as ConfigInput;
@@ -190,7 +192,7 @@ async function locateSyntaxError(
     parse(text);
   } catch (thrown) {
     const report = thrown instanceof Error ? thrown.message : '';
-    const { problem, position } = /^(?<problem>.*) at position (?<position>\d+)$/s.exec(report)?.groups ?? {};
+    const { problem, position } = SYNTAX_ERROR_MESSAGE.exec(report)?.groups ?? {};
     if (problem !== undefined) {
       return { message: problem.replaceAll('\n', '\\n'), position: Number(position) };
     }

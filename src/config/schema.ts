@@ -27,7 +27,10 @@ export const BUCKET_POLICIES = ['lww', 'fww', 'siblings', 'counter', 'set', 'lea
 const LOG_LEVELS = ['silent', 'fatal', 'error', 'warn', 'info', 'debug', 'trace'] as const;
 const LOG_FORMATS = ['pretty', 'json'] as const;
 
-/** Names appear in output lines and in paths, so they must not contain whitespace or separators. */
+/**
+ * Names appear in output lines and in paths. A name is therefore neither `.` nor `..`, and has 1 to 64
+ * characters without whitespace, control characters, slashes or colons.
+ */
 const NAME = /^(?!\.{1,2}$)[^\s\p{Cc}/\\:]{1,64}$/u;
 const BUCKET = /^[a-z0-9][a-z0-9_-]{0,63}$/;
 
@@ -268,11 +271,15 @@ const limits = section(
   'Resource limits. At a limit, the peer returns an error or applies back-pressure.',
 );
 
+/** Matches a scheme other than `s3://`. A single letter before the colon is a Windows drive. */
+const UNSUPPORTED_SCHEME = String.raw`(?!s3:)\w{2,}://`;
+const ANY_PATH = String.raw`[^\0]+`;
+const PATH_OR_S3_URL = new RegExp(`^(?!${UNSUPPORTED_SCHEME})${ANY_PATH}$`);
+
 const backup = section(
   {
     to: stringField(
-      // Any path, but no URL with a scheme other than s3.
-      /^(?!(?!s3:)\w{2,}:\/\/)[^\0]+$/,
+      PATH_OR_S3_URL,
       'a directory or "s3://bucket/prefix"',
       'Where backups are stored: a directory, relative to the config file, or s3://bucket/prefix. S3 uses the AWS_* environment variables.',
     ),

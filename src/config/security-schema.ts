@@ -113,9 +113,10 @@ const IPV4_BITS = 32;
 const IPV6_BITS = 128;
 
 function isAddressRange(range: string): boolean {
-  const { address = '', bits = '1' } = ADDRESS_RANGE.exec(range)?.groups ?? {};
-  if (isIPv4(address)) return Number(bits) <= IPV4_BITS;
-  return isIPv6(address) && Number(bits) <= IPV6_BITS;
+  const { address = '', bits } = ADDRESS_RANGE.exec(range)?.groups ?? {};
+  if (!isIPv4(address) && !isIPv6(address)) return false;
+  const maxBits = isIPv4(address) ? IPV4_BITS : IPV6_BITS;
+  return bits === undefined || Number(bits) <= maxBits;
 }
 
 /** The config fields for authentication, TLS and auditing. */

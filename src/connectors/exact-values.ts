@@ -49,10 +49,12 @@ export function encodeExact(value: unknown): string {
   if (isStoredBytes(stored) || !LONG_NUMBER.test(stored)) return stored;
   // Node.js 20 lacks `JSON.rawJSON`, so a random mark identifies the strings that must lose their quotes.
   const mark = randomUUID();
-  const marked = JSON.stringify(value, function (this: Record<string, unknown>, name, converted: unknown) {
+  function markLongNumber(this: Record<string, unknown>, name: string, converted: unknown): unknown {
+    // A replacer receives the result of `toJSON`. The original is still in its parent object, `this`.
     const original = this[name];
     return original instanceof LongNumber ? `${mark}${original.toString()}${mark}` : converted;
-  });
+  }
+  const marked = JSON.stringify(value, markLongNumber);
   return marked.replaceAll(`"${mark}`, '').replaceAll(`${mark}"`, '');
 }
 

@@ -85,15 +85,18 @@ export class ConnectorMonitor {
 
   buildStatus(): ConnectorStatus {
     const { name, from, to } = this.#connector;
-    const now = { ...this.counts, at: Date.now() };
+    const now = Date.now();
+    const latest = { ...this.counts, at: now };
     // A sample is in the future if the clock has gone back.
-    const recent = this.#samples.filter(({ at }) => at <= now.at && now.at - at < RATE_WINDOW_MS);
-    this.#samples = [...recent, now];
-    const [first = now] = this.#samples;
-    const successes = now.successes - first.successes;
-    const attempts = successes + now.failures - first.failures;
-    const seconds = Math.max(1, (now.at - first.at) / 1000);
-    const recordsPerSecond = (now.delivered - first.delivered) / seconds;
+    const pastSamples = this.#samples.filter(({ at }) => at <= now);
+    const recent = pastSamples.filter(({ at }) => now - at < RATE_WINDOW_MS);
+    this.#samples = [...recent, latest];
+    const oldest = recent[0] ?? latest;
+    const successes = latest.successes - oldest.successes;
+    const failures = latest.failures - oldest.failures;
+    const attempts = successes + failures;
+    const seconds = Math.max(1, (now - oldest.at) / 1000);
+    const recordsPerSecond = (latest.delivered - oldest.delivered) / seconds;
     const { state, lastError } = this.#describeState();
     return {
       name,
@@ -101,14 +104,14 @@ export class ConnectorMonitor {
       runner: this.#runner,
       from: from.bucket,
       to: isSink(to) ? 'module' : to.type,
-      lagMs: this.#measureLagMs(now.at),
-      delivered: now.delivered,
-      copies: now.copies,
+      lagMs: this.#measureLagMs(now),
+      delivered: latest.delivered,
+      copies: latest.copies,
       recordsPerSecond: Math.round(100 * recordsPerSecond) / 100,
       successRate: attempts > 0 ? successes / attempts : null,
-      deadLetters: now.deadLetters,
+      deadLetters: latest.deadLetters,
       lastError,
-      updatedAt: now.at,
+      updatedAt: now,
     };
   }
 }

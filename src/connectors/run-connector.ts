@@ -167,6 +167,7 @@ class Runner {
       if (isDue || summary !== last.summary) {
         last = { at: performance.now(), summary, counts };
         await unlessAborted(this.#lock.signal, () => this.#writeStatus(status, signal));
+        // Only the oldest definition of the state bucket is valid. If the lookup fails, assume that it is this one.
         const oldest = await findStateBucket(this.#db, { signal }).catch(() => this.#bucket);
         if (oldest?.name !== this.#bucket.name) {
           throw new RumeurError('BUCKET_CONFLICT', 'the state bucket has been replaced');
@@ -242,9 +243,12 @@ class Runner {
         isTakeover,
       });
       const committed = sink.storesCheckpoint === true ? atTarget : state.record.checkpoint;
-      // The target may hold keys that a runner with another state bucket has delivered, so it needs a sweep.
-      const hasRival = committed === undefined && (await hasRivalClaim(this.#db, connector.name, signal));
-      const isResync = resync !== undefined || isTakeover || hasRival;
+      let isResync = resync !== undefined || isTakeover;
+      if (committed === undefined) {
+        // A runner with another state bucket may have delivered keys to the target, which then needs a sweep.
+        const hasRival = await hasRivalClaim(this.#db, connector.name, signal);
+        if (hasRival) isResync = true;
+      }
       const checkpoint = parseCheckpoint(committed, connector, isResync);
       const source = this.#resumeSession(checkpoint.session);
       const context = { source, connector, sink, records, monitor, signal, target, state, checkLock };

@@ -111,7 +111,8 @@ export class SinkDelivery {
         // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
         const { maxDelayMs } = connector.batch;
-        const delayMs = feeds.isFull ? 0 : takenAt + maxDelayMs - Date.now();
+        const nextBatchAt = takenAt + maxDelayMs;
+        const delayMs = feeds.isFull ? 0 : nextBatchAt - Date.now();
         // A delay above the maximum means that the clock has gone back.
         const waitsForMore = delayMs > 0 && delayMs <= maxDelayMs;
         if (isProbe || feeds.isEmpty) {
@@ -291,8 +292,8 @@ export class SinkDelivery {
         // The new checkpoint must not pass a record that is unsent or held.
         const partCheckpoint = isLastPart && this.#held.size === 0 ? checkpoint : this.#committed;
         await this.#write(valid.slice(i, i + size), partCheckpoint, held);
-        if (!held || held.isTargetWorking) continue;
-        if (held.size > connector.maxDeadLetters) throw held.toTargetError();
+        const mayBeTargetFault = held !== undefined && !held.isTargetWorking;
+        if (mayBeTargetFault && held.size > connector.maxDeadLetters) throw held.toTargetError();
       }
       if (this.#held.size > 0) return;
       if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
@@ -316,7 +317,8 @@ export class SinkDelivery {
     }
     const keys = new Set(rejected.filter(isRejection).map(({ record }) => toKeyText(record)));
     const rest = records.filter((record) => !keys.has(toKeyText(record)));
-    const areAllFromBatch = records.length - rest.length === keys.size;
+    const rejectedInBatch = records.length - rest.length;
+    const areAllFromBatch = rejectedInBatch === keys.size;
     if (!areAllFromBatch || !rejected.every(isRejection)) {
       throw new RumeurError('TARGET_FAILED', 'the sink returned a list that is not a rejection of records', {
         hint: 'from "write", return nothing, or one { record, error } for each rejected record of the batch',

@@ -118,8 +118,9 @@ export class SourceFeeds {
   take(): SourcePage[] {
     const markerAt = this.#pages.findIndex(({ marker }) => marker);
     const all = this.#pages;
-    // Take the pages before the first marker, or only the marker if it comes first.
-    const count = markerAt < 0 ? all.length : Math.max(1, markerAt);
+    let count = all.length;
+    if (markerAt === 0) count = 1;
+    else if (markerAt > 0) count = markerAt;
     this.#pages = [];
     this.#queued = { pages: 0, records: 0 };
     for (const page of all.slice(count)) this.#enqueue(page);

@@ -104,7 +104,8 @@ export class TargetSession {
       );
       const states = await readStates(source, keys, delivered);
       const current = await records.build(states);
-      yield current.filter(({ value, error }) => value === undefined && !error);
+      const deletes = current.filter(({ value, error }) => value === undefined && !error);
+      yield deletes;
     }
   }
 

@@ -94,13 +94,13 @@ export async function verifyConnector(
     await target.close();
   }
   const differences = [...pass.found.values()].slice(0, MAX_LISTED_DIFFERENCES);
-  const isRepaired = options.repair === true && pass.count > 0;
-  if (isRepaired) {
+  const shouldRepair = options.repair === true && pass.count > 0;
+  if (shouldRepair) {
     const areAllListed = pass.count <= differences.length;
     const keys = areAllListed ? differences : undefined;
     await repair(db, name, keys, { signal });
   }
-  return { checked: pass.checked, differenceCount: pass.count, differences, isRepaired };
+  return { checked: pass.checked, differenceCount: pass.count, differences, isRepaired: shouldRepair };
 }
 
 interface Pass {

@@ -19,11 +19,11 @@ export class AdvertisedAddress {
 
   /** Caches the address. Call it before the server is closed. */
   remember(): void {
-    this.#last = this.#current;
+    this.#last = this.#address() ?? this.#last;
   }
 
   get #current(): ListenAddress | undefined {
-    this.#last = this.#address() ?? this.#last;
+    this.remember();
     return this.#last;
   }
 

@@ -8,8 +8,12 @@ import { RumeurError } from '../model/base/errors.js';
 /** How long a test may take to run the callbacks of a fake `process.nextTick`. */
 const MAX_TICK_DELAY_MS = 1000;
 
-/** Jest, Vitest and Sinon give each fake function a `clock`. `node:test` binds private methods. */
-const isFake = (timer: { name: string }): boolean => 'clock' in timer || timer.name.startsWith('bound #');
+function isFake(timer: { name: string }): boolean {
+  // Jest, Vitest and Sinon give each fake function a `clock` property.
+  if ('clock' in timer) return true;
+  // The fakes of `node:test` are bound private methods, which shows in their names.
+  return timer.name.startsWith('bound #');
+}
 
 /** @throws RumeurError `INVALID_STATE` if the library found only fake timers when it was loaded */
 export function requireRealTimers(): void {

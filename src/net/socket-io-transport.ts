@@ -126,7 +126,9 @@ export class SocketIoTransport implements Transport {
 
   async #stop(): Promise<void> {
     this.#mounts?.unmount(PEERS_PATH);
-    const idle = new Promise<void>((resolve) => (this.#whenIdle = resolve));
+    const idle = new Promise<void>((resolve) => {
+      this.#whenIdle = resolve;
+    });
     for (const cancel of this.#dials.values()) cancel(DIAL_FAILURES.stopped);
     for (const link of this.#links.values()) link.close(CLOSE_REASONS.stopped);
     this.#checkIdle();
@@ -144,7 +146,8 @@ export class SocketIoTransport implements Transport {
     socket: Duplex | undefined,
     url?: string,
   ): PeerLink {
-    const id = ++this.#lastLink as LinkId;
+    this.#lastLink++;
+    const id = this.#lastLink as LinkId;
     const link = new PeerLink(id, direction, connection, this.#owner, this.#closeGraceMs);
     this.#links.set(link.id, link);
     if (direction === 'in') {

@@ -353,7 +353,10 @@ export class AddressBook {
     if (this.#addresses.has(url) || this.isRemoved(url, id)) return false;
     const capacity = Math.min(this.#options.capacity, limit.capacity ?? Infinity);
     const isFull = this.#addresses.size >= capacity;
-    if (isFull && !this.#evictOne(capacity, limit)) return false;
+    if (isFull) {
+      const hasMadeRoom = this.#evictOne(capacity, limit);
+      if (!hasMadeRoom) return false;
+    }
     const added = this.#insert({ url, id, name, source: 'gossip' });
     added.isUnannounced = true;
     // Do not save the address book to disk when one address merely replaces another. A full address book

@@ -15,9 +15,11 @@ export function encodeMessage(message: PeerMessage): Uint8Array {
   return pack(fields as Field<PackedMessage>, message, number);
 }
 
-const TYPES = new Map(
-  Object.entries(MESSAGE_TABLE).map(([type, [number]]) => [number, type as PackedMessage['type']]),
-);
+const TYPES_BY_NUMBER = new Map<number, PackedMessage['type']>();
+for (const [type, row] of Object.entries(MESSAGE_TABLE)) {
+  const [number] = row;
+  TYPES_BY_NUMBER.set(number, type as PackedMessage['type']);
+}
 
 /**
  * @param open parses one frame
@@ -35,7 +37,7 @@ export function decodeMessage(
   }
   const reader = unpackList(bytes);
   const number = uint.read(reader);
-  const type = TYPES.get(number);
+  const type = TYPES_BY_NUMBER.get(number);
   if (type === undefined) throw new MalformedMessage(`unknown message type ${number}`);
   const [, fields] = MESSAGE_TABLE[type];
   try {

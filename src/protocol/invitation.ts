@@ -61,6 +61,7 @@ export function parseInvitation(invitation: string): ParsedInvitation {
   }
   const bytes = Buffer.from(body, 'base64url');
   return {
+    // `address` starts with `://` or `s://`, so the URL gets the scheme `http` or `https`.
     url: parsePeerUrl(`http${address}`),
     secret: bytes.toString('base64url', 0, SECRET_BYTES),
     key: bytes.toString('base64url', SECRET_BYTES),

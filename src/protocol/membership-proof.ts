@@ -69,8 +69,9 @@ export function verifyMembershipProof(
       record,
       (by, statement) => statement.kind === 'admit' && !statement.role && by === chain.at(-1),
     );
-    // `add` also returns true for a repeated record, but does not store it again.
-    const subject = admissions.records[chain.length - 1]?.statement.subject;
+    // `add` also returns true for a repeated record, but stores nothing. `subject` is then undefined.
+    const newRecordIndex = chain.length - 1;
+    const subject = admissions.records[newRecordIndex]?.statement.subject;
     if (!isNext || typeof subject !== 'string') return undefined;
     chain.push(subject);
   }
@@ -85,6 +86,7 @@ export function verifyMembershipProof(
  */
 export const isChainEvicted = (chain: readonly string[], evictions: readonly Eviction[]): boolean =>
   chain.some((key, at) => {
+    // The last key has no successor that an eviction could keep, so any eviction of it matches.
     const admitted = chain[at + 1] ?? '';
     return evictions.some(({ subject, kept }) => subject === key && !kept.includes(admitted));
   });

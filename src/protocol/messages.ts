@@ -86,6 +86,7 @@ const frames: Field<readonly Frame[]> = {
       latest.set(opened.writerId, opened.last);
       return opened;
     };
+    // This field is only read, so it needs no encoder.
     const frame: Field<Frame> = { write: () => undefined, read: readFrame };
     return listOf(frame, MAX_OPERATIONS).read(from);
   },
@@ -375,14 +376,19 @@ export const MESSAGE_TABLE = {
       holders: listOf(peer, MAX_MEMBERS),
     }),
   ],
-} satisfies Record<string, [number, unknown]>;
+} satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
+/** The type of the value that a field encodes. */
 type FieldValue<F> = F extends Field<infer T> ? T : never;
-type MessageOfType<T extends keyof Table> = { readonly type: T } & FieldValue<Table[T][1]>;
+/** A row of the table is `[type number, fields]`. */
+type FieldsOf<T extends keyof Table> = Table[T][1];
+/** A decoded message, such as `{ type: 'ping'; id: number; clock: number }`. */
+type MessageOfType<T extends keyof Table> = { readonly type: T } & FieldValue<FieldsOf<T>>;
+type MessagesByType = { [T in keyof Table]: MessageOfType<T> };
 
 /** Every message except `push`, which is sent as raw frames. */
-export type PackedMessage = { [T in keyof Table]: MessageOfType<T> }[keyof Table];
+export type PackedMessage = MessagesByType[keyof Table];
 
 /** New writes from one writer, sorted by sequence number. */
 export interface Push {

@@ -238,8 +238,10 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   }
   // An admission without a role admits an admin.
   const role = access?.role === 'member' ? access.role : undefined;
-  if (role && context.trustStore.state.getRole(key) === 'admin') return yield* refuse('demotion');
-  if (role && claimed.mustStayAdmin) return yield* refuse('established');
+  if (role === 'member' && context.trustStore.state.getRole(key) === 'admin') {
+    return yield* refuse('demotion');
+  }
+  if (role === 'member' && claimed.mustStayAdmin) return yield* refuse('established');
   const credential = findCredential(context, 'dialer', key, claimed);
   const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
   yield JSON.stringify(buildClaim(context, 'listener', key));

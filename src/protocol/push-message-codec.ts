@@ -15,8 +15,14 @@ export type PushFrames = readonly [Frame, ...Frame[]];
 
 export const listFrames = ({ frame, moreFrames = [] }: Push): PushFrames => [frame, ...moreFrames];
 
-export const listSeqs = (frames: PushFrames): Intervals =>
-  frames.reduce((all, { seqs }) => (all.length === 0 ? seqs : union(all, seqs)), NO_INTERVALS);
+export function listSeqs(frames: PushFrames): Intervals {
+  let all = NO_INTERVALS;
+  for (const { seqs } of frames) {
+    // The first frame needs no merge.
+    all = all.length === 0 ? seqs : union(all, seqs);
+  }
+  return all;
+}
 
 export const countWrites = (frames: PushFrames): number => frames.reduce((sum, { count }) => sum + count, 0);
 

@@ -13,6 +13,9 @@ import { MAX_ELEMENTS } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';
 import type { DeltaRequest, MembersMessage, PeerMessage, PatchRef, Vectors } from './messages.js';
 
+/** Limits the memory that the patches of one message can allocate. */
+const MAX_EXPANDED_INTERVALS = 2 * MAX_ELEMENTS;
+
 export type VectorMessage = Vectors | DeltaRequest | MembersMessage;
 
 /** The previous vector of each bucket, in one direction of a link. */
@@ -98,7 +101,9 @@ export function expand(
     const patch = patches.get(index);
     const vector = patch ? applyPatch(bases.get(bucket), patch, rows) : rows;
     intervals += vector.intervalCount();
-    if (intervals > 2 * MAX_ELEMENTS) throw new MalformedMessage('patches expand to too many intervals');
+    if (intervals > MAX_EXPANDED_INTERVALS) {
+      throw new MalformedMessage('patches expand to too many intervals');
+    }
     if (usesBase(message, vector) && has(bucket)) bases.set(bucket, vector.clone());
     return vector;
   });

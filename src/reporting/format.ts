@@ -44,12 +44,16 @@ export function formatSize(bytes: number): string {
   return `${formatNumber(size)} TB`;
 }
 
-/** Escapes invisible and bidirectional control characters in a key, and a space at either end. */
-export const escapeKey = (key: string): string =>
-  key.replace(
-    /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu,
-    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+/** Matches a control character, a bidirectional control, a zero-width space, or white space at either end. */
+const INVISIBLE = /[\p{Cc}\p{Bidi_Control}\u200b]|^\s|\s$/gu;
+
+function toUnicodeEscape(character: string): string {
+  const hex = character.charCodeAt(0).toString(16);
+  return `\\u${hex.padStart(4, '0')}`;
+}
+
+/** Replaces each invisible character of a key with its `\uXXXX` escape. */
+export const escapeKey = (key: string): string => key.replace(INVISIBLE, toUnicodeEscape);
 
 export const sum = (numbers: readonly number[]): number =>
   numbers.reduce((total, number) => total + number, 0);

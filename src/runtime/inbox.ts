@@ -194,7 +194,8 @@ export class Inbox {
     }
     // Remove the already moved messages from `overflow` in bulk. Calling `shift` on a long array for each
     // message would cost more than handling the message.
-    if (2 * waiting.moved <= overflow.length) return;
+    const isMostlyMoved = waiting.moved > overflow.length / 2;
+    if (!isMostlyMoved) return;
     overflow.splice(0, waiting.moved);
     waiting.moved = 0;
     if (overflow.length > 0) return;

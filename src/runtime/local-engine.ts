@@ -201,8 +201,9 @@ export class LocalEngine implements Engine {
     // The commit that contains the change may also have wiped the bucket.
     if (isSystemBucket(change.bucket) || !this.#core.buckets.has(change.bucket)) return;
     const { bucket, from } = change;
-    const list = 'changes' in change ? change : { bucket, from, changes: [change] };
-    if ('changes' in change || isVisible(change)) {
+    const isList = 'changes' in change;
+    const list = isList ? change : { bucket, from, changes: [change] };
+    if (isList || isVisible(change)) {
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
     } else {
       for (const listener of this.#listeners) listener.onCollect?.(list);
@@ -238,6 +239,7 @@ function isVisible(change: CellUpdate): boolean {
 function isGarbageCollection({ entry, cell, from }: CellUpdate): boolean {
   // Each peer collects its own garbage.
   if (from) return false;
+  // A value with a TTL is stored as a tombstone that has a value.
   const hasTtl = !isLive(entry) && hasValue(entry);
   return hasTtl && !cell.includes(entry);
 }

@@ -131,7 +131,8 @@ export class MemoryMonitor {
     const growth = used - this.#measuredBytes;
     const acceptsNewKeys = state === 'ok' || state === 'warning';
     const next = acceptsNewKeys ? THRESHOLDS.full : THRESHOLDS.critical;
-    const mayReachNext = this.#measuredBytes + MAX_GROWTH_FACTOR * growth >= this.#toBytes(next);
+    const worstCaseBytes = this.#measuredBytes + MAX_GROWTH_FACTOR * growth;
+    const mayReachNext = worstCaseBytes >= this.#toBytes(next);
     if (mayReachNext && growth >= MIN_GROWTH_POINTS * this.#pointBytes) void this.#collect();
     // A compaction rewrites the whole log, which is expensive. Start one only if the memory that it would
     // free exceeds the remaining headroom below the `warning` threshold.

@@ -15,6 +15,7 @@ import { processHeap } from './js-heap.js';
  */
 export const MAX_WRITE_BYTES = Math.min(64 * 2 ** 20, Math.floor(processHeap.maxBytes / 16));
 
+/** Selects the types in the union `I` that have a `request` number, and removes that field from each. */
 type Unnumbered<I> = I extends { readonly request: number } ? Omit<I, 'request'> : never;
 
 /** A `ReplicaInput` that expects a reply. It has no request number yet. */
@@ -99,7 +100,8 @@ export class PendingRequests {
 
   /** Registers a request other than a write. @param send is called with the request number */
   register(send: (request: number) => void): Promise<RequestOutcome> {
-    const request = ++this.#lastRequest;
+    this.#lastRequest++;
+    const request = this.#lastRequest;
     return new Promise((resolve, reject) => {
       this.#open.set(request, { resolve, reject });
       send(request);
@@ -128,7 +130,8 @@ export class PendingRequests {
       group = new WriteGroup();
       this.#groups.push(group);
     }
-    const index = group.writes++;
+    const index = group.writes;
+    group.writes++;
     group.bytes += bytes;
     this.#writes++;
     this.#bytes += bytes;
@@ -164,7 +167,8 @@ export class PendingRequests {
 
   /** Resolves the promise of a write group once its writes have reached the configured durability. */
   settle(group: WriteGroup): void {
-    if (this.#take(group)) group.resolve();
+    const wasPending = this.#take(group);
+    if (wasPending) group.resolve();
   }
 
   reply({ request, outcome }: ReplicaReply): void {

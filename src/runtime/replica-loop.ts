@@ -253,6 +253,7 @@ export class ReplicaLoop {
     // not fit in the heap.
     const state = this.#options.memory?.state ?? 'ok';
     if (state !== this.#replica.core.memory) return { kind: 'memory', state };
+    // Measure from the previous tick if that is later, so that queued events get time between two ticks.
     const dueAt = Math.max(this.#wakeAt, this.#wokenAt);
     const isOverdue = this.#isDue() && performance.now() - dueAt > OVERDUE_MS;
     if (!isOverdue) {

@@ -45,11 +45,12 @@ export class ConfiguredStoreOpener implements StoreOpener {
       await settleHeap(processHeap, limits.heapPercent);
       return openMemory(newId, this.#memory);
     }
+    const takesNewIdentity = hasRunningCopy && this.#claimNewIdentity();
     const store = await openStore({
       directory: dataDir,
       newId,
       manifest: { cluster: cluster.name, buckets },
-      hasRunningCopy: hasRunningCopy && this.#claimNewIdentity(),
+      hasRunningCopy: takesNewIdentity,
       isUnreliable: this.#isUnreliable,
       onCorruption: (error) => this.#onLog(buildCorruptionEvent(dataDir, error)),
       onUnreliable: () => {
@@ -106,6 +107,7 @@ export async function openInitialStore(
   } catch (thrown) {
     const failure = toRumeurError(thrown);
     if (!store.stored) throw failure;
+    // The failed `begin` has closed the store. Open it again to serve reads.
     const reopened = await opener.open();
     if (reopened.stored) return { store: reopened, stored: reopened.stored, failure };
     await reopened.close();

@@ -215,6 +215,7 @@ class ReadableLog implements ReadableStore {
 export async function makeDirectory(directory: string, mode?: number): Promise<void> {
   const topmost = await mkdir(directory, { recursive: true, mode });
   if (topmost === undefined) return;
+  // Walk up from the directory to the topmost one that `mkdir` has created. Each step shortens the path.
   for (let made = directory; made.length >= topmost.length; made = dirname(made)) {
     await flushDirectory(dirname(made));
   }

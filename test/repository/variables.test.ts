@@ -18,6 +18,6 @@ test('every RUMEUR_ variable in the docs and the sources is accepted without a w
   const names = new Set(text.match(/\bRUMEUR_[A-Z][A-Z_]*[A-Z]\b/g));
   expect(names).toContain('RUMEUR_SEEDS');
   const environment = Object.fromEntries([...names].map((name) => [name, '1']));
-  const { warnings } = new EnvironmentOverrides(environment, true);
+  const { warnings } = new EnvironmentOverrides(environment, { isOnlySource: true });
   expect(warnings).toEqual([]);
 });

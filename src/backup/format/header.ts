@@ -96,12 +96,12 @@ const bucket = z.object({
     .exactOptional(),
 });
 
+/** A timestamp stores its milliseconds in 48 bits. */
+const MAX_TIME_MS = 2 ** 48;
+
 const HEADER = z.object({
   id: z.custom<string>(isId),
-  createdAt: z
-    .int()
-    .min(0)
-    .max(2 ** 48),
+  createdAt: z.int().min(0).max(MAX_TIME_MS),
   cluster: z.string(),
   peer: z.object({ id: z.custom<string>(isId), name: z.string() }),
   unreachable: failFastListOf<string>((name) => typeof name === 'string'),

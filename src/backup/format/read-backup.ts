@@ -94,7 +94,9 @@ async function* readChunks(
     const frames = decodeFrames(block);
     const blockBucket = frames[0]?.bucket;
     // The blocks follow the order of the header. An empty bucket has none.
-    while (index < buckets.length && buckets[index]?.name !== blockBucket) index++;
+    while (index < buckets.length && buckets[index]?.name !== blockBucket) {
+      index++;
+    }
     const bucket = buckets[index];
     const hash = hashes[index];
     const mixesBuckets = frames.some((frame) => frame.bucket !== blockBucket);
@@ -108,7 +110,8 @@ async function* readChunks(
         getOrCreate(cells, entry.key, () => []).push(entry);
       }
     }
-    yield { bucket, cells: Array.from(cells.values(), (cell) => cell.sort(compareEntries)) };
+    for (const cell of cells.values()) cell.sort(compareEntries);
+    yield { bucket, cells: [...cells.values()] };
   }
   const wrong = buckets.find(({ hash }, i) => hash !== hashes[i]?.toText());
   if (wrong) throw createInvalidError('corrupt', `the entries of '${wrong.name}' do not match its hash`);
@@ -153,6 +156,7 @@ export async function verifyBackup(source: AsyncIterable<Uint8Array>): Promise<B
 export async function* passVerified(
   source: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, BackupSummary> {
+  // The bytes that the reader has consumed, and that the caller has not received yet.
   const parts: Uint8Array[] = [];
   let bytes = 0;
   async function* collect(): AsyncIterable<Uint8Array> {

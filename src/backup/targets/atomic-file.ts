@@ -39,17 +39,17 @@ export class AtomicFile {
    */
   static async create(name: string, newMode = 0o666): Promise<AtomicFile> {
     try {
-      const { path, mode } = await resolveOutputPath(name);
+      const { path, mode: existingMode } = await resolveOutputPath(name);
       if (path === undefined) {
         const handle = await open(name, 'w');
         return new AtomicFile(name, undefined, name, handle);
       }
       const suffix = randomBytes(SUFFIX_BYTES).toString('hex');
       const temporary = join(dirname(path), `.${basename(path)}.${suffix}.tmp`);
-      const permissions = mode === undefined ? newMode : mode & newMode;
+      const permissions = existingMode === undefined ? newMode : existingMode & newMode;
       const handle = await open(temporary, 'wx', permissions);
       // This only undoes the umask, so a failure never exposes the file.
-      if (mode !== undefined) await handle.chmod(permissions).catch(ignoreUnsupported);
+      if (existingMode !== undefined) await handle.chmod(permissions).catch(ignoreUnsupported);
       return new AtomicFile(name, path, temporary, handle);
     } catch (cause) {
       throw fileError(`cannot write ${name}`, cause);

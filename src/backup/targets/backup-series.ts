@@ -80,7 +80,7 @@ export class BackupSeries {
     );
     const deletable = inSeries.filter((backup) => backup.name !== added && !isFromFuture(backup, now));
     const newestFirst = deletable.toReversed();
-    // `added` is one of the backups that remain.
-    for (const { name } of newestFirst.slice(keep - 1)) await this.#target.remove(name);
+    const keptBesidesAdded = keep - 1;
+    for (const { name } of newestFirst.slice(keptBesidesAdded)) await this.#target.remove(name);
   }
 }

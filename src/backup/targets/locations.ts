@@ -161,7 +161,7 @@ function requireKnownOrder(newest: ListedBackup, backups: readonly ListedBackup[
   });
 }
 
-/** A wrong date in the past shows only in the order in which the storage received the files. */
+/** Warns if a backup with an earlier date was stored after `newest`. One of the two dates may then be wrong. */
 function describeLaterArrival(newest: ListedBackup, backups: readonly ListedBackup[]): string | undefined {
   const datedEarlier = backups.filter(({ createdAt }) => createdAt < newest.createdAt - CLOCK_TOLERANCE_MS);
   const later = datedEarlier.findLast(({ storedAt }) => storedAt > newest.storedAt);

@@ -16,8 +16,8 @@ export interface FailedAttempt {
 export interface ClientPlatform {
   /**
    * Returns the HTTP agent for one attempt to connect. Call `release` when that connection has ended.
-   * @param given the caller's agent, if any
+   * @param customAgent the caller's agent, if any
    */
-  readonly trackSockets?: (url: string, given: unknown) => { agent: object; release: () => void };
+  readonly trackSockets?: (url: string, customAgent: unknown) => { agent: object; release: () => void };
   readonly explainFailure: (attempt: FailedAttempt) => ErrorBody | Promise<ErrorBody>;
 }

@@ -14,12 +14,26 @@ interface KeyInBucket {
   readonly key: string;
 }
 
-type BufferedWrite = KeyInBucket &
-  ({ readonly value: string; readonly deleted?: never } | { readonly deleted: true; readonly value?: never });
+interface BufferedSet extends KeyInBucket {
+  readonly value: string;
+  readonly deleted?: never;
+}
+
+interface BufferedDelete extends KeyInBucket {
+  readonly deleted: true;
+  readonly value?: never;
+}
+
+type BufferedWrite = BufferedSet | BufferedDelete;
+
+interface VersionCheck extends KeyInBucket {
+  /** The version that the run has read, or `null` if the key did not exist. */
+  readonly version: string | null;
+}
 
 /** The items of the `txn` call that commits a run. */
 export interface RunItems {
-  readonly checks: readonly (KeyInBucket & { readonly version: string | null })[];
+  readonly checks: readonly VersionCheck[];
   readonly writes: readonly BufferedWrite[];
 }
 
@@ -29,7 +43,7 @@ export class TransactionRun {
   /** The stored text of each key that the run has read or is reading, by `bucket/key`. */
   readonly #reads = new Map<string, Promise<string | undefined>>();
   /** One check for each finished read. The callback has not seen the result of an unfinished read. */
-  readonly #checks: RunItems['checks'][number][] = [];
+  readonly #checks: VersionCheck[] = [];
   readonly #writes = new Map<string, BufferedWrite>();
   #hasEnded = false;
 

@@ -22,7 +22,8 @@ const OPTIONAL_COLUMNS = ['version', 'expires_at'];
 /** Returns the quoted names of the target table, and of the checkpoint table in the same schema. */
 function quoteTables(table: string): { target: string; checkpoints: string } {
   const parts = table.split('.').map(quote);
-  return { target: parts.join('.'), checkpoints: parts.with(-1, 'rumeur_checkpoints').join('.') };
+  const schema = parts.slice(0, -1);
+  return { target: parts.join('.'), checkpoints: [...schema, 'rumeur_checkpoints'].join('.') };
 }
 
 /** Creates the missing tables. It checks first, because `IF NOT EXISTS` needs the right to create. */

@@ -53,7 +53,10 @@ redis.call('HDEL', KEYS[1], 'checkpoint')`;
 
 /**
  * The session id refuses a delayed batch from an earlier connection of the same runner, and a batch for a
- * server that has lost its data. Each record has two arguments: its expiry (or `keep` or `delete`) and value.
+ * server that has lost its data.
+ *
+ * `ARGV[4]` is the checkpoint. The records start at `KEYS[2]` and `ARGV[5]`. Each has two arguments: its expiry
+ * (or `keep` or `delete`), and its value.
  */
 const WRITE = `local isTakeover = false ${CHECK_FENCE}
 if session ~= ARGV[3] then return redis.error_reply('ERR the checkpoint was deleted or has a new owner') end

@@ -28,6 +28,7 @@ import { readPem } from './target-tls.js';
 const MAX_HOPS = 16;
 /** How long `open` waits for the barrier. A healthy target passes it sooner, which saves a sweep. */
 const BARRIER_WAIT_MS = 1_000;
+/** Matches `via:<position>:<connector>:<bucket>:<holder>`. */
 const HOP_TAG = /^via:(?<position>\d+):(?<connector>[^:]+):(?<bucket>[^:]+):(?<holder>[^:]+)$/;
 /** The errors that can affect some keys or all of them. */
 const KEY_ERRORS: readonly ErrorCode[] = ['FORBIDDEN', 'CONNECTOR_LOOP'];
@@ -82,8 +83,9 @@ export class RumeurSink implements Sink {
     const db = targetDb.session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
     const { name, policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
-    const consistency = getPolicy(policy).usesConsensus ? 'linearizable' : undefined;
-    const barrier = consistency === undefined ? new TargetBarrier(name) : undefined;
+    const { usesConsensus } = getPolicy(policy);
+    const consistency = usesConsensus ? 'linearizable' : undefined;
+    const barrier = usesConsensus ? undefined : new TargetBarrier(name);
     sinkSession.signal.throwIfAborted();
     this.#opened = { db, sinkSession, holders, consistency, barrier };
     if (barrier) await waitAtMost(barrier.wait(db, this.#options, sinkSession.signal), BARRIER_WAIT_MS);

@@ -14,8 +14,12 @@ const MAX_BARRIER_ID = 2 ** 40;
 const RETRY_MS = 1_000;
 
 /**
- * Finds out when the target's peer has every write that an `lww` bucket had when the barrier was created. The
- * barrier is a coarse session row for all writers, so it passes only while every peer of the target answers.
+ * A read barrier for an `lww` bucket of the target cluster. It passes once the connected peer has every write
+ * that the bucket had when the barrier was created.
+ *
+ * The barrier is a row in a session token that refers to all writers. A read with that token succeeds only
+ * after every peer of the target has responded.
+ *
  * Call `wait` in the background, and `applyTo` before reading.
  */
 export class TargetBarrier {
@@ -25,6 +29,7 @@ export class TargetBarrier {
   /** @param bucket the name without an id */
   constructor(bucket: string) {
     const id = randomInt(1, MAX_BARRIER_ID);
+    // In a row for all writers, `seqs` holds the id of the barrier instead of sequence numbers.
     this.#row = { bucket: `${bucket}@*`, writerId: ALL_WRITERS, seqs: [id, id] };
   }
 

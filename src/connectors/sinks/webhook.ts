@@ -27,6 +27,8 @@ import { readTargetUrl } from './target-url.js';
 
 const MAX_RETRY_AFTER_MS = 3_600_000;
 const MAX_REMEMBERED_KEYS = 20_000;
+/** Differs from the id of every record, so the next record of the key is always sent. */
+const UNKNOWN_RECORD_ID = '';
 const MIN_SECRET_BYTES = 24;
 /** Captures the base64 text of a secret, after its optional prefix. */
 const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]+=*)$/;
@@ -118,7 +120,7 @@ export class WebhookSink implements Sink {
           continue;
         }
         // A request that has failed may still have changed the key at the receiver.
-        accepted.set(toKeyText(record), '');
+        accepted.set(toKeyText(record), UNKNOWN_RECORD_ID);
         if (failure.isReceiverFault) failures.push(failure.error);
         else rejected.push({ record, error: failure.error });
       }
@@ -178,8 +180,9 @@ export class WebhookSink implements Sink {
       const error = new RumeurError('TARGET_FAILED', `the request to ${url.origin} failed: ${reason}`, {
         hint: 'check the URL, and that the receiver is running and responds within "requestTimeoutMs"',
       });
-      const isReceiverFault = !request.signal.aborted && !RESET_CODES.includes(code);
-      return { error: explainTlsError(thrown, url.origin) ?? error, isReceiverFault };
+      // A single record can make the receiver hang or crash.
+      const mayBeRecordFault = request.signal.aborted || RESET_CODES.includes(code);
+      return { error: explainTlsError(thrown, url.origin) ?? error, isReceiverFault: !mayBeRecordFault };
     } finally {
       clearTimeout(timer);
       sinkSession.signal.removeEventListener('abort', abort);

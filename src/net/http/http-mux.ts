@@ -91,7 +91,8 @@ export abstract class HttpMux {
 
   protected request(request: IncomingMessage, response: ServerResponse): void {
     const { connectionFilter } = this.options;
-    const isFromClient = request.url?.startsWith(CLIENTS_PATH) === true;
+    const { url = '' } = request;
+    const isFromClient = url.startsWith(CLIENTS_PATH);
     stripClientPrefix(request);
     lingerAfterResponse(request, response, connectionFilter);
     if (connectionFilter && isPeerRequest(request)) {

@@ -61,7 +61,8 @@ export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
   // Cache the last accepted host, because clients send the same one in each request.
   let lastHost: string | undefined;
   return (rawHeaders) => {
-    if (rawHeaders.length > 2 * MAX_HEADERS) {
+    const headerCount = rawHeaders.length / 2;
+    if (headerCount > MAX_HEADERS) {
       return reject(`more than ${MAX_HEADERS} header fields`, 'send fewer header fields');
     }
     const [host, ...otherHosts] = getHeaderValues(rawHeaders, 'host');

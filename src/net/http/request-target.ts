@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 
 /** Captures the authority of an absolute URL, and what follows the slash after it. */
-const ABSOLUTE_FORM = /^https?:\/\/([^/?#]*)\/?(.*)$/is;
+const ABSOLUTE_FORM = /^https?:\/\/(?<authority>[^/?#]*)\/?(?<rest>.*)$/is;
 /** Matches `/livez` and `/readyz`, with optional flags in the query. */
 const PROBE_TARGET = /^\/(?:livez|readyz)(?:\?[a-z&]*)?$/;
 const PROBE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -18,7 +18,7 @@ export function normalizeTarget(request: IncomingMessage): void {
   const { url = '' } = request;
   const absolute = url.startsWith('/') ? null : ABSOLUTE_FORM.exec(url);
   if (absolute) {
-    const [, authority = '', rest] = absolute;
+    const { authority = '', rest = '' } = absolute.groups ?? {};
     request.url = `/${rest}`;
     setHost(request, authority);
   } else if (request.httpVersion === '1.0' && request.headers.host === undefined) {
@@ -29,7 +29,8 @@ export function normalizeTarget(request: IncomingMessage): void {
 function setHost({ headers, rawHeaders }: IncomingMessage, host: string): void {
   headers.host = host;
   // Names and values alternate.
-  const at = rawHeaders.findIndex((name, i) => i % 2 === 0 && name.toLowerCase() === 'host');
+  const isName = (index: number): boolean => index % 2 === 0;
+  const at = rawHeaders.findIndex((text, index) => isName(index) && text.toLowerCase() === 'host');
   if (at < 0) rawHeaders.push('Host', host);
   else rawHeaders[at + 1] = host;
 }

@@ -174,7 +174,8 @@ export class StandaloneHttpServer extends HttpMux {
         return;
       }
       const isAccepted = connectionFilter.accept(plain, (socket) => {
-        if (socket !== plain) {
+        const isWrappedInTls = socket !== plain;
+        if (isWrappedInTls) {
           this.#untrack(plain);
           this.#track(socket);
         }

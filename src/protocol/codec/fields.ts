@@ -235,6 +235,7 @@ export const withOptional = <T extends object, O extends object>(
 
 /** Encodes the properties of an object as consecutive elements, in the order of `properties`. */
 export function record<T extends object>(properties: {
+  // Each property of `T` needs a field, even an optional one.
   readonly [K in keyof T]-?: Field<T[K]>;
 }): Field<Readonly<T>> {
   const fields = Object.entries(properties) as [keyof T, Field<T[keyof T]>][];
@@ -339,7 +340,8 @@ export const vectorField = (idField: Field<WriterId>): Field<VersionVector> => {
     write: (value, to) => list.write([...value.entries()], to),
     read(from) {
       const rows = list.read(from);
-      const hasDuplicateWriter = new Map(rows).size < rows.length;
+      const rowsByWriter = new Map(rows);
+      const hasDuplicateWriter = rowsByWriter.size < rows.length;
       const hasEmptyRow = rows.some(([, set]) => set.length === 0);
       if (hasDuplicateWriter || hasEmptyRow) {
         throw new MalformedMessage('invalid version vector');

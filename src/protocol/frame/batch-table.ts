@@ -68,14 +68,18 @@ export function readBatchTable(
 ): BatchRun[] {
   let previousEnd = 0;
   return Array.from({ length: table.readUInt32LE(0) }, (_, i) => {
-    const at = measureBatchTable(i);
+    const at = COUNT_BYTES + RUN_BYTES * i;
     const from = table.readUInt32LE(at);
     const to = table.readUInt32LE(at + TO_OFFSET);
-    if (from < previousEnd || to <= from || to > frame.count) throw malformed('an invalid batch table');
+    const overlapsPrevious = from < previousEnd;
+    const isWithinFrame = from < to && to <= frame.count;
+    if (overlapsPrevious || !isWithinFrame) throw malformed('an invalid batch table');
     previousEnd = to;
     const first = frame.seq(from) - table.readUInt16LE(at + POSITION_OFFSET);
     const last = first + table.readUInt16LE(at + SPAN_OFFSET);
-    if (first < 1 || last < frame.seq(to - 1) || !Number.isSafeInteger(last)) {
+    const isValidRange = first >= 1 && Number.isSafeInteger(last);
+    const lastSeqOfRun = frame.seq(to - 1);
+    if (!isValidRange || lastSeqOfRun > last) {
       throw malformed('a write outside its batch');
     }
     return { from, to, batch: { first, last } };

@@ -32,6 +32,8 @@ import {
 } from './layout.js';
 import { packMetas } from './entry-metadata-codec.js';
 
+const LITTLE_ENDIAN = true;
+
 /** The values of a frame, ready to be copied into it. */
 export interface PackedValues {
   /** The offset at which each value ends. A tombstone has an empty value. */
@@ -83,8 +85,9 @@ export function encodeFrame(
   const runs = findBatchRuns(writes);
   const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
   const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
-  const isRegular = !hasGaps && (hasOneStamp || hasConsecutiveStamps(writes, firstStamp));
-  const isListed = !isRegular;
+  // The header lists each sequence number and timestamp, unless they all follow from the first ones.
+  let isListed = hasGaps;
+  if (!hasGaps && !hasOneStamp) isListed = !hasConsecutiveStamps(writes, firstStamp);
   const keys = JSON.stringify(columns.keys);
   const contexts = packContexts(writerId, writes);
   const rowsAt = FIXED_HEADER_BYTES + bucket.length;
@@ -98,6 +101,7 @@ export function encodeFrame(
   const length = valuesAt + (values.ends[count - 1] as number);
 
   const bytes = Buffer.allocUnsafe(length);
+  // The kind is one byte. Writing four also clears the unused bytes before the checksum.
   bytes.writeUInt32LE(FRAME_KIND, 0);
   bytes[HOPS_OFFSET] = hops;
   bytes.writeUInt32LE(length, FRAME_LENGTH_OFFSET);
@@ -136,8 +140,8 @@ const hasConsecutiveStamps = (writes: readonly Entry[], first: Stamp): boolean =
 function writeRows(view: DataView, start: number, { values, checks }: FrameColumns): void {
   for (let i = 0; i < checks.length; i++) {
     const at = start + ROW_BYTES * i;
-    view.setUint32(at, values.ends[i] as number, true);
-    view.setUint32(at + ROW_CHECKSUM_OFFSET, checks[i] as number, true);
+    view.setUint32(at, values.ends[i] as number, LITTLE_ENDIAN);
+    view.setUint32(at + ROW_CHECKSUM_OFFSET, checks[i] as number, LITTLE_ENDIAN);
   }
 }
 
@@ -145,7 +149,7 @@ function writeListedRows(view: DataView, start: number, writes: readonly Entry[]
   for (let i = 0; i < writes.length; i++) {
     const { seq, stamp } = writes[i] as Entry;
     const at = start + LISTED_ROW_BYTES * i;
-    view.setUint32(at, seq - firstSeq, true);
-    view.setBigUint64(at + ROW_STAMP_OFFSET, stamp, true);
+    view.setUint32(at, seq - firstSeq, LITTLE_ENDIAN);
+    view.setBigUint64(at + ROW_STAMP_OFFSET, stamp, LITTLE_ENDIAN);
   }
 }

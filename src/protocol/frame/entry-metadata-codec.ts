@@ -24,7 +24,7 @@ const DEPENDENCY_LENGTH = 3;
 const VERSION_REF_LENGTH = 3;
 
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
-const VALIDATORS: { readonly [Field in keyof EntryMeta]-?: (value: unknown) => boolean } = {
+const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>> = {
   expiresAt: isPositiveInteger,
   renewsBatch: (value) => value === true,
   tags: (value) => Array.isArray(value) && value.length > 0 && value.every((tag) => typeof tag === 'string'),
@@ -72,7 +72,8 @@ export function validateMetas(metas: readonly (EntryMeta | undefined)[]): void {
   let expanded = 0;
   for (const [i, meta] of metas.entries()) {
     if (meta === undefined) continue;
-    if (meta !== metas[i - 1] && !isValidMeta(meta)) throw malformed('invalid metadata');
+    const isAlreadyChecked = meta === metas[i - 1];
+    if (!isAlreadyChecked && !isValidMeta(meta)) throw malformed('invalid metadata');
     expanded += formatMeta(meta).length;
     if (expanded > MAX_EXPANDED_LENGTH) throw malformed('too much metadata');
   }

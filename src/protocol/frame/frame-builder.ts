@@ -79,16 +79,17 @@ export function* splitIntoFrames(writes: readonly Entry[]): Iterable<Entry[]> {
     const bytes = estimateSize(write);
     const firstSeq = part[0]?.seq ?? write.seq;
     const exceedsSpan = write.seq - firstSeq >= FRAME_SPAN;
-    let isFull = exceedsSpan || size + bytes > TARGET_FRAME_BYTES;
-    if (i >= batch.end) {
+    let needsNewPart = exceedsSpan || size + bytes > TARGET_FRAME_BYTES;
+    const hasBatchEnded = i >= batch.end;
+    if (hasBatchEnded) {
       const previous = batch;
       batch = write.batch === undefined ? NO_BATCH : measureBatch(writes, i);
       // A separate batch shares no frame with the writes before or after it.
-      if (previous.isSeparate || batch.isSeparate) isFull = true;
+      if (previous.isSeparate || batch.isSeparate) needsNewPart = true;
       // Any other batch must fit in one frame.
-      if (size + batch.bytes > TARGET_FRAME_BYTES) isFull = true;
+      if (size + batch.bytes > TARGET_FRAME_BYTES) needsNewPart = true;
     }
-    if (part.length > 0 && isFull) {
+    if (part.length > 0 && needsNewPart) {
       yield part;
       part = [];
       size = 0;

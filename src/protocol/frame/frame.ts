@@ -49,6 +49,7 @@ export interface FrameSource {
 
 /** The size of the largest frame that `load` reads into memory. */
 const MAX_LOADED_BYTES = 2 ** 18;
+const LITTLE_ENDIAN = true;
 
 /**
  * An encoded group of writes with the same bucket and writer id. A frame is encoded only once: the same bytes
@@ -109,11 +110,12 @@ export class Frame {
     const seqs = new Uint32Array(this.count);
     const stamps = new BigUint64Array(this.count);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    // The listed rows follow the last ordinary row.
     const listedRowsAt = this.#getRowOffset(this.count);
     for (let i = 0; i < this.count; i++) {
       const at = listedRowsAt + LISTED_ROW_BYTES * i;
-      seqs[i] = view.getUint32(at, true);
-      stamps[i] = view.getBigUint64(at + ROW_STAMP_OFFSET, true);
+      seqs[i] = view.getUint32(at, LITTLE_ENDIAN);
+      stamps[i] = view.getBigUint64(at + ROW_STAMP_OFFSET, LITTLE_ENDIAN);
     }
     this.#seqs = seqs;
     this.#stamps = stamps;
@@ -335,6 +337,7 @@ export class Frame {
     return this.#batchRuns;
   }
 
+  /** Returns the stored checksum of write `i`. */
   check(i: number): number {
     return readUint32(this.#readHeader(), this.#getRowOffset(i) + ROW_CHECKSUM_OFFSET);
   }

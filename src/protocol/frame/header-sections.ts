@@ -32,8 +32,11 @@ export function findRowsEnd(header: Buffer): number {
 export function findKeys(header: Buffer): number {
   const rowsEnd = findRowsEnd(header);
   if (!hasFlag(header, HAS_BATCHES)) return rowsEnd;
-  if (rowsEnd + measureBatchTable(0) > header.length) return Infinity;
-  return rowsEnd + measureBatchTable(header.readUInt32LE(rowsEnd));
+  // The table starts with its row count, which even an empty table has.
+  const rowCountEnd = rowsEnd + measureBatchTable(0);
+  if (rowCountEnd > header.length) return Infinity;
+  const rowCount = header.readUInt32LE(rowsEnd);
+  return rowsEnd + measureBatchTable(rowCount);
 }
 
 /**

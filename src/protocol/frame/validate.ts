@@ -91,12 +91,14 @@ function checkValues(frame: Frame): void {
   for (let i = 0; i < count; i++) {
     const at = rowsAt + ROW_BYTES * i;
     const end = bytes.readUInt32LE(at);
-    if (end < start || end > values.length || end - start > MAX_VALUE_BYTES) {
+    const isWithinValues = start <= end && end <= values.length;
+    if (!isWithinValues || end - start > MAX_VALUE_BYTES) {
       throw malformed('a value with an invalid size');
     }
     const value = frame.value(i);
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    if (computeChecksum(value, contexts[i], metas[i]) !== bytes.readUInt32LE(at + ROW_CHECKSUM_OFFSET)) {
+    const checksum = computeChecksum(value, contexts[i], metas[i]);
+    if (checksum !== bytes.readUInt32LE(at + ROW_CHECKSUM_OFFSET)) {
       throw malformed('a value with a wrong checksum');
     }
     start = end;

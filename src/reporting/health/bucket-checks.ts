@@ -28,7 +28,8 @@ export function listOwnBuckets({ peers, self, placement = {} }: ClusterStatus): 
   const buckets = new Map(Object.entries(ownStatus?.buckets ?? {}));
   for (const [name, { policy, keys, access }] of Object.entries(placement)) {
     if (access === 'none') continue;
-    const [atHolder] = peers.flatMap(({ status }) => status?.buckets[name] ?? []);
+    const summaries = peers.map(({ status }) => status?.buckets[name]);
+    const atHolder = summaries.find((reported) => reported !== undefined);
     const summary = buckets.get(name) ?? atHolder;
     buckets.set(name, { policy, hash: null, ...summary, keys });
   }
@@ -48,5 +49,7 @@ export function isKnownTarget({ placement }: ClusterStatus, peer: ClusterPeer, b
 }
 
 /** Returns how many peers a write to a bucket should reach. */
-export const countHolders = ({ peers, placement }: ClusterStatus, bucket: string): number =>
-  placement?.[bucket]?.replicas ?? peers.filter((peer) => mayHold(peer, bucket)).length;
+export function countHolders({ peers, placement }: ClusterStatus, bucket: string): number {
+  const replicasPerShard = placement?.[bucket]?.replicas;
+  return replicasPerShard ?? peers.filter((peer) => mayHold(peer, bucket)).length;
+}

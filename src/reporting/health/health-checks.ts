@@ -113,9 +113,9 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
   if (!first) return undefined;
   const stateOf = (peer: ClusterPeer): string => getDemoState(clusterStatus, peer);
   const stoppedPeer = all.find((peer) => ['stopped', 'killed'].includes(stateOf(peer)));
-  const isKnown = all.every((peer) => isDown(peer) || stateOf(peer) !== 'running');
+  const areConfirmedDown = all.every((peer) => isDown(peer) || stateOf(peer) !== 'running');
   const areStarting = all.every((peer) => stateOf(peer) === 'starting');
-  const outage = isKnown ? 'down' : 'unreachable';
+  const outage = areConfirmedDown ? 'down' : 'unreachable';
   const condition = areStarting ? 'starting' : outage;
   const duration = areStarting ? '' : `, for ${formatElapsed(first.unresponsiveMs)}`;
   const recoveryNote = pickForm(
@@ -135,7 +135,7 @@ const checkUnresponsive: Check = ({ clusterStatus }) => {
       `${first.name} is ${condition}${duration}`,
       `${all.length} of ${peers.length} peers are ${condition}: ${formatList(listNames(all))}`,
     ),
-    detail: isKnown
+    detail: areConfirmedDown
       ? zoneNote + recoveryNote
       : `${zoneNote}The cause may be a stopped machine, a hung process or a network partition. ${recoveryNote}`,
     remedy: stoppedPeer ? { do: 'start', peer: stoppedPeer.name } : suggestInspecting(first),
@@ -285,11 +285,11 @@ const checkConnectors: Check = ({ clusterStatus }) => {
 };
 
 const checkRefusedBuckets: Check = ({ up }) => {
-  const refusals = (peer: RespondingPeer): [string, string][] =>
+  const refusals = (peer: RespondingPeer): [bucket: string, reason: string][] =>
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
-  const share = (peer: RespondingPeer): number =>
+  const refusalsPerLink = (peer: RespondingPeer): number =>
     refusals(peer).length / Math.max(1, peer.status.links.length);
-  const [outlier] = up.toSorted((a, b) => share(b) - share(a));
+  const [outlier] = up.toSorted((a, b) => refusalsPerLink(b) - refusalsPerLink(a));
   if (!outlier) return undefined;
   const [refusal] = refusals(outlier);
   if (!refusal) return undefined;
@@ -392,9 +392,13 @@ const checkMoves: Check = ({ clusterStatus: { placement = {} } }) => {
 };
 
 const checkConflicts: Check = ({ clusterStatus }) => {
-  const all = [...listOwnBuckets(clusterStatus)].filter(([, { conflicts = 0 }]) => conflicts > 0);
-  const keys = sum(all.map(([, { conflicts = 0 }]) => conflicts));
-  const names = all.map(([name]) => name);
+  const names: string[] = [];
+  let keys = 0;
+  for (const [name, { conflicts = 0 }] of listOwnBuckets(clusterStatus)) {
+    if (conflicts === 0) continue;
+    names.push(name);
+    keys += conflicts;
+  }
   const [bucket] = names;
   if (bucket === undefined) return undefined;
   const subject = keys === 1 ? 'One key has' : `${formatNumber(keys)} keys have`;
@@ -410,7 +414,7 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
   const { up, clusterStatus } = cluster;
   const buckets = [...listOwnBuckets(clusterStatus)];
   const keys = sum(buckets.map(([, bucket]) => bucket.keys));
-  const isMoving = up.some((peer) => countMissingWrites(peer) > 0);
+  const hasWritesInTransit = up.some((peer) => countMissingWrites(peer) > 0);
   const contents = `${pluralize(keys, 'key')} in ${pluralize(buckets.length, 'bucket')}.`;
   if (up.length === 1) {
     return {
@@ -419,7 +423,7 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
       detail: `${contents} To replicate them, add this peer's address to another peer's config. In a secure cluster, invite the other peer.`,
     };
   }
-  if (keys === 0 && !isMoving && clusterStatus.writes.length === 0) {
+  if (keys === 0 && !hasWritesInTransit && clusterStatus.writes.length === 0) {
     return {
       state: 'idle',
       sentence: `${up.length} peers are running and have no data yet`,
@@ -434,10 +438,10 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
   const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
   return {
     state: 'sync',
-    // Check the write rate in addition to `isMoving`. Under load, the peers occasionally have identical data
+    // Check the write rate in addition to `hasWritesInTransit`. Under load, the peers occasionally have identical data
     // for a moment. Without the rate check, the headline would flicker between the two sentences below.
     sentence:
-      isMoving || clusterStatus.writesPerSecond >= 2
+      hasWritesInTransit || clusterStatus.writesPerSecond >= 2
         ? `${all} are linked and keeping up with writes`
         : `${all} ${verdict}`,
     detail: ms === null ? contents : `${contents} A recent write reached all peers in ${formatDuration(ms)}.`,

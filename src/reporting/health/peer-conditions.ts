@@ -71,7 +71,10 @@ export function findPartitions(clusterStatus: ClusterStatus): RespondingPeer[][]
   });
   // A union-find forest, in which linked peers have the same root.
   const parents = new Map<string, string>();
-  const findRoot = (id: string): string => (parents.has(id) ? findRoot(parents.get(id) as string) : id);
+  const findRoot = (id: string): string => {
+    const parent = parents.get(id);
+    return parent === undefined ? id : findRoot(parent);
+  };
   for (const { id, status } of all) {
     for (const { peer } of status.links) {
       if (findRoot(peer) !== findRoot(id)) parents.set(findRoot(peer), findRoot(id));
@@ -142,7 +145,8 @@ export function getPeerCondition(
     return { state: 'fault', note: status.memory === 'warning' ? 'low on memory' : 'out of memory' };
   }
   if (isStarting(peer)) return { state: 'idle', note: 'starting' };
-  if (!groups[0]?.includes(peer)) {
+  const [largestGroup = []] = groups;
+  if (!largestGroup.includes(peer)) {
     return { state: 'cut', note: missing > 0 ? `cut off, ${formatNumber(missing)} behind` : 'cut off' };
   }
   if (hasWrongClock(peer)) return { state: 'fault', note: `clock ${formatClockOffset(peer)}` };
@@ -172,6 +176,9 @@ export interface LeaderBucketView {
   readonly spare: number;
 }
 
+const compareNewestFirst = (a: Leadership, b: Leadership): number =>
+  b.term - a.term || b.commitIndex - a.commitIndex;
+
 export function listLeaderBuckets(
   clusterStatus: ClusterStatus,
   groups: readonly (readonly RespondingPeer[])[],
@@ -185,7 +192,7 @@ export function listLeaderBuckets(
         const view = peer.status.buckets[bucket]?.leadership;
         return view ? { peer, view } : [];
       })
-      .sort(({ view: a }, { view: b }) => b.term - a.term || b.commitIndex - a.commitIndex);
+      .sort((a, b) => compareNewestFirst(a.view, b.view));
     if (!reports[0]) return [];
     // Prefer the report of a healthy peer, because a peer whose store has failed reports no voters.
     const best = reports.find(({ peer }) => !peer.status.failure) ?? reports[0];
@@ -196,8 +203,10 @@ export function listLeaderBuckets(
       const available = voters.filter(({ state, id }) => state === 'up' && respondingIds.has(id));
       return available.length - needed;
     };
-    const isStale = ({ term }: Leadership): boolean =>
-      reports.filter(({ view }) => view.term > term).length >= needed;
+    const isStale = ({ term }: Leadership): boolean => {
+      const inLaterTerm = reports.filter(({ view }) => view.term > term);
+      return inLaterTerm.length >= needed;
+    };
     const leading = reports.find(
       ({ view }) => view.role === 'leader' && countSpareVoters(view) >= 0 && !isStale(view),
     );

@@ -78,11 +78,11 @@ export function isCopyIsolated(core: ReplicaCore, links: readonly Link[], stored
 }
 
 /** @param expiring the number of values with a TTL. The replica's own key count excludes them. */
-export const buildBucketInfo = ({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo => ({
-  policy: policy.name,
-  keys: keys + expiring,
-  ...(conflicts && conflicts.count > 0 && { conflicts: conflicts.count }),
-});
+export function buildBucketInfo({ policy, keys, conflicts }: BucketState, expiring = 0): BucketInfo {
+  const info = { policy: policy.name, keys: keys + expiring };
+  const conflictCount = conflicts?.count ?? 0;
+  return conflictCount > 0 ? { ...info, conflicts: conflictCount } : info;
+}
 
 /**
  * Formats a bucket's version vector and GC watermark. For a large vector, only the most recent writers are

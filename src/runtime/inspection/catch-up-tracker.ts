@@ -39,7 +39,11 @@ export class CatchUpTracker {
     const source = ahead.find(({ hello }) => hello && !liveness.isSuspect(hello.peer));
     const others = listPeers(core, allLinks, replica).filter(({ temporary }) => !temporary);
     const unlinked = others.filter(({ direction }) => direction === null);
-    const isDialling = unlinked.some(({ url }) => url !== null && core.addresses.get(url)?.failures === 0);
+    const isDialling = unlinked.some(({ url }) => {
+      if (url === null) return false;
+      // Without a link and without a failure, the first dial has not ended yet.
+      return core.addresses.get(url)?.failures === 0;
+    });
     // A partial view never dials most of its addresses.
     const awaitsDial = isDialling && !core.isPartialView;
     // Until DNS has returned an address, assume that the name lists other peers.
@@ -58,6 +62,7 @@ export class CatchUpTracker {
     if (!link.completeVectors.has(bucket.name)) return true;
     const missing = findMissingDots(link, bucket);
     const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
+    // The target is the set of writes that were missing at the first measurement.
     const target = getOrCreate(targets, bucket.name, () => missing);
     return target.intersect(missing).size > 0;
   }

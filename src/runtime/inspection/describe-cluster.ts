@@ -14,7 +14,8 @@ export function describeCluster({ core, members }: Replica, links: readonly Link
   const peerIds = [...new Set([core.self.peer, ...pickSmallest(memberIds), ...pickSmallest(otherIds)])];
   const expectsOthers = addresses.length > 0 || core.options.usesDns === true;
   const hasStoredData = core.options.durable && listUserBuckets(core).some(({ vector }) => vector.size > 0);
-  const isJoining = peerIds.length === 1 && expectsOthers && !hasStoredData;
+  const knowsOnlyItself = peerIds.length === 1;
+  const isJoining = knowsOnlyItself && expectsOthers && !hasStoredData;
   const hasDurablePeer = core.options.durable || members.listActive().length > 0;
   return {
     name: core.self.cluster,

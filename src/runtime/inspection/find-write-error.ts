@@ -31,10 +31,10 @@ export function findWriteError(
   leadership: Leadership | undefined,
 ): WriteError | undefined {
   const { core, storeError } = conditions;
-  // A leader uses logical timestamps, so a wrong clock does not block its writes.
-  const clockError = leadership ? undefined : findClockError(core, conditions);
-  // A leader bucket has one writer id.
-  const limitError = leadership ? undefined : findWriterLimitError(core.buckets.get(bucket as BucketName));
+  // Neither check applies to a leader bucket, which has logical timestamps and a single writer id.
+  const isLeaderless = leadership === undefined;
+  const clockError = isLeaderless ? findClockError(core, conditions) : undefined;
+  const limitError = isLeaderless ? findWriterLimitError(core.buckets.get(bucket as BucketName)) : undefined;
   const error = storeError ?? clockError ?? findMemoryError(core.memory) ?? limitError;
   if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
   if (!leadership) return undefined;
@@ -53,7 +53,7 @@ export function findWriteError(
 
 type PresumedLeader = NonNullable<Leadership['presumedLeader']>;
 
-/** Checks the route to a leader that is not a neighbour. The voters report whether it is still in office. */
+/** Checks the route to a leader that is not a neighbour. Only the voters can detect that it has failed. */
 function findRouteError(core: ReplicaCore, bucket: string, leader: PresumedLeader): WriteError | undefined {
   const { discovery } = core.options;
   // With discovery, a write dials the leader.

@@ -13,6 +13,8 @@ import type { LinkOutcome, PeerInfo, PeerState, Status } from '../../contract/sc
 export const MAX_DIAL_FAILURES = 3;
 /** A status lists at most this many replaced members. */
 const MAX_REPLACED_MEMBERS = 16;
+/** See `rankAddress`. */
+const RANK_WEIGHTS = { inUse: 2, fromOperator: 1 };
 
 /** The replica's knowledge of the other peers. */
 export interface MembershipView {
@@ -111,8 +113,8 @@ function rankAddress({ record }: KnownAddress, links: ReadonlyMap<PeerId | undef
   const link = record.id === undefined ? undefined : links.get(record.id);
   const linkedUrl = link?.url ?? link?.hello?.url;
   let rank = 0;
-  if (linkedUrl === record.url) rank += 2;
-  if (record.source !== 'gossip') rank += 1;
+  if (linkedUrl === record.url) rank += RANK_WEIGHTS.inUse;
+  if (record.source !== 'gossip') rank += RANK_WEIGHTS.fromOperator;
   return rank;
 }
 

@@ -43,8 +43,8 @@ export class RelayLinks {
   }
 
   /**
-   * A neighbour's claim counts only if it may hold the bucket. Otherwise it could attract the values of
-   * writes.
+   * Whether a responsive, permanent neighbour serves a stored bucket. The neighbour must also be allowed to
+   * hold the bucket. Otherwise a false announcement would let it receive forwarded writes.
    */
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
@@ -60,7 +60,7 @@ export class RelayLinks {
     return link !== undefined && placement.mayHold(link.identity, stored);
   }
 
-  /** Whether this peer may read and write a stored bucket. Only a peer with the role `member` may not. */
+  /** Whether this peer may read and write a stored bucket. Only the role `member` restricts that. */
   maySelfUse(stored: BucketName): boolean {
     const { options, placement } = this.#replica.core;
     if (!options.trustStore?.state.isRestricted) return true;

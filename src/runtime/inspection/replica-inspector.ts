@@ -459,7 +459,9 @@ export class ReplicaInspector {
     const buckets = buildBucketStatuses(core, links, hasStopped, members, view);
     const isLinkInSync = (link: Link): boolean => {
       if (describeRefusedBuckets(link).refused) return false;
-      const systemBucket = core.buckets.get(link.identity ? TRUST_BUCKET : CATALOG_BUCKET);
+      // A secure link replicates the trust bucket instead of the catalog bucket.
+      const systemName = link.identity ? TRUST_BUCKET : CATALOG_BUCKET;
+      const systemBucket = core.buckets.get(systemName);
       return !systemBucket || isInSync(core, systemBucket, link);
     };
     // A peer that holds no replicated bucket still replicates the catalog.

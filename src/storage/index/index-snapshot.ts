@@ -62,10 +62,11 @@ export class IndexSnapshot implements StoreSnapshot {
     const slots = this.#live.getSlots(bucket, key);
     const [first] = slots;
     if (first === undefined || this.#getState(first) !== UNCHANGED) return;
+    // The whole cell is read at its first slot, and its other slots are skipped.
     this.#setState(slots, SKIPPED);
     this.#setState([first], SAVED);
     if (slots.length === 1) return;
-    this.#hasOverflowed ||= this.#cells.size >= MAX_SAVED_CELLS;
+    if (this.#cells.size >= MAX_SAVED_CELLS) this.#hasOverflowed = true;
     if (!this.#hasOverflowed) this.#cells.set(first, this.#live.get(bucket, key));
   }
 

@@ -41,6 +41,7 @@ export class ReplayTotals implements IndexObserver {
     countFrameWrite(totals, by, frame, i, key, check);
     if (!isValueChecksum(check) || isInternalRecordKey(key)) return;
     totals.live += by;
+    // Reserved keys sort before all user keys, and their first character is enough to show that.
     const isReserved = key.charCodeAt(0) < FIRST_USER_KEY.charCodeAt(0);
     if (isReserved) totals.reserved += by;
   }

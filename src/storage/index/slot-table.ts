@@ -25,7 +25,8 @@ export class SlotTable {
 
   /** @param valueEnd the end of the value, relative to the first value of its frame */
   push(check: number, valueEnd: number): void {
-    const slot = this.#end++;
+    const slot = this.#end;
+    this.#end++;
     if (slot % CHUNK_SLOTS === 0) this.#chunks.push(new Uint32Array(2 * CHUNK_SLOTS));
     const chunk = this.#findChunk(slot);
     chunk[getCheckIndex(slot)] = check;

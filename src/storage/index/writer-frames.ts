@@ -17,6 +17,9 @@ export interface FrameLocation {
   hasSiblings: boolean;
 }
 
+/** A placeholder in `#maxSeqs`. Real sequence numbers start at 1. */
+const NOT_COMPUTED = 0;
+
 const byRisingSeq = (a: Entry, b: Entry): number => a.seq - b.seq;
 const byFallingSeq = (a: Entry, b: Entry): number => b.seq - a.seq;
 
@@ -33,7 +36,7 @@ export class WriterFrames {
   add(location: FrameLocation): void {
     const at = this.#firstAbove(location.frame.first);
     this.#frames.splice(at, 0, location);
-    this.#maxSeqs.splice(at, 0, 0);
+    this.#maxSeqs.splice(at, 0, NOT_COMPUTED);
     this.#updateMaxSeqs(at);
   }
 
@@ -46,7 +49,7 @@ export class WriterFrames {
     const rest = this.#frames.filter((location) => location.segment !== segment);
     if (rest.length < this.#frames.length) {
       this.#frames = rest;
-      this.#maxSeqs = rest.map(() => 0);
+      this.#maxSeqs = rest.map(() => NOT_COMPUTED);
       this.#updateMaxSeqs(0);
     }
     return rest.length > 0;
@@ -76,10 +79,10 @@ export class WriterFrames {
     const isRising = order === 'rising';
     const compare = isRising ? byRisingSeq : byFallingSeq;
     const from = this.#firstReaching(lo);
-    const to = this.#firstAbove(hi);
+    const last = this.#firstAbove(hi) - 1;
     let found: Entry[] = [];
-    for (let n = 0; n < to - from; n++) {
-      const at = isRising ? from + n : to - 1 - n;
+    for (let step = 0; from + step <= last; step++) {
+      const at = isRising ? from + step : last - step;
       const opened = open(this.#frames[at] as FrameLocation);
       if (found.length === 0) found = isRising ? opened : opened.reverse();
       else found = [...found, ...opened].sort(compare);

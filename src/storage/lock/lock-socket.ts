@@ -97,7 +97,9 @@ async function tryCreateLockSocket(
     return server;
   } catch (error) {
     if (server !== undefined) await closeLivenessSocket(server);
-    const wasRemoved = (await ignoreMissing(stat(privateFolder))) === undefined;
+    // A new holder of the lock may have removed the folder as stale.
+    const folderInfo = await ignoreMissing(stat(privateFolder));
+    const wasRemoved = folderInfo === undefined;
     await rm(privateFolder, { recursive: true, force: true });
     const code = getErrorCode(error);
     if (wasRemoved || RETRY_CODES.has(code)) return 'retry';

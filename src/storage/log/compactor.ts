@@ -77,12 +77,13 @@ export class Compactor {
       bytes += location.frame.length;
       this.#collect(location, copies);
     }
+    // A step that copies nothing still costs one byte, so that every step reduces the budget.
     if (!this.#isPurging) this.#budget -= Math.max(bytes, 1);
     return bytes === 0 ? undefined : copies.frames();
   }
 
   #collect({ frame, base }: FrameLocation, copies: FrameBuilder): void {
-    // A frame that awaits its first write is unloaded afterwards, so the copy needs its own object.
+    // A loaded frame is still queued, and the log writer will unload it. The copy therefore needs its own `Frame`.
     const whole = frame.isLoaded ? Frame.fromHeader(frame.bytes) : frame.load();
     for (const [i, key] of whole.keys().entries()) {
       if (this.#index.isCurrent(base + i)) copies.add(frame.bucket, whole.entry(i, key));

@@ -276,7 +276,8 @@ export class LogWriter {
         this.#flushedBytes = length;
         this.#flushedUpTo = upTo;
         // The checkpoint is now on disk, so any segment that is not listed in the checkpoint can be deleted.
-        if (isFirst && upTo > 0) this.#removeObsoleteFiles();
+        const hasWrittenCheckpoint = upTo > 0;
+        if (isFirst && hasWrittenCheckpoint) this.#removeObsoleteFiles();
       },
     );
   }
@@ -285,7 +286,9 @@ export class LogWriter {
     this.#perform(
       (done) => this.#fs.flushDirectory(done),
       ALWAYS_UNRELIABLE,
-      () => (this.#isDirectoryFlushed = true),
+      () => {
+        this.#isDirectoryFlushed = true;
+      },
     );
   }
 
@@ -298,7 +301,9 @@ export class LogWriter {
       segments: [...this.segments],
       ...(this.quarantined.length === 0 ? {} : { quarantined: this.quarantined }),
     };
-    const header = sealHeader(encodeHeader({ kind: 'checkpoint', metadata: checkpoint }), name, 0, 0);
+    const header = encodeHeader({ kind: 'checkpoint', metadata: checkpoint });
+    // The file is empty, so both the offset and the flushed length are 0.
+    sealHeader(header, name, 0, 0);
     this.#perform(
       (done) => this.#fs.append(name, [header], done),
       NEVER_UNRELIABLE,

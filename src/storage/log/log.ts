@@ -93,6 +93,7 @@ export class Log {
     );
     this.failOnCorruption(corruptionHandler);
     this.#segments = replayed.segments.map(([segment]) => segment);
+    // `#roll` increments the number, so the new segment is `next`.
     this.#segment = next - 1;
     this.#roll();
     this.#writer.when('flushed', ready);

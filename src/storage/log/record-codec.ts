@@ -79,8 +79,10 @@ export function sealHeader(header: Buffer, name: string, at: number, flushedLeng
  * prevents two kinds of data from being accepted as a record: a stale disk block, and a stored value that
  * imitates a record.
  */
-const checksum = (header: Buffer, name: string, at: number): number =>
-  crc32(header.subarray(CHECKED_FROM), crc32(`${name} ${at}`));
+function checksum(header: Buffer, name: string, at: number): number {
+  const seed = crc32(`${name} ${at}`);
+  return crc32(header.subarray(CHECKED_FROM), seed);
+}
 
 /** Unlike `Object.keys`, this allocates no array. */
 function isEmpty(metadata: ChangeMetadata): boolean {
@@ -180,7 +182,8 @@ export class RecordReader {
     for (;;) {
       // Search the current buffer before reading more of the file, because the buffer may contain many more
       // magic numbers.
-      if (this.#bytes(at, MAGIC.length).length < MAGIC.length) return undefined;
+      const available = this.#bytes(at, MAGIC.length);
+      if (available.length < MAGIC.length) return undefined;
       const rest = this.#buffer.subarray(at - this.#bufferAt);
       const found = rest.indexOf(MAGIC);
       if (found >= 0) return at + found;

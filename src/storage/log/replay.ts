@@ -25,12 +25,12 @@ export interface LogContents {
   /** Receives the error when a frame cannot be read. */
   readonly corruptionHandler: CorruptionHandler;
   /** The live segments with their lengths, oldest first. */
-  readonly segments: readonly (readonly [number: number, length: number])[];
+  readonly segments: readonly (readonly [segment: number, length: number])[];
   /**
    * The segments that were set aside from an earlier, corrupt log. They are listed until all of their
    * readable writes have been recovered.
    */
-  readonly quarantined: readonly (readonly [number: number, length: number])[];
+  readonly quarantined: readonly (readonly [segment: number, length: number])[];
   /** The next segment number. It is greater than every number in the directory. */
   readonly next: number;
 }
@@ -93,7 +93,7 @@ export class Replay {
       return { ...found, segments: [], quarantined, ids: newest?.checkpoint, isCopy };
     }
     const { checkpoint, segment } = newest;
-    const liveSegments: [number, number][] = [];
+    const liveSegments: [segment: number, length: number][] = [];
     this.#index.observer = found.totals;
     for (const [n, length] of checkpoint.segments) {
       yield* this.#replay(n, length);

@@ -132,12 +132,12 @@ export interface Checkpoint {
   readonly addresses: readonly AddressRecord[];
   readonly members: readonly EncodedMember[];
   /** The older live segments with their lengths, oldest first. */
-  readonly segments: readonly (readonly [number: number, length: number])[];
+  readonly segments: readonly (readonly [segment: number, length: number])[];
   /**
    * The segments that were set aside from an earlier, corrupt log. They are listed until all of their
    * readable writes have been recovered.
    */
-  readonly quarantined?: readonly (readonly [number: number, length: number])[];
+  readonly quarantined?: readonly (readonly [segment: number, length: number])[];
 }
 
 export const LOG_FORMAT = 6;

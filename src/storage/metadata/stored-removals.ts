@@ -64,7 +64,7 @@ export class StoredRemovals {
     this.#histories.delete(bucket);
   }
 
-  /** Returns a whole history that must be recorded again before `oldest`, a segment, is deleted. */
+  /** Returns a history that starts in the oldest segment. Compaction must copy it before deleting the segment. */
   findCopy(oldest: number): RemovalChange | undefined {
     for (const [bucket, { removals, forgotten, segment }] of this.#histories) {
       if (segment <= oldest) return { bucket, added: [...removals], size: removals.length, forgotten };

@@ -14,8 +14,7 @@ const TWO = 'http://10.0.0.2:1';
 describe('DNS entries in the config', () => {
   test('are distinguished from a host called dns, also in PEERS', () => {
     const variables = { PORT: '1', PEERS: 'dns:Db.default.svc:3001, dns+srv:_rumeur._tcp.db, dns:3001' };
-    const isOnlySource = true;
-    const overrides = new EnvironmentOverrides(variables, isOnlySource);
+    const overrides = new EnvironmentOverrides(variables, { isOnlySource: true });
     const config = parseConfig({}, 'the config', undefined, overrides);
     expect(config.peers.map((address) => parseDnsEntry(address) ?? address)).toEqual([
       { entry: 'dns:db.default.svc:3001', host: 'db.default.svc', port: 3001 },

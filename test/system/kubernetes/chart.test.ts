@@ -57,7 +57,7 @@ async function readConfig(name: string) {
   );
   const configMap = await readData(`configmaps/${name}`);
   const file: unknown = JSON.parse(configMap['rumeur.json'] ?? '');
-  const environment = new EnvironmentOverrides(variables, false);
+  const environment = new EnvironmentOverrides(variables, { isOnlySource: false });
   expect(environment.warnings).toEqual([]);
   return { ...parseConfig(file, name, undefined, environment), variables };
 }
