@@ -51,10 +51,11 @@ const OPTIONS_POSITION: Readonly<Record<string, number>> = {
 
 type AsyncMethod = (...args: never) => Promise<unknown>;
 
-/** The names of the methods of `Database` that do not return a promise. */
-type SynchronousMethod = {
-  [K in keyof Database]: Database[K] extends AsyncMethod ? never : K;
-}[Exclude<keyof Database, 'locks'>];
+type MethodName = Exclude<keyof Database, 'locks'>;
+/** Keeps the names of the methods of `Database` that do not return a promise. */
+type SynchronousMethod = keyof {
+  [Name in MethodName as Database[Name] extends AsyncMethod ? never : Name]: true;
+};
 
 /**
  * The methods that are not traced as a promise. A `factory` returns an object with further methods. The

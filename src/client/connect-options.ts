@@ -86,7 +86,9 @@ export function resolveUrl(address: string, { token, tls }: ConnectOptions): str
   checkString(address, 'the URL of a peer');
   // Strip a trailing `/rumeur`. A peer on a shared HTTP server serves its console and API under that path, so
   // users often include it in the URL.
-  const url = parsePeerUrl(address.replace(/(?<=[^/])\/rumeur\/?$/, ''));
+  // The lookbehind leaves `http://rumeur` unchanged, where `rumeur` is the host.
+  const withoutPath = address.replace(/(?<=[^/])\/rumeur\/?$/, '');
+  const url = parsePeerUrl(withoutPath);
   const tokenLeavesMachine = token !== undefined && !LOOPBACK.test(url);
   const needsTls = tls !== undefined || tokenLeavesMachine;
   if (!needsTls || url.startsWith('https:')) return url;

@@ -73,8 +73,8 @@ export async function connect(
   target: string | (EndpointOptions & ConnectOptions),
   options: ConnectOptions = {},
 ): Promise<Database> {
-  if (typeof target === 'string' || !isRecord(target)) {
-    return connectPeer(target as string, options, LAZY_FEATURES);
-  }
-  return (await loadOnDemand()).connectCluster({ ...options, ...target });
+  // `connectPeer` rejects a target that is not a string either.
+  if (!isRecord(target)) return connectPeer(target as string, options, LAZY_FEATURES);
+  const features = await loadOnDemand();
+  return features.connectCluster({ ...options, ...(target as EndpointOptions) });
 }

@@ -70,7 +70,9 @@ export class Connection {
     this.socket.io.timeout(false);
     // Discard buffered events on disconnect. Otherwise Socket.IO would send them after a reconnect, and their
     // callers would wait until then.
-    this.socket.on('disconnect', () => (this.socket.sendBuffer = []));
+    this.socket.on('disconnect', () => {
+      this.socket.sendBuffer = [];
+    });
   }
 
   get isOpen(): boolean {
@@ -101,7 +103,8 @@ export class Connection {
     }
     return new Promise((resolve, reject) => {
       const settle = (error?: RumeurError): void => {
-        // The explanation of a failure can arrive after its attempt has timed out.
+        // Ignore a late result, such as an explanation that arrives after the timeout. `#cancelOpen` identifies
+        // the current attempt.
         if (this.#cancelOpen !== onDisconnect) return;
         clearTimeout(timer);
         socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);

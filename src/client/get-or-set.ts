@@ -117,7 +117,8 @@ function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: En
       return load.text;
     };
 
-    // A running load may predate a delete that this call must see. The next load cannot, and it reads first.
+    // A load that was already running may have missed a delete that this call must see. The call then waits for
+    // that load, ignores its result and joins the next one. `load.text` is unset until a load has started.
     const startedAfterCall = hasWaited ?? !load.text;
     load.waiters++;
     try {

@@ -45,8 +45,9 @@ interface Row {
   readonly version?: string;
 }
 
-/** A row whose stored text is replaced by the value. */
+/** The row `R` with a decoded `value` field: `{ key, value: string }` becomes `{ key, value: T }`. */
 type Decoded<R, T> = { [K in keyof R]: K extends 'value' ? DecodedText<R[K], T> : R[K] };
+/** Replaces `string` with `T`, and keeps the `undefined` of an optional field. */
 type DecodedText<Text, T> = Text extends string ? T : Text;
 
 const READ_HINT = 'to see the value, read it without the schema';
@@ -183,8 +184,9 @@ function createWriter(
         value: checkItem('change', i, () => encode(valid)),
       }));
     };
+  // Returns a function that discards the matching `getOrSet` loads, and then returns the arguments unchanged.
+  // The guard calls that function only if the delete starts.
   const toDeleteArgs = <A extends [key?: string]>(options: unknown, ...args: A) => {
-    // The guard calls this function only if the call starts.
     return () => {
       discardLoads(guard, options, args[0]);
       return args;

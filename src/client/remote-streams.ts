@@ -109,6 +109,7 @@ export class RemoteStreams {
       if (!wasRunning) return;
       // Ignore errors. The call fails only if the peer has already ended the stream, or the connection is
       // down.
+      // The event is `unwatch` or `unsubscribe`.
       this.#connection.call(`un${name}`, id).catch(() => undefined);
     };
     const onStarted = ({ value: started }: ReplyOf<StreamName>): void => {

@@ -102,8 +102,13 @@ export function findInexactNumber(json: string): string | undefined {
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
   for (let match = quoteOrNumber.exec(json); match; match = quoteOrNumber.exec(json)) {
     const [token] = match;
-    if (token === '"') quoteOrNumber.lastIndex = findClosingQuote(json, match.index) + 1;
-    else if (String(Number(token)) !== token) return token;
+    if (token === '"') {
+      // Continue the search after the string.
+      quoteOrNumber.lastIndex = findClosingQuote(json, match.index) + 1;
+      continue;
+    }
+    const printed = String(Number(token));
+    if (printed !== token) return token;
   }
   return undefined;
 }

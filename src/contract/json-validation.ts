@@ -57,6 +57,7 @@ const isOmitted = (child: unknown): boolean =>
 
 /** Checks one value, and pushes it onto `levels` if it is a container. Returns its minimum length as text. */
 function visit(value: unknown, levels: Level[], limits: ValueLimits): number {
+  // A string has two quotes, and a container has two brackets.
   if (typeof value === 'string') return value.length + 2;
   if (value === null || typeof value === 'boolean' || Number.isFinite(value)) return 1;
   if (typeof value !== 'object') throw createUnsupportedError(levels, value);
@@ -123,6 +124,7 @@ function describeUnsupported(value: unknown): [what: string, hint: string] {
  */
 function describeCycle(levels: readonly Level[], value: object): string {
   const chain = [...levels.map(({ container }) => container), value];
+  // Find the first container that also occurs earlier in the chain.
   const repeated = chain.findIndex((container, index) => chain.indexOf(container) < index);
   return repeated < 0 ? '' : `: it contains itself, at ${formatPath(levels.slice(0, repeated))}`;
 }

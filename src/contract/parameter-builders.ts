@@ -33,7 +33,7 @@ export interface Option<T = unknown> extends Parameter<T> {
 
 export type OptionSet = Readonly<Record<string, Option>>;
 
-/** The options object that matches an `OptionSet`. */
+/** The options object of an `OptionSet`: `{ limit: Option<number> }` becomes `{ limit?: number }`. */
 export type InferOptions<S extends OptionSet> = {
   readonly [K in keyof S]?: S[K] extends Option<infer T> ? T : never;
 };

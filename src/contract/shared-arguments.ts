@@ -132,6 +132,7 @@ export const PEER = defineArgument({
   expected: 'the URL, name or id of a peer',
 });
 
+/** The opposite of `Readonly`. */
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;

@@ -119,8 +119,8 @@ function getLabel(name: string): string {
   return label;
 }
 
-/** Matches a quote, a backslash, or any character outside printable ASCII. */
-const MAY_NEED_ESCAPES = /[^ !#-[\]-~]/;
+/** Matches any character outside printable ASCII, and also the quote (0x22) and the backslash (0x5c). */
+const MAY_NEED_ESCAPES = /[^\x20-\x21\x23-\x5b\x5d-\x7e]/;
 
 /** For short strings, the regex test is faster than `JSON.stringify`. */
 const quoteString = (text: string): string =>
@@ -145,7 +145,8 @@ function formatChangeContent(
 ): object {
   if (member) return { member: member.name, added: member.added };
   if (value === null) return ephemeral ? { deleted: true, ephemeral } : { deleted: true };
-  if (tags ?? ephemeral) {
+  const isTaggedOrEphemeral = tags !== undefined || ephemeral === true;
+  if (isTaggedOrEphemeral) {
     const fields: Record<string, unknown> = { ...formatValue(value) };
     if (expiresAt !== undefined) fields['expiresAt'] = expiresAt;
     if (tags) fields['tags'] = tags;

@@ -7,8 +7,9 @@ export interface InvalidateFilter {
 
 /** Returns a prefix that all matching keys share: `prefix`, or the pattern up to its first `*`. */
 export function getCommonPrefix({ prefix = '', pattern = '*' }: InvalidateFilter): string {
-  const [first = ''] = pattern.split('*', 1);
-  return prefix.startsWith(first) ? prefix : first;
+  const [patternPrefix = ''] = pattern.split('*', 1);
+  // A key must start with both, so `prefix` is the better bound if it extends the other.
+  return prefix.startsWith(patternPrefix) ? prefix : patternPrefix;
 }
 
 /**

@@ -43,6 +43,7 @@ export function describeCall(
   const keys = listKeys(subject, args[0], bucket);
   // A transaction goes to the leader of its first bucket by name, which records the decision.
   if (subject === 'transaction') {
+    // Each key has the form `<bucket> <key>`.
     const [firstKey] = keys.sort();
     bucket = firstKey ? firstKey.split(' ')[0] : defaultBucket;
   }

@@ -160,7 +160,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     const connection = this.#host.createConnection(this.url);
     this.#dialling = connection;
     const { socket } = connection;
-    socket.on(LIMITS_EVENT, (limits: LibraryLimits) => (this.limits = limits));
+    socket.on(LIMITS_EVENT, (limits: LibraryLimits) => {
+      this.limits = limits;
+    });
     socket.on(STOPPING_EVENT, () => {
       this.stoppingAt = performance.now();
       if (connection === this.connection) this.drain(Infinity);
@@ -239,7 +241,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
    * @param deadline the time at which the caller stops waiting
    */
   reserveExpiry(expirations: number, deadline: number): number {
-    const allowanceMs = WRITE_EXPIRY_MS * 2 ** expirations + this.lastRttMs - this.silentMs;
+    const baseMs = WRITE_EXPIRY_MS * 2 ** expirations;
+    // The allowance counts from the peer's last reply, and includes one round trip.
+    const allowanceMs = baseMs + this.lastRttMs - this.silentMs;
     const expiresAt = Math.min(deadline, performance.now() + allowanceMs);
     this.writesExpireAt = Math.max(this.writesExpireAt, expiresAt);
     return Math.floor(expiresAt + this.#clockOffsetMs);

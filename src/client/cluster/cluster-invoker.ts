@@ -134,7 +134,8 @@ export class ClusterInvoker implements Invoker {
   #getRouting(owner: object): SessionRouting {
     let state = this.#sessions.get(owner);
     if (!state) {
-      state = { id: ++this.#lastSessionId };
+      this.#lastSessionId++;
+      state = { id: this.#lastSessionId };
       this.#sessions.set(owner, state);
     }
     return state;
@@ -163,7 +164,8 @@ export class ClusterInvoker implements Invoker {
     this.#pending++;
     try {
       const earlier = this.#order.whenFree(groups);
-      if (earlier ?? streams) await this.#waitForEarlierCalls(call, Promise.all([earlier, streams]));
+      const mustWait = earlier !== undefined || streams !== undefined;
+      if (mustWait) await this.#waitForEarlierCalls(call, Promise.all([earlier, streams]));
       for (;;) {
         this.#throwIfEnded(call);
         const affinity = session?.affinity;

@@ -276,7 +276,7 @@ export class EndpointPool {
   #admit(endpoint: ClusterEndpoint, report: PeerReport): void {
     const identity = report.identity as ClusterIdentity;
     const connected = this.#endpoints.filter((other) => other !== endpoint && other.connection);
-    // A peer that has not joined a cluster yet must not keep the client from one that has.
+    // If this peer has joined a cluster, the connected peers that are still joining do not count as alternatives.
     const hasOthers = connected.some((other) => identity.isJoining || !other.isJoining);
     const isOnlyChoice = !isDiscovered(endpoint) && !hasOthers;
     this.#options.session.cluster.admit(endpoint.url, identity, isOnlyChoice);
@@ -333,7 +333,8 @@ export class EndpointPool {
 
   /** Returns the error for a call that found no endpoint. */
   explainOutage(hint = this.#options.outageHint ?? OUTAGE_HINT): RumeurError {
-    const errors = this.listed.flatMap(({ error, isUp }) => (error && !isUp ? error : []));
+    const down = this.listed.filter(({ isUp }) => !isUp);
+    const errors = down.flatMap(({ error }) => error ?? []);
     const refusal = errors.find(({ code }) => REFUSALS.includes(code));
     if (refusal && this.#available.length === 0) return refusal;
     const reasons = errors.slice(0, MAX_QUOTED_FAILURES).map(({ message }) => message);

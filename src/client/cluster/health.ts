@@ -61,7 +61,9 @@ export function isFrozen(
 ): boolean {
   if (silentMs < FROZEN_AFTER_MS) return false;
   if (silentMs >= timeoutMs) return true;
-  return all.some((other) => acceptsCalls(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs);
+  const isMuchFaster = (other: ObservedEndpoint): boolean =>
+    acceptsCalls(other) && SLOWNESS_FACTOR * other.lastRttMs <= silentMs;
+  return all.some(isMuchFaster);
 }
 
 /** Returns the leader of each leader bucket, according to the report with the highest term. */

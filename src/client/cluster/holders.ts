@@ -29,14 +29,18 @@ export function listHolders<E extends ReportingEndpoint>(
   let shard: number | undefined;
   return endpoints.filter((endpoint) => {
     const shards = getShards(endpoint, bucket);
-    if (shards.length <= 1 || key === undefined) return shards !== '';
+    const anyShardSuffices = shards.length <= 1 || key === undefined;
+    if (anyShardSuffices) return shards !== '';
     shard ??= findShard(key, shards.length);
     return shards[shard] === '1';
   });
 }
 
 /** Whether `endpoint` serves a bucket that none of the `others` serves. */
-export const isOnlyHolder = (endpoint: ReportingEndpoint, others: readonly ReportingEndpoint[]): boolean =>
-  Object.keys(endpoint.report?.copies ?? {}).some(
-    (bucket) => listHolders(others, { bucket, keys: [] }).length === 0,
-  );
+export function isOnlyHolder(endpoint: ReportingEndpoint, others: readonly ReportingEndpoint[]): boolean {
+  const buckets = Object.keys(endpoint.report?.copies ?? {});
+  return buckets.some((bucket) => {
+    const otherHolders = listHolders(others, { bucket, keys: [] });
+    return otherHolders.length === 0;
+  });
+}

@@ -100,6 +100,7 @@ export class ResumingStream implements StreamSource {
       this.#buffer.push(item, bytes);
       return;
     }
+    // The stream can resume from either kind of cursor.
     const { partialCursor, cursor = partialCursor, ...change } = item;
     const isNew = 'key' in change && !this.#isRepeated(change);
     const isMarker = !('key' in item || 'upToDate' in item);

@@ -64,18 +64,18 @@ export class LockAcquisition {
   /** Holds the lock while `work` runs. `work` receives `null` if the lock was not available. */
   async hold<T>(work: (lock: Lock | null) => T | PromiseLike<T>): Promise<T> {
     const { signal } = this.#options;
-    let isUnavailable = false;
+    let mayBeHeld = true;
     signal?.throwIfAborted();
     try {
       const acquiring = signal ? unlessAborted(signal, () => this.#acquire()) : this.#acquire();
       const grant = await acquiring;
-      isUnavailable = !grant;
+      mayBeHeld = grant !== null;
       const lock = grant ? this.#keep(grant) : null;
       return await work(lock);
     } finally {
       // Release the lock even if acquiring it failed, because the leader may have granted a request whose
       // reply never arrived.
-      if (!isUnavailable) await this.#release();
+      if (mayBeHeld) await this.#release();
     }
   }
 
@@ -135,6 +135,7 @@ export class LockAcquisition {
     const held = { name: this.#name, id: this.#id, ttlMs: this.ttlMs };
     const lease = new Lease(this.#client, held, age, this.#options.graceMs);
     this.#lease = lease;
+    // If `close` was called during the request, repeat it to end the new lease.
     if (this.#isClosed) this.close();
     return {
       name: this.#name,

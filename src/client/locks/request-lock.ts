@@ -20,6 +20,7 @@ export async function requestLock(
   name: string,
   ...rest: readonly unknown[]
 ): Promise<unknown> {
+  // The call is either `request(name, callback)` or `request(name, options, callback)`.
   const hasOptions = rest.length >= 2;
   const [options = {}, callback] = hasOptions ? rest : [undefined, ...rest];
   guard.lifetime.check();
@@ -44,7 +45,9 @@ function checkRequest(options: unknown, callback: unknown): asserts options is L
   const invalid = (what: string, expected: string, value: unknown): RumeurError =>
     new RumeurError('ARGUMENT_INVALID', `${what} must be ${expected}, not ${describeType(value)}`);
   if (!isRecord(options)) throw invalid('the options', 'an object', options);
+  // These defaults only let an omitted option pass the checks.
   const { ifAvailable = false, timeoutMs = 1 } = options;
+  // This throws if `signal` is invalid.
   getAbortSignal(options);
   if (typeof ifAvailable !== 'boolean') throw invalid('option "ifAvailable"', 'true or false', ifAvailable);
   if (!Number.isInteger(timeoutMs) || Number(timeoutMs) < 1 || Number(timeoutMs) > MAX_TIMER_MS) {

@@ -26,8 +26,11 @@ export async function explainBrowserFailure(attempt: FailedAttempt): Promise<Err
  */
 async function isTlsRejected(url: string): Promise<boolean> {
   if (!url.startsWith('https:')) return false;
-  if (!(await responds(url.replace('https:', 'http:')))) return false;
-  return !(await responds(url));
+  const httpUrl = url.replace('https:', 'http:');
+  const respondsToHttp = await responds(httpUrl);
+  if (!respondsToHttp) return false;
+  const respondsToHttps = await responds(url);
+  return !respondsToHttps;
 }
 
 /** The request carries no token. */

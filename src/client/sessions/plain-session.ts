@@ -28,7 +28,7 @@ import { isRecord } from '../connection-errors.js';
 import { KnownCluster } from './known-cluster.js';
 import type { ArgsOf, OperationName, OptionsOf, ReplyOf } from '../../contract/operations/operation-map.js';
 
-/** The rejections that show that a peer has had the client's writes. */
+/** A peer returns these errors only after it has executed a call, so it was not behind the session. */
 const EXECUTED_CODES = ['PRECONDITION_FAILED', 'EXISTS'];
 
 /** A call that failed with `SESSION_BEHIND`, and has not succeeded at any peer since. */
@@ -41,7 +41,7 @@ interface Stall {
   readonly rows: readonly SessionRow[];
 }
 
-/** Calls with the same description wait for the same writes of a stall. */
+/** Returns a text that is equal for two calls if they need the same writes from before the stall. */
 function describeWait(call: SessionCall, { rows }: Stall): string {
   const { bucket, consistency, prefix } = call.options;
   return JSON.stringify([call.name, bucket, consistency, prefix, selectRows(rows, call)]);

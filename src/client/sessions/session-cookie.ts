@@ -72,7 +72,7 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
 }
 
 /** Lists the headers of `writeHead`: an object, a list of pairs, or a list in which names and values alternate. */
-function listHeaders(headers: object): [string, string][] {
+function listHeaders(headers: object): [name: string, value: string][] {
   if (!Array.isArray(headers)) return Object.entries(headers as Record<string, string>);
   if (Array.isArray(headers[0])) return headers as [string, string][];
   const pairs: [string, string][] = [];

@@ -58,7 +58,8 @@ export class SessionInvoker implements Invoker {
       if (!reply.session) return reply;
       const received = parseSession(reply.session);
       // The sent token matters only if the peer has shortened it, or if the session has been reset since.
-      if (reply.session.includes(ALL_BUCKETS) || state !== this.state) {
+      const wasShortened = reply.session.includes(ALL_BUCKETS);
+      if (wasShortened || state !== this.state) {
         this.state.mergeReply(parseSession(sent), received);
       } else {
         state.add(received);
@@ -77,7 +78,10 @@ export class SessionInvoker implements Invoker {
     return Promise.resolve();
   }
 
-  /** The token has the rows that the call needs. The oldest rows fill it up, so that the peer can prune them. */
+  /**
+   * Builds the token for a call. It has the rows that the call needs. Any remaining space goes to the oldest
+   * other rows, so that the peer can prune them.
+   */
   #formatFor(call: SessionCall): string {
     const { state } = this;
     if (this.#whole?.version === state.version) return this.#whole.token;

@@ -72,6 +72,7 @@ export type ConnectorTransform = (
   record: SourceRecord,
 ) => TransformedRecord | null | undefined | Promise<TransformedRecord | null | undefined>;
 
+/** Widens a definition, so that `to` may also be a sink and `transform` a function. */
 type WithCode<D extends { to: unknown }> = Omit<D, 'to' | 'transform'> & {
   readonly to: D['to'] | Sink;
   readonly transform?: string | ConnectorTransform | undefined;

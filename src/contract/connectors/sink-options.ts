@@ -5,8 +5,10 @@ const serverUrl = {
   url: z.string().min(1).optional().describe('The URL of the server. Use urlFile if it has a password.'),
   urlFile: z.string().min(1).optional().describe('A file that contains the URL of the server.'),
 };
+const countDefined = (...values: unknown[]): number => values.filter((value) => value !== undefined).length;
+
 const oneUrl = z.refine<{ url?: string | undefined; urlFile?: string | undefined }>(
-  ({ url, urlFile }) => (url === undefined) !== (urlFile === undefined),
+  ({ url, urlFile }) => countDefined(url, urlFile) === 1,
   { error: 'either url or urlFile' },
 );
 
@@ -17,7 +19,11 @@ const tlsFiles = z.object({
 });
 export type SinkTlsFiles = z.output<typeof tlsFiles>;
 const certWithKey = z.refine<SinkTlsFiles>(
-  ({ certFile, keyFile }) => (certFile === undefined) === (keyFile === undefined),
+  ({ certFile, keyFile }) => {
+    const hasCertificate = certFile !== undefined;
+    const hasKey = keyFile !== undefined;
+    return hasCertificate === hasKey;
+  },
   { error: 'both certFile and keyFile, or neither' },
 );
 
@@ -100,7 +106,7 @@ const rumeurOptions = z
       .describe('The output of `fingerprint --cluster` at the target.'),
     caFile: z.string().min(1).optional().describe("A file with the CA of the target's certificates."),
   })
-  .refine(({ fingerprint, caFile }) => fingerprint === undefined || caFile === undefined, {
+  .refine(({ fingerprint, caFile }) => countDefined(fingerprint, caFile) <= 1, {
     error: 'at most one of fingerprint and caFile',
   });
 export type RumeurSinkOptions = z.output<typeof rumeurOptions>;

@@ -148,7 +148,9 @@ function areSeparateIntervals(ends: readonly number[]): boolean {
   for (let i = 0; i < ends.length; i += 2) {
     const low = ends[i] as number;
     const high = ends[i + 1] as number;
-    if (low <= previousHigh + 1 || high < low) return false;
+    if (high < low) return false;
+    const touchesPrevious = low <= previousHigh + 1;
+    if (touchesPrevious) return false;
     previousHigh = high;
   }
   return true;

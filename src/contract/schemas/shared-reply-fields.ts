@@ -8,12 +8,9 @@ import { POLICIES } from '../../model/policies/policy.js';
 /** The read-only type of the values that a schema accepts. */
 export type Infer<S extends z.ZodType> = ReadonlyDeep<z.output<S>>;
 
-/** Strings are tested first, because a branded id also extends `object` and must stay unchanged. */
-type ReadonlyDeep<T> = T extends string
-  ? T
-  : T extends object
-    ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> }
-    : T;
+/** A recursive `Readonly`. It skips strings, because a branded id also extends `object`. */
+type ReadonlyDeep<T> = T extends string ? T : ReadonlyIfObject<T>;
+type ReadonlyIfObject<T> = T extends object ? { readonly [K in keyof T]: ReadonlyDeep<T[K]> } : T;
 
 export const count = z.int().min(0);
 export const peerId = z.string() as unknown as z.ZodType<PeerId>;

@@ -34,8 +34,10 @@ const BACKUP_TOLERANCE_MS = 60_000;
  * Whether two scheduled backups in a row are missing, with a minute of tolerance.
  * @param uptimeMs is used as the age if no backup has succeeded yet
  */
-export const isBackupOverdue = ({ everyMs, ageMs }: BackupStatus, uptimeMs: number): boolean =>
-  (ageMs ?? uptimeMs) > 2 * everyMs + BACKUP_TOLERANCE_MS;
+export function isBackupOverdue({ everyMs, ageMs }: BackupStatus, uptimeMs: number): boolean {
+  const timeWithoutBackupMs = ageMs ?? uptimeMs;
+  return timeWithoutBackupMs > 2 * everyMs + BACKUP_TOLERANCE_MS;
+}
 
 /** The problems of a peer. Each field is a short description, or `undefined` if that check passes. */
 export interface Health {
