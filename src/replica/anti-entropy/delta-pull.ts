@@ -247,12 +247,12 @@ export class DeltaPull {
     // If this delta has skipped any entries, do not apply an incomplete atomic batch. A batch is incomplete
     // when some of its writes have been overwritten, and the writes that overwrote them may be among the
     // skipped entries.
-    const offered = pull.hasSkipped ? VersionVector.fromDots(accepted.flat()) : undefined;
+    const acceptedDots = pull.hasSkipped ? VersionVector.fromDots(accepted.flat()) : undefined;
     for (const [i, frame] of frames.entries()) {
-      const incoming = accepted[i] as Entry[];
-      const applied = offered
-        ? omitIncompleteBatches(incoming, (writerId) => union(vector.get(writerId), offered.get(writerId)))
-        : incoming;
+      let applied = accepted[i] as readonly Entry[];
+      if (acceptedDots) {
+        applied = omitIncompleteBatches(applied, (id) => union(vector.get(id), acceptedDots.get(id)));
+      }
       for (const entry of applied) applyRemoteWrite(this.#core, turn, pull.bucket, entry);
       dots.merge(VersionVector.fromDots(applied));
       pull.entries += applied.length;
@@ -309,6 +309,7 @@ export class DeltaPull {
       : turn.wall + RETRY_WRITER_LIMIT_MS;
     bucket.deferred.set(link.id, { dots, until });
     if (!isFuture) return;
+    // Warn only for the first link, because the other links usually offer the same writes.
     const level = bucket.deferred.size > 1 ? 'debug' : 'warn';
     turn.log(
       level,

@@ -173,8 +173,11 @@ export class DigestExchange {
     }
     // Only a `vectors` message with `reply` set answers a digest. Peers also send their vectors unprompted on
     // a new link.
-    if (message.reply) this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
-    if (message.reply && common.length > 0) this.#sendVectors(turn, link, common, 'unprompted');
+    if (message.reply) {
+      this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
+      // The digest carried only hashes, so the remote peer still needs the local vectors.
+      if (common.length > 0) this.#sendVectors(turn, link, common, 'unprompted');
+    }
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.
     // The interval between comparisons is shortened only when a delta actually starts.
     this.#slowDown();

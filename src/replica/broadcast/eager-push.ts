@@ -214,7 +214,9 @@ export class EagerPush {
       ? uncovered
       : omitIncompleteBatches(uncovered, (writerId) => union(vector.get(writerId), acceptedSeqs));
     const duplicates = accepted.length - uncovered.length;
-    return { fresh, acceptedSeqs, duplicates, hasIncompleteBatch: fresh !== uncovered };
+    // `omitIncompleteBatches` returns the same array if it omits nothing.
+    const hasIncompleteBatch = fresh !== uncovered;
+    return { fresh, acceptedSeqs, duplicates, hasIncompleteBatch };
   }
 
   /**

@@ -131,26 +131,27 @@ export class GraftRequester {
 
   #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
     const tracked = getOrCreate(this.#missing, link, () => []);
-    let announced = tracked.find(
+    const existing = tracked.find(
       (missing) => missing.isLarge === fresh.isLarge && isSameSource(missing, fresh),
     );
-    if (announced) {
-      announced.set = union(announced.set, fresh.set);
-    } else {
-      // The list is full. Anti-entropy delivers these writes instead.
-      if (tracked.length >= MAX_MISSING_PER_LINK) return;
-      announced = fresh;
-      tracked.push(announced);
-    }
+    // The list is full. Anti-entropy delivers these writes instead.
+    if (!existing && tracked.length >= MAX_MISSING_PER_LINK) return;
+    if (existing) existing.set = union(existing.set, fresh.set);
+    else tracked.push(fresh);
     const graceMs = fresh.isLarge ? 0 : getGraceMs(link);
-    announced.dueAt = Math.min(announced.dueAt, now + graceMs);
-    this.#dueAt = Math.min(this.#dueAt, announced.dueAt);
+    this.#scheduleRequest(existing ?? fresh, now + graceMs);
     if (!fresh.isLarge) return;
     // Stop waiting for late responses, so that the value is requested again.
     for (const graft of this.#pending) {
       const isLate = graft.askedAt + LATE_MS + getTransitMs(link) <= now;
       if (isLate && isSameSource(graft, fresh)) graft.until = now;
     }
+  }
+
+  /** Schedules a request for the writes no later than `at`. */
+  #scheduleRequest(missing: Missing, at: number): void {
+    missing.dueAt = Math.min(missing.dueAt, at);
+    this.#dueAt = Math.min(this.#dueAt, missing.dueAt);
   }
 
   /** Records that a push on this link has delivered new writes. */
@@ -248,6 +249,7 @@ export class GraftRequester {
       this.#pending.push({ bucket, writerId, set: unrequested, link, askedAt: turn.now, until });
       announced.tries++;
     }
+    // Check again as soon as any request for this writer's writes times out.
     announced.dueAt = inFlight.reduce((earliest, graft) => Math.min(earliest, graft.until), until);
     return announced.tries < tries;
   }

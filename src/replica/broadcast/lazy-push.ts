@@ -104,7 +104,8 @@ export class LazyPush {
 
   #scheduleRound(now: number): void {
     const { lazyPushIntervalMs } = this.#core.options;
-    if (this.#dueAt !== Infinity) return;
+    const isScheduled = this.#dueAt !== Infinity;
+    if (isScheduled) return;
     const delayMs = now < this.#alertUntil ? lazyPushIntervalMs / 2 : lazyPushIntervalMs;
     this.#dueAt = now + delayMs;
   }
@@ -144,7 +145,8 @@ export class LazyPush {
     const checkedAt = this.#checkedAt.get(link) ?? -Infinity;
     if (now - checkedAt < lazyPushIntervalMs / MAX_CHECKS_PER_ROUND) return new Map();
     this.#checkedAt.set(link, now);
-    const until = now - link.rttMs / 2 - lossTimeoutMs;
+    const haveSentAt = now - link.rttMs / 2;
+    const until = haveSentAt - lossTimeoutMs;
     const since = until - CHECKED_ROUNDS * lazyPushIntervalMs;
     return filterUnknown(link, this.#recent.between(since, until));
   }

@@ -142,7 +142,9 @@ export function listUnmetHolders(context: GroupContext): VoterCandidate[] {
 /** Whether a peer is not connected, but may still return with its store. */
 export function isAbsent({ core, peers }: GroupContext, candidate: VoterCandidate): boolean {
   if (peers.toVoter(candidate.peer) || hasLeft(core, candidate.peer)) return false;
-  return !peers.listPermanent().some((linked) => isSuccessor(candidate, linked));
+  // A peer that another peer has replaced does not return.
+  const isReplaced = peers.listPermanent().some((linked) => isSuccessor(candidate, linked));
+  return !isReplaced;
 }
 
 function hasLeft({ members }: ReplicaCore, peer: PeerId): boolean {

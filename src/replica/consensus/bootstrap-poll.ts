@@ -45,6 +45,7 @@ export class BootstrapPoll {
     const isFirstAttempt = this.dueAt === Infinity;
     const isDue = isFirstAttempt || turn.now >= this.dueAt;
     if (isDue && !this.#running?.result) this.#start(turn);
+    // Read the result again, because a poll without neighbours ends within `#start`.
     const result = this.#running?.result;
     if (!result) return this.#reason;
     const objection = result.objection ?? explainSilentHolder(this.#context, result);
@@ -72,7 +73,9 @@ export class BootstrapPoll {
   }
 
   #start(turn: Turn): void {
-    if (this.#running) this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    const hasTimedOut = this.#running !== undefined;
+    if (hasTimedOut) this.#timeoutMs = Math.min(2 * this.#timeoutMs, MAX_TIMEOUT_MS);
+    // Each poll has its own object, so that the late result of an abandoned poll has no effect.
     const poll: { result?: BootstrapPollResult } = {};
     this.#running = poll;
     this.dueAt = turn.now + this.#timeoutMs;

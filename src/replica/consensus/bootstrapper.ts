@@ -220,6 +220,7 @@ export class Bootstrapper {
       this.#sendHelloToAll(turn);
     }
     if (typeof voters === 'string') return voters;
+    // This peer has no hello from itself, so its own proposal is the fallback.
     const getProposedVoters = ({ peer }: Voter): readonly PeerId[] =>
       peers.getHello(peers.findLink(peer))?.proposedVoters ?? proposedVoters;
     const ownProposal = proposedVoters.toSorted().join();

@@ -117,7 +117,8 @@ export class Consensus implements Component {
   /** Returns the group of a leader bucket, and creates it if necessary. */
   #open(bucket: BucketState): RaftGroup | undefined {
     const { name, policy } = bucket;
-    if (!policy.usesConsensus || this.groups.has(name)) return this.#markDirty(name);
+    if (this.groups.has(name)) return this.#markDirty(name);
+    if (!policy.usesConsensus) return undefined;
     const core = this.#core;
     const log = new RaftLog(core, bucket, this.#storedLogs.get(name));
     this.#storedLogs.delete(name);

@@ -72,6 +72,7 @@ export class Election {
     // A peer that has missed deletes must not lead, because committing its old entries could undo them.
     const mayLead = isVoter && !log.isBehindGcWatermark;
     if (!mayLead) {
+      // Replace the short pre-vote delay with a full election timeout.
       this.resetTimer(turn);
       return;
     }

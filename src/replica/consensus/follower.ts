@@ -44,6 +44,11 @@ export class Follower {
     return this.#accepted > 0;
   }
 
+  /** Treats the leader as dead until its next append arrives. */
+  presumeLeaderDead(): void {
+    this.heardAt = -Infinity;
+  }
+
   /** @throws MalformedMessage */
   onAppend(turn: Turn, link: Link, append: Append): void {
     const { log, options } = this.#context;
@@ -51,6 +56,7 @@ export class Follower {
     // Ignore a delayed message from an older link. Nothing is lost, because the leader resends all
     // uncommitted entries on each new link.
     if (round <= this.#round) return;
+    // Keep the old buffer for `#commit`, because `#receiveFrames` drops the newly committed frames.
     const buffered = this.#received;
     this.#receiveFrames(append);
     this.heardAt = turn.now;

@@ -97,20 +97,23 @@ export class QuorumRecovery {
     const stored = log.findStoredWriterId();
     const covered = stored ? log.bucket.vector.get(stored) : NO_INTERVALS;
     const writerId = previous?.writerId ?? stored ?? (core.random.id() as WriterId);
-    const recoveries = [...(previous?.recoveries ?? [])];
-    const config = { writerId, recoveries, voters: [peers.toVoter(core.self.peer) as Voter] };
-    const addRecovery = (): void => {
-      recoveries.push({ id: core.random.id(), upTo: prefix(covered) });
+    const config = {
+      writerId,
+      recoveries: [...(previous?.recoveries ?? [])],
+      voters: [peers.toVoter(core.self.peer) as Voter],
     };
+    const createRecovery = (): BootstrapConfig['recoveries'][number] => ({
+      id: core.random.id(),
+      upTo: prefix(covered),
+    });
     if (core.generation) {
-      addRecovery();
+      config.recoveries.push(createRecovery());
       const highestUsed = Math.max(highest(covered), log.baseIndex);
       return { ...config, baseIndex: chooseBaseIndex(turn, highestUsed) };
     }
-    if (previous) addRecovery();
-    // A lost config may have had several recoveries. `addRecovery` extends `config.recoveries`, and so raises
-    // the base index.
-    while (getBaseIndex(config) < highest(covered)) addRecovery();
+    if (previous) config.recoveries.push(createRecovery());
+    // A lost config may have had several recoveries. Each recovery raises the base index.
+    while (getBaseIndex(config) < highest(covered)) config.recoveries.push(createRecovery());
     return config;
   }
 

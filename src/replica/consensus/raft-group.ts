@@ -64,6 +64,7 @@ export class RaftGroup {
     this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
     this.bootstrapper = new Bootstrapper(context, (turn, isOwn) => {
       this.stepDown(turn);
+      // Make `#readSystemKeys` reload the voters, which depend on the bootstrap config.
       this.#lastCovered = undefined;
       if (isOwn) this.#election.dueAt = turn.now;
     });
@@ -149,7 +150,8 @@ export class RaftGroup {
 
   /** The follower role, or `undefined` if the current leader is presumed dead. */
   get #activeFollower(): Follower | undefined {
-    return this.#follower?.heardAt === -Infinity ? undefined : this.#follower;
+    const isLeaderPresumedDead = this.#follower?.heardAt === -Infinity;
+    return isLeaderPresumedDead ? undefined : this.#follower;
   }
 
   /** Whether this peer is a voter, or is about to become one, and cannot help to commit writes yet. */
@@ -238,7 +240,7 @@ export class RaftGroup {
     this.queue.dropLink(turn, link);
     const follower = this.#activeFollower;
     if (!follower || peers.findLink(follower.leaderRecord.peer)) return;
-    follower.heardAt = -Infinity;
+    follower.presumeLeaderDead();
     this.#election.resetTimer(turn, PRE_VOTE_DELAY_TIMEOUTS);
   }
 
@@ -370,9 +372,10 @@ export class RaftGroup {
   }
 
   #checkElectionTimeout(turn: Turn): void {
-    if (this.#election.dueAt === Infinity) this.#election.resetTimer(turn);
+    const isTimerStopped = this.#election.dueAt === Infinity;
+    if (isTimerStopped) this.#election.resetTimer(turn);
     if (turn.now < this.#election.dueAt) return;
-    if (this.#follower) this.#follower.heardAt = -Infinity;
+    this.#follower?.presumeLeaderDead();
     this.#election.campaign(turn);
   }
 
@@ -432,6 +435,7 @@ export class RaftGroup {
       const mayReturn = this.#wasJoining || isMisplaced;
       this.context.peers.pastVoters.set(peer, { mayReturn });
     }
+    // This overwrites the entries of the peers that are still voters.
     for (const { peer } of voters) this.context.peers.pastVoters.set(peer, { mayReturn: false });
     const isGrowing = voters.length < (this.context.options.voterCount ?? 0);
     if (voters.length === before.length || isGrowing) return;

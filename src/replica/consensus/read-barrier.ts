@@ -71,7 +71,8 @@ export class ReadBarrier {
       const link = core.random.pick(activeLinks(core));
       if (link) turn.emit({ kind: 'behind', link });
     }
-    if (isLate || this.#fetchAt === Infinity) this.#fetchAt = turn.now + FETCH_DELAY_MS;
+    const isUnscheduled = this.#fetchAt === Infinity;
+    if (isLate || isUnscheduled) this.#fetchAt = turn.now + FETCH_DELAY_MS;
     // The writes of this turn may release reads, but only the next turn finds them in the store.
     const mustCheckAgain = turn.hasWritten && this.#waiting.length > 0;
     this.dueAt = mustCheckAgain ? turn.now : this.#fetchAt;

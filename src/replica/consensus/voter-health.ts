@@ -45,7 +45,8 @@ function hasSuccessor({ core, log, peers }: GroupContext, voter: Voter): boolean
   // If a running peer has this voter's name or address, it has normally replaced the voter. However, the
   // match proves nothing if another voter has the same name or address.
   const otherVoters = log.voters.filter(({ voterId }) => voterId !== voter.voterId);
-  const isAmbiguous = otherVoters.some((other) => peers.isConnected(other) && isReplaced(voter, [other]));
+  const sharesNameOrAddress = (other: Voter): boolean => isReplaced(voter, [other]);
+  const isAmbiguous = otherVoters.some((other) => peers.isConnected(other) && sharesNameOrAddress(other));
   if (isAmbiguous) return false;
   return isReplaced({ name: voter.name, url: peers.findUrl(voter.peer) }, running);
 }

@@ -23,6 +23,7 @@ export const CLOCK_JUMP_MS = 1_000;
 export function listClockOffsets(core: ReplicaCore, { now, wall }: ClockReading): number[] {
   const offsets: number[] = [];
   for (const { clock } of activeLinks(core)) {
+    // `clock.gap` is the value that `wall - now` had at the measurement.
     const jumpMs = wall - now - clock.gap;
     if (jumpMs >= CLOCK_JUMP_MS) continue;
     const remoteWall = now + clock.lead;

@@ -37,6 +37,7 @@ export function chargeMessageQuota({ quotas }: Link, message: PeerMessage, now: 
   const { type } = message;
   if (CONTROL_MESSAGES.has(type)) return trySpend(quotas.control, now, 1);
   if (type === 'probe') return trySpend(quotas.probes, now, 1);
+  // A shuffle is charged twice: here as a message, and below for its addresses.
   if (type === 'shuffle' && !trySpend(quotas.shuffles, now, 1)) return false;
   const hasAddresses = type === 'peers' || type === 'shuffle' || type === 'shuffled';
   if (!hasAddresses) return true;

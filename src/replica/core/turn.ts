@@ -176,8 +176,9 @@ export class Turn {
     let start = 0;
     while (start < frame.count) {
       const update = this.applyUntilFallback(bucket, frame, start);
-      if (update.end < frame.count) applyEntry(update.entry(update.end));
-      start = update.end + 1;
+      const fallbackIndex = update.end;
+      if (fallbackIndex < frame.count) applyEntry(update.entry(fallbackIndex));
+      start = fallbackIndex + 1;
     }
   }
 
@@ -243,7 +244,8 @@ export class Turn {
     const added = without(after, before);
     for (const old of removed) countEntry(bucket, -1, old);
     for (const fresh of added) countEntry(bucket, 1, fresh);
-    if (added.length !== 1 || after.length !== 1) this.#otherChanges++;
+    const becameOnlyEntry = added.length === 1 && after.length === 1;
+    if (!becameOnlyEntry) this.#otherChanges++;
     else if (before.length === 0) this.#inserted++;
     else this.#replaced++;
     this.#getPuts(bucket).put(entry.key, before, after);

@@ -70,8 +70,8 @@ export class DurableWatermarkPublisher {
   #checkAt = 0;
   /** When the last announcement was started. */
   #begunAt = -Infinity;
-  /** Like `#begunAt`, but never reset. */
-  #publishedAt = -Infinity;
+  /** Whether the next announcement need not wait for the regular interval. */
+  #maySkipInterval = false;
   /**
    * Set when other peers have wrong information about this peer. The next announcement is then sent even if
    * nothing has changed.
@@ -91,10 +91,11 @@ export class DurableWatermarkPublisher {
     if (this.#flushing || turn.now < this.nextWakeAt()) return;
     this.#checkAt = turn.now + this.#core.options.durableWatermarkIntervalMs;
     const isIntervalOver = turn.now - this.#begunAt >= this.getIntervalMs();
-    const hasUpdate = isIntervalOver && (this.#mustRefute || this.#hasChanged());
+    const mayAnnounce = isIntervalOver || this.#maySkipInterval;
+    const hasUpdate = mayAnnounce && (this.#mustRefute || this.#hasChanged());
     if (!hasUpdate && !this.#isUrgent(turn)) return;
     this.#begunAt = turn.now;
-    this.#publishedAt = turn.now;
+    this.#maySkipInterval = false;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
       vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
@@ -172,13 +173,13 @@ export class DurableWatermarkPublisher {
   /** Announces a change of the local copies early. Changes that follow closely share an announcement. */
   onCopiesChanged(now: number): void {
     const gapMs = Math.min(MIN_GAP_MS, this.#core.options.durableWatermarkIntervalMs);
-    const earliestAt = Math.max(now, this.#publishedAt + gapMs);
+    const earliestAt = Math.max(now, this.#begunAt + gapMs);
     this.#publishSoon(Math.min(this.#checkAt, earliestAt));
   }
 
-  #publishSoon(now: number): void {
-    this.#begunAt = -Infinity;
-    this.#checkAt = now;
+  #publishSoon(at: number): void {
+    this.#maySkipInterval = true;
+    this.#checkAt = at;
   }
 
   /** Publishes the pending announcement once its flush has completed. */

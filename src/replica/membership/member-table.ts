@@ -132,6 +132,7 @@ export class MemberTable {
 
   /** Returns the records that have changed since the given table version, and possibly a few more. */
   changedSince(version: number): MemberRecord[] {
+    // Each change moves at most one record to the end of the map.
     const changes = this.#version - version;
     const firstChanged = Math.max(0, this.size - changes);
     return [...this.#records.values()].slice(firstChanged);

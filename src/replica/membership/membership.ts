@@ -70,8 +70,10 @@ export class Membership implements Component {
     this.on = {
       linked: (turn, { link, hello }) => {
         // A member that has restarted as a temporary peer makes no further announcements.
-        const record = hello.temporary ? members.get(hello.peer) : undefined;
-        if (record && !isEvicted(record)) members.evict(turn, record);
+        if (hello.temporary) {
+          const record = members.get(hello.peer);
+          if (record && !isEvicted(record)) members.evict(turn, record);
+        }
         this.#replaced.onLinked(turn, hello);
         sync.requestSync(turn, link);
       },

@@ -60,15 +60,16 @@ export class ReplacedMembers {
     const replaced = members
       .listActive()
       .filter((member) => hellos.some((hello) => isSuccessor(member, hello)));
-    const reported = this.#reported;
+    const previouslyReported = this.#reported;
     this.#reported = new Map();
     this.dueAt = replaced.length > 0 ? turn.now + this.#core.options.pingTimeoutMs : Infinity;
     for (const record of replaced) {
       if (members.isSelfOrLinked(record.peer)) continue;
-      const isUnrefuted = reported.get(record.peer) === record.number;
+      const isUnrefuted = previouslyReported.get(record.peer) === record.number;
       if (isUnrefuted) {
         members.evict(turn, record);
-        this.#sync.publishVersion(turn, members.get(record.peer) ?? record);
+        const evictedRecord = members.get(record.peer) ?? record;
+        this.#sync.publishVersion(turn, evictedRecord);
       } else {
         this.#reported.set(record.peer, record.number);
         members.markDown(turn, record.peer);

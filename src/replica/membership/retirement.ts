@@ -24,6 +24,7 @@ export class Retirement {
     const members = this.#members;
     this.#core.isRetiring = true;
     if (members.own && !isEvicted(members.own)) members.evict(turn, members.own);
+    // `evict` replaces the record, so `members.own` is read again.
     if (members.own) this.#sync.publish(turn, members.own);
   }
 

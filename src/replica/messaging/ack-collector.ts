@@ -134,6 +134,7 @@ export class AckCollector implements Component {
     this.#nextDeadline = Math.min(this.#nextDeadline, waiter.until);
     this.#waitCount++;
     this.#completeIfQuorumReached(turn, bucket, [waiter]);
+    // The limit is checked last, because a waiter that has just completed no longer counts.
     if (this.#waitCount > MAX_WAITS) {
       this.#complete(turn, waiter, findQuorumBase(this.#core, bucket), 'unconfirmed');
     }
@@ -219,6 +220,7 @@ export class AckCollector implements Component {
 
   /** Returns `false` if the waiter was already removed. One response can match it once per writer id. */
   #remove(waiter: Waiter): boolean {
+    // Every waiter has at least one row until this method empties the list.
     if (waiter.rows.length === 0) return false;
     for (const row of waiter.rows.splice(0)) row.waiters.delete(waiter);
     this.#probes.delete(waiter);

@@ -159,11 +159,12 @@ export class AckResponder {
     // Discard the acks if the version vector was rolled back during the flush. The same versions may now
     // belong to writes that are not on disk yet.
     const isValid = flushed.vectorRollbacks === this.#core.counters.vectorRollbacks;
+    if (!isValid) {
+      // Make `#collectAcks` check these rows again.
+      for (const { row } of flushed.acks) row.seen = undefined;
+      return;
+    }
     for (const { to, row, seqs } of flushed.acks) {
-      if (!isValid) {
-        row.seen = undefined;
-        continue;
-      }
       row.acked = union(row.acked, seqs);
       const { bucket, writerId } = row.requested;
       const acked = new VersionVector([[writerId, seqs]]);

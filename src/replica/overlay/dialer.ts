@@ -66,7 +66,8 @@ export class Dialer {
     const { addresses, random } = this.#core;
     const isRenewing = this.#core.isPartialView && turn.now >= this.#renewAt;
     // The first renewal only starts the timer.
-    const needsExtraDial = isRenewing && this.#renewAt > 0;
+    const isTimerStarted = this.#renewAt > 0;
+    const needsExtraDial = isRenewing && isTimerStarted;
     let next = Infinity;
     for (const { record, dueAt } of this.#selectAddresses(turn.now, needsExtraDial)) {
       if (dueAt > turn.now) {

@@ -107,6 +107,7 @@ export class FailureDetector implements Liveness {
       deadline: heardAt + this.#core.options.pingTimeoutMs,
       round: undefined,
       roundAt: -Infinity,
+      // The end of the first round doubles this to `FIRST_PAUSE_MS`.
       pauseMs: FIRST_PAUSE_MS / 2,
       closeAt: Infinity,
       isUnreachable: false,
@@ -222,6 +223,7 @@ export class FailureDetector implements Liveness {
       suspicion.round = this.#startProbeRound(turn, peer);
       suspicion.roundAt = awake;
     }
+    // There is still no round if the probe quotas are used up.
     const nextStepAt = suspicion.round ? getRoundEnd(suspicion.round) : awake + FIRST_PAUSE_MS;
     return Math.min(nextStepAt, closeAt);
   }

@@ -74,7 +74,8 @@ export class Heartbeat {
         continue;
       }
       if (link.ping && awake >= this.#getPongDeadline(link, link.ping)) {
-        if (link.ping.repeatedAt !== undefined) {
+        const wasRepeated = link.ping.repeatedAt !== undefined;
+        if (wasRepeated) {
           this.#onTimeout(turn, link);
         } else {
           link.ping.repeatedAt = awake;

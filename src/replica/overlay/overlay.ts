@@ -229,6 +229,7 @@ export class Overlay implements Component {
       this.#core.addresses.setTemporary(link.url, hello.temporary === true);
     }
     this.#discovery.onConnected(turn.now, link, hello);
+    // The new link may itself be one of the duplicates to close.
     for (const duplicate of findDuplicateLinks(link, existingLinks, this.#core.self.peer)) {
       const isOtherProcess = duplicate.hello?.session !== hello.session;
       if (isOtherProcess) {
@@ -252,10 +253,11 @@ export class Overlay implements Component {
       this.#discovery.share(turn, link, hello);
       const level = this.#core.isPartialView ? 'debug' : undefined;
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit', level);
-    } else if (slot !== 'free') {
-      this.#evictLink(turn, slot);
+      return false;
     }
-    return slot !== 'full';
+    // A slot that is not free is the link that must make room.
+    if (slot !== 'free') this.#evictLink(turn, slot);
+    return true;
   }
 
   #evictLink(turn: Turn, link: Link): void {
@@ -418,7 +420,8 @@ export class Overlay implements Component {
    * immediately.
    */
   end(turn: Turn): void {
-    if (this.#wakeAt === undefined) this.wake(turn);
+    const hasChanged = this.#wakeAt === undefined;
+    if (hasChanged) this.wake(turn);
   }
 
   nextWakeAt(): number {

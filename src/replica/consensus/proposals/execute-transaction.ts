@@ -96,9 +96,9 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
     }
     const { value, meta, sum } = computeChange(op, cell, visible[0]);
     if (typeof value === 'string') pending.checkMemory(turn, op.key);
-    const entry =
-      value === undefined ? undefined : pending.createEntry(entries.length, op.key, { value, meta });
-    if (entry) {
+    let entry: Entry | undefined;
+    if (value !== undefined) {
+      entry = pending.createEntry(entries.length, op.key, { value, meta });
       entries.push(entry);
       written.set(op.key, entry);
     }

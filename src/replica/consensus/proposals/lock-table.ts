@@ -191,6 +191,7 @@ export class LockTable {
     const { holders } = lock;
     const expired = [...holders].filter(([, until]) => until <= now);
     for (const [holder] of expired) holders.delete(holder);
+    // The responses are deferred until the lock record is appended, so that they wait for its commit.
     const responses = new Map<PendingProposal, LockHolder | undefined>();
     const waiting: Waiter[] = [];
     let hasNewHolder = false;

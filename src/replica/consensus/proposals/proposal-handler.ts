@@ -63,6 +63,7 @@ export class ProposalHandler {
     // Leave proposals queued while no majority is connected. A queued proposal can still fail cleanly,
     // whereas a started proposal would time out with an unknown outcome.
     const canCommit = isMajority(leader.voterSets, this.#context.peers.isConnected);
+    // A `voters` command in this loop may remove the leader, so `isResigning` is tested again.
     while (canCommit && leader.hasCapacity && !this.#leader.isResigning) {
       const proposal = this.participant.records.takeResumed() ?? next();
       if (!proposal) break;

@@ -284,6 +284,7 @@ function measureCommand(command: LeaderCommand): number {
   let bytes = 'checks' in command ? JSON.stringify(command.checks).length : 0;
   for (const op of command.ops) {
     const { value = null, ...options } = op as { readonly value?: string | null };
+    // The key is counted as part of `options`.
     bytes += weighWrite({ key: '', value }) + JSON.stringify(options).length;
   }
   return bytes;

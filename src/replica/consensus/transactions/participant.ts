@@ -70,7 +70,8 @@ export class Participant {
       const isPrepared = command.do === 'decide' && this.records.get(command.id) !== undefined;
       if (!isPrepared) {
         const key = toRecordId(command.idempotency.key);
-        if (this.records.defer(proposal, [key])) return undefined;
+        const mustWait = this.records.defer(proposal, [key]);
+        if (mustWait) return undefined;
         checkRecordable(this.#pending, this.#context.core.idempotency, key);
       }
     }
