@@ -251,8 +251,8 @@ export const MUTANTS: readonly LeaderMutant[] = [
   ]),
   mutant('replace only the dead: ignores a refutation', /live voter replaced/, [
     '../membership/replaced-members',
-    'reported.get(record.peer) === record.number',
-    'reported.has(record.peer)',
+    'previouslyReported.get(record.peer) === record.number',
+    'previouslyReported.has(record.peer)',
   ]),
   mutant('catch up first: adds an empty peer', /before it caught up/, [
     'voter-maintenance',
