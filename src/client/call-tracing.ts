@@ -143,6 +143,7 @@ async function tracePromise(call: TracedCall, run: () => unknown): Promise<unkno
     await channel.tracePromise(runRedacted, call);
     return result;
   } catch {
+    // The channel rejects with the redacted error, but the caller must receive the original one.
     throw failure;
   }
 }

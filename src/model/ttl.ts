@@ -26,6 +26,13 @@ export type WallClock = () => number;
 /** A clock that also knows which hosts of ephemeral keys are live. Without `liveHosts`, all hosts are. */
 export type ReadClock = WallClock & { readonly liveHosts?: ReadonlySet<string> | undefined };
 
+/** Turns `now` into a `ReadClock`. It modifies the function itself, so that no wrapper is allocated. */
+export function withLiveHosts(now: WallClock, liveHosts: ReadClock['liveHosts']): ReadClock {
+  const clock: WallClock & { liveHosts?: ReadClock['liveHosts'] } = now;
+  clock.liveHosts = liveHosts;
+  return clock;
+}
+
 /** Returns the key's values that are currently visible to readers, in ascending `compareEntries` order. */
 export function filterVisible(stored: Cell, now: ReadClock): Cell {
   const cell = withoutShadowed(stored);

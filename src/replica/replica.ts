@@ -190,8 +190,9 @@ export class Replica {
    */
   handle(input: ReplicaInput, now: Now): Effects {
     const { core } = this;
-    const { writerId, generation } = core;
-    const { last } = core.clock;
+    // The effects include these three values only if this input changes them.
+    const { writerId: oldWriterId, generation: oldGeneration } = core;
+    const oldClock = core.clock.last;
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
     this.#components.begin(turn);
@@ -206,9 +207,9 @@ export class Replica {
     const wakeAt = this.#components.nextWakeAt(now.mono);
     core.pauses.afterInput(wakeAt);
     return turn.finish(wakeAt, {
-      clock: core.clock.last === last ? undefined : core.clock.last,
-      writerId: core.writerId === writerId ? undefined : core.writerId,
-      generation: core.generation === generation ? undefined : core.generation,
+      clock: core.clock.last === oldClock ? undefined : core.clock.last,
+      writerId: core.writerId === oldWriterId ? undefined : core.writerId,
+      generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
   }

@@ -106,6 +106,7 @@ export class S3Target implements Target {
           if (ETag === undefined) throw this.#createUnconfirmedError(name);
           return;
         }
+        // The last part is empty if the size of the backup is a multiple of `PART_BYTES`.
         if (body.length === 0) break;
         upload ??= await this.#startUpload(name);
         firstChecksum ??= content.ContentMD5;

@@ -108,6 +108,7 @@ export class CatalogUpkeep {
     const needsNewLayout = !current || hasSeenChange;
     const mayActFirst = needsNewLayout && !hasUnknownHolder;
     const ownDelayMs = mayActFirst ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
+    // The rate limiter allows a layout once `refilledAt` is at most `LAYOUT_BURST` intervals away.
     const nextAllowedAt = refilledAt - LAYOUT_BURST * LAYOUT_INTERVAL_MS;
     const rateLimitDelayMs = Math.max(0, nextAllowedAt - now);
     const fallbackDelayMs = FALLBACK_DELAY_MS * this.#getRank();
@@ -136,8 +137,12 @@ export class CatalogUpkeep {
       const { name, id, revision } = definition;
       const missing: CatalogStatement[] = this.#planLayout(definition);
       if (this.#maySettle(definition)) missing.push({ kind: 'settle', name, id, revision });
-      if (missing.length > 0) check.published++;
-      check.dueAt = missing.length > 0 ? now + getCorrectionDelayMs(check.published) : Infinity;
+      if (missing.length > 0) {
+        check.published++;
+        check.dueAt = now + getCorrectionDelayMs(check.published);
+      } else {
+        check.dueAt = Infinity;
+      }
       return missing;
     });
     this.#updateWakeAt();

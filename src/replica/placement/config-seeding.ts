@@ -56,8 +56,12 @@ export class ConfigSeeding {
     const delayMs = due.length > 0 ? CHECK_MS : IDLE_CHECK_MS;
     this.nextWakeAt = turn.now + delayMs;
     if (!this.#knowsCluster(turn)) return [];
-    for (const [name, bucket] of due) this.#refuseContradiction(turn, name, bucket);
-    const accepted = due.filter(([name]) => !this.#refused.has(name));
+    const accepted: typeof due = [];
+    for (const [name, bucket] of due) {
+      const contradiction = describeConfigDifference(this.#state, name, bucket);
+      if (contradiction === undefined) accepted.push([name, bucket]);
+      else this.#refuse(turn, name, contradiction);
+    }
     return accepted.map(([name, bucket]) => {
       const voters = typeof bucket.voters === 'number' ? bucket.voters : undefined;
       return createDefinition(core, turn.wall, { ...bucket, ...toConfigRef(name, bucket), voters });
@@ -80,9 +84,7 @@ export class ConfigSeeding {
   }
 
   /** A definition is permanent. One that contradicts an existing bucket would disable it at every peer. */
-  #refuseContradiction(turn: Turn, bucket: string, configured: ConfigBucket): void {
-    const message = describeConfigDifference(this.#state, bucket, configured);
-    if (message === undefined) return;
+  #refuse(turn: Turn, bucket: string, message: string): void {
     this.#refused.add(bucket);
     turn.log('warn', 'bucket-config-ignored', message, { bucket });
   }

@@ -64,7 +64,9 @@ export class Handover {
   }
 
   onFlushed({ now }: Turn, mark: number): void {
-    if (mark >= this.#flush.mark) this.#flush.completedAt = Math.min(this.#flush.completedAt, now);
+    if (mark < this.#flush.mark) return;
+    // `completedAt` is `Infinity` while the flush is pending. Later flushes must not move it forward.
+    this.#flush.completedAt = Math.min(this.#flush.completedAt, now);
   }
 
   /** Whether the bucket has assigned peers, and all of them serve it. */

@@ -138,9 +138,11 @@ export class HashTreeWalk {
    */
   listAgain({ items, spans }: Extract<RepairQuery, { kind: 'listing' }>, answered: number): void {
     const firstUnanswered = items[answered];
-    const acceptedLength = firstUnanswered ? answered : this.#listingLimit;
-    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * acceptedLength);
-    if (!firstUnanswered) return;
+    if (!firstUnanswered) {
+      this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * this.#listingLimit);
+      return;
+    }
+    this.#listingLimit = Math.min(MAX_LISTING_ENTRIES, 2 * answered);
     const { writerId, seq } = firstUnanswered;
     const at = spans.findIndex((span) => span.writerId === writerId && span.from <= seq && seq <= span.to);
     const [interrupted, ...untouched] = spans.slice(at);
@@ -237,10 +239,11 @@ export class HashTreeWalk {
         }
         const cell = this.#view.get(this.#bucket.name, key);
         const entry = findByDot(cell, { writerId, seq });
-        const isListed = entry !== undefined && belongsInListing(entry, top);
-        const lastUnlisted = isListed ? seq - 1 : seq;
-        items.push(...this.#buildDotQueries(writerId, next, lastUnlisted));
-        if (isListed) items.push(toListedEntry(entry));
+        if (entry !== undefined && belongsInListing(entry, top)) {
+          items.push(...this.#buildDotQueries(writerId, next, seq - 1), toListedEntry(entry));
+        } else {
+          items.push(...this.#buildDotQueries(writerId, next, seq));
+        }
         for (const stored of cell) bytes += estimateSize(stored);
         next = seq + 1;
       }

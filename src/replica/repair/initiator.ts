@@ -64,8 +64,8 @@ export class RepairInitiator {
     const current = this.#repairs.get(bucket);
     if (!isUsable) return false;
     // A `verify` changes nothing, so it may run beside a delta. It is never the bucket's `activeSync`.
-    const blockingSync = mode === 'verify' ? current : bucket.activeSync;
-    if (blockingSync) return false;
+    if (mode === 'verify' && current) return false;
+    if (mode !== 'verify' && bucket.activeSync) return false;
     if (current) this.#end(turn, current, 'interrupted');
     this.#startPass({ link, bucket, mode, listsTtlValues, startedAt: turn.now, stats: createRepairStats() });
     this.#core.counters.reconciliations++;
@@ -176,6 +176,7 @@ export class RepairInitiator {
       throw new MalformedMessage('repair response does not match the query');
     }
     if (start) {
+      // Every pass validates its `start`, but the session keeps the one from its first pass.
       const accepted = acceptStart(repair, start);
       repair.start = repair.firstStart ?? accepted;
     }

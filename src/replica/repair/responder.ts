@@ -96,7 +96,10 @@ export class RepairResponder {
     let budget = UNITS_PER_TURN;
     for (const [link, requests] of [...this.#requests]) {
       const [next] = requests;
-      if (link.closing) this.#requests.delete(link);
+      if (link.closing) {
+        this.#requests.delete(link);
+        continue;
+      }
       if (!next || !link.hello) continue;
       if (this.#readyAt(link, turn.now) > turn.now) continue;
       if (budget <= 0) return;

@@ -109,8 +109,10 @@ export function findCurrentPeer(core: ReplicaCore, link: Link, bucket: BucketSta
   required.merge(collected.minus(bucket.vector));
   return findPeerWithWrites(core, bucket, (vector) => {
     // A part is enough, because the source may have lost its newest writes in a crash.
-    if (missing.intersect(vector).size === 0) return false;
-    return required.within(vector) && lacking.intersect(vector).size > 0;
+    const hasAwaitedWrites = missing.intersect(vector).size > 0;
+    if (!hasAwaitedWrites || !required.within(vector)) return false;
+    const deletesUnknownToNeighbour = lacking.intersect(vector);
+    return deletesUnknownToNeighbour.size > 0;
   });
 }
 

@@ -4,7 +4,7 @@ import type { Entry } from '../../model/entry.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import { filterVisible } from '../../model/ttl.js';
+import { filterVisible, withLiveHosts } from '../../model/ttl.js';
 import type { LocalOp, PutOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { packTexts } from '../../protocol/frame/encode.js';
@@ -41,6 +41,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     if (bucket?.copy !== 'serving') break;
     if (!bucket.policy.hasBlindWrites) break;
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
+    // Start a new frame if the bucket has no draft yet, or if its draft is full.
     if (!draft?.hasRoom(op)) {
       if (findWriterLimitError(bucket)) break;
       draft?.commit();
@@ -162,10 +163,10 @@ class FrameDraft {
       offset ??= getClockOffset(this.#core, this.#turn);
       return this.#turn.wall + offset;
     };
-    now.liveHosts = this.#core.liveHosts;
+    const readClock = withLiveHosts(now, this.#core.liveHosts);
     for (let i = 0; i < frame.count; i++) {
       const before = replaced[i] as Cell;
-      const found = before.length > 0 && filterVisible(before, now).length > 0;
+      const found = before.length > 0 && filterVisible(before, readClock).length > 0;
       const entry: Entry = {
         key: this.#keys[i] as string,
         writerId: frame.writerId,

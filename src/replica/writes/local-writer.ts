@@ -20,7 +20,7 @@ import {
 } from '../../model/base/intervals.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import { filterVisible } from '../../model/ttl.js';
+import { filterVisible, withLiveHosts } from '../../model/ttl.js';
 import { counterValue } from '../../model/policies/counter.js';
 import type { WriteContent, WriterState } from '../../model/policies/policy.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -166,8 +166,10 @@ export class LocalWriter {
   ): WriteOutcome {
     try {
       const idempotencyKey = write.ops[0]?.idempotencyKey;
-      const bucket = idempotencyKey === undefined ? undefined : this.#core.buckets.get(write.bucket);
-      if (idempotencyKey === undefined || !bucket) return rejection ?? this.#applyWrite(turn, write, fresh);
+      if (idempotencyKey === undefined) return rejection ?? this.#applyWrite(turn, write, fresh);
+      const bucket = this.#core.buckets.get(write.bucket);
+      // Without a local copy there is no record to look up, and `#applyWrite` returns the error.
+      if (!bucket) return rejection ?? this.#applyWrite(turn, write, fresh);
       const slot: RecordSlot = {};
       return writeIdempotent(this.#core, turn, {
         bucket,
@@ -326,8 +328,7 @@ export class LocalWriter {
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
     const now = (): number => turn.wall + getClockOffset(this.#core, turn);
-    now.liveHosts = this.#core.liveHosts;
-    return filterVisible(cell, now);
+    return filterVisible(cell, withLiveHosts(now, this.#core.liveHosts));
   }
 
   #checkHorizon(turn: Turn, key: string, above: Stamp | undefined): void {
@@ -421,14 +422,14 @@ export class LocalWriter {
     // An atomic batch keeps its length, and moves to the next free sequence numbers.
     const shift = former ? bucket.ownSeq + 1 - former.first : 0;
     const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };
-    const fresh = entries.map((entry, i) => {
+    const fresh: Entry[] = [];
+    for (const [i, entry] of entries.entries()) {
       turn.remove(bucket, entry);
-      // `#issue` uses `ownSeq + 1`, which must be the entry's position in the moved batch.
-      if (batch) bucket.ownSeq = entry.seq + shift - 1;
+      if (batch) skipToSeq(bucket, entry.seq + shift);
       const cell = turn.get(bucket, entry.key);
-      return this.#issue(turn, bucket, entry.key, cell, contents[i] as WriteContent, batch, stamp);
-    });
-    if (batch) bucket.ownSeq = batch.range.last;
+      fresh.push(this.#issue(turn, bucket, entry.key, cell, contents[i] as WriteContent, batch, stamp));
+    }
+    if (batch) skipToSeq(bucket, batch.range.last + 1);
     return fresh;
   }
 
@@ -474,6 +475,11 @@ const plan = (key: string, { value, context, meta, above }: WriteContent): Plann
   meta,
   above,
 });
+
+/** Makes `seq` the sequence number of the bucket's next local write. */
+function skipToSeq(bucket: BucketState, seq: number): void {
+  bucket.ownSeq = seq - 1;
+}
 
 const createEntryList = (): Entry[] => [];
 

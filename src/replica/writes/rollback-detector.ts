@@ -44,7 +44,7 @@ export class RollbackDetector {
     this.#storedWriterId = core.writerId;
     // Check the stored GC watermark for signs of a rollback now. Otherwise the first neighbour to connect
     // would be penalised for a problem that was already in the store.
-    for (const bucket of core.buckets.values()) this.#check(bucket, bucket.gcWatermark);
+    for (const bucket of core.buckets.values()) this.#retireIfRolledBack(bucket, bucket.gcWatermark);
   }
 
   /**
@@ -125,7 +125,7 @@ export class RollbackDetector {
   check(turn: Turn, link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
       const vectors = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
-      const revealsRollback = vectors.some((dots) => dots && this.#check(bucket, dots));
+      const revealsRollback = vectors.some((dots) => dots && this.#retireIfRolledBack(bucket, dots));
       if (revealsRollback) {
         turn.reportViolation(
           link,
@@ -142,7 +142,7 @@ export class RollbackDetector {
    * sent to other peers.
    * @returns whether this call marked the writer id
    */
-  #check(bucket: BucketState, covered: VersionVector): boolean {
+  #retireIfRolledBack(bucket: BucketState, covered: VersionVector): boolean {
     const { writerId, writerRetiredReason } = this.#core;
     if (highest(covered.get(writerId)) <= bucket.ownSeq) return false;
     this.#suspected.add(bucket);

@@ -76,9 +76,11 @@ export class Authenticator {
       token === undefined
         ? this.logins.findPrincipal(proof, request.headers.cookie)
         : this.#principals.findByToken(token);
-    const failure = principal
-      ? principal.getEndReason?.()
-      : 'the token is unknown to this peer, or was revoked';
+    if (!principal) {
+      const auth = this.createAuthorizer(address);
+      return { auth, failure: 'the token is unknown to this peer, or was revoked' };
+    }
+    const failure = principal.getEndReason?.();
     if (failure !== undefined) return { auth: this.createAuthorizer(address), failure };
     return { auth: this.createAuthorizer(address, principal) };
   }

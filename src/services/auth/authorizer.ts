@@ -173,14 +173,16 @@ export class Authorizer implements AuthContext {
     const rejection = quota.acquire('pendingRequests', 1);
     if (rejection) throw this.reject({ act: name }, rejection);
     const release = (): void => quota.release('pendingRequests', 1);
-    let reply: MaybePromise<Reply> | undefined;
+    let reply: MaybePromise<Reply>;
     try {
       reply = run();
-      return reply;
-    } finally {
-      if (reply instanceof Promise) reply.then(release, release);
-      else release();
+    } catch (error) {
+      release();
+      throw error;
     }
+    if (reply instanceof Promise) reply.then(release, release);
+    else release();
+    return reply;
   }
 
   /**

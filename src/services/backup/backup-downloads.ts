@@ -81,6 +81,7 @@ export class BackupDownloads {
     if (!outcome) return { data: '', done: false };
     download.next = undefined;
     if (outcome.status === 'rejected' || outcome.value.done) download.end();
+    // The promise has settled, so this returns its page or throws its error.
     return next;
   }
 }

@@ -35,6 +35,7 @@ export async function takeConsistentCut(
       const snapshots = await takeSnapshots(dependencies, scope, paused, PAUSES_MS[failures]);
       const unpaused = listPartnered(snapshots, exists).filter((name) => !cut.has(name));
       if (unpaused.length === 0) return snapshots;
+      // Take the snapshots again with these buckets paused too. This does not count as a failure.
       snapshots.close();
       for (const name of unpaused) cut.add(name);
     } catch (error) {

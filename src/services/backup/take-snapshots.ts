@@ -51,6 +51,7 @@ export async function takeSnapshots(
   const isOutsideCut = (name: string): boolean => !cutNames.has(name);
   const defined = isLocal ? [] : engine.placement.catalog.list().flatMap(listStoredNames);
   const parts = await dependencies.createParts();
+  // `whilePaused` can throw after its callback has opened this snapshot, which must then be closed too.
   let local: LocalSnapshot | undefined;
   const close = (): void => {
     local?.snapshot.close();

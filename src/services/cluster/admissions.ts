@@ -65,7 +65,9 @@ export class Admissions {
     const { state } = this.#keyring.trustStore;
     const findFingerprint = (id: PeerId | null): string | undefined => {
       if (id === null) return undefined;
-      return linkFingerprints.has(id) ? linkFingerprints.get(id) : state.findKey(id);
+      // An open link takes precedence over the trust store, even if the link has no fingerprint.
+      if (linkFingerprints.has(id)) return linkFingerprints.get(id);
+      return state.findKey(id);
     };
     // An evicted peer no longer trusts the members that it admitted, but must show why they refuse it.
     const listsAll = state.isEvicted(this.ownKey);

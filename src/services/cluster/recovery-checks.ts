@@ -20,7 +20,8 @@ export function checkCopiesAreLost(
 ): void {
   for (const stored of shards) {
     const copies = placement.listCopies(stored);
-    if (copies.some(({ state }) => state !== 'joining')) continue;
+    const hasCompleteCopy = copies.some(({ state }) => state !== 'joining');
+    if (hasCompleteCopy) continue;
     const [stranded] = listStrandedHolders(placement, stored);
     if (stranded) {
       throw new RumeurError(

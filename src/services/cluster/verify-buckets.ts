@@ -39,8 +39,8 @@ export async function verifyBucket(
     shards.map(async (stored) => (isLocal(stored) ? undefined : probeHolder(caller, stored))),
   );
   const [firstError] = errors;
-  const isAnyReachable = errors.some((error) => error === undefined);
-  if (firstError && !isAnyReachable) throw firstError;
+  const areAllUnreachable = errors.every((error) => error !== undefined);
+  if (areAllUnreachable && firstError) throw firstError;
   const comparisons: BucketComparison[] = [];
   for (const [index, stored] of shards.entries()) {
     const error = errors[index];

@@ -133,6 +133,7 @@ export class ClusterQuery {
   async #run(): Promise<QueryResult> {
     await sleep(Math.max(0, this.#readyAt - performance.now()));
     const builders = [...new Set([...this.#traced.values(), ...this.#sampler.builders])];
+    // This round starts now, so later callers must wait for a new one.
     this.#next = undefined;
     this.#traced = new Map<string, TraceBuilder>();
     const checkupFor = this.#wantsCheckup ? this.#context.readState().engine.peerId : undefined;
@@ -221,9 +222,10 @@ export class ClusterQuery {
       }, MIN_INTERVAL_MS);
       this.#onResponse = (text) => {
         const isValid = collector.add(text);
-        // Each valid response restarts the quiet period.
-        const extendedMs = Math.min(waitedMs + QUIET_MS, MAX_ROUND_MS);
-        if (isValid) limitMs = Math.max(minWaitMs, extendedMs);
+        if (isValid) {
+          const quietEndsAtMs = Math.min(waitedMs + QUIET_MS, MAX_ROUND_MS);
+          limitMs = Math.max(minWaitMs, quietEndsAtMs);
+        }
         if (collector.isComplete) resolve();
       };
     });

@@ -24,9 +24,11 @@ export async function fetchSummary(
     const secureSocket = await secureChannels?.dial(url, signal);
     // Try the path under `PEERS_PATH` first. If the peer shares an HTTP server with an application, all other
     // paths belong to that application.
-    let text: string | undefined;
-    if (!secureSocket) text = await readBody(`${url}${PEERS_PATH}node-summary`, signal);
-    text ??= await readBody(`${url}/node-summary`, signal, secureSocket);
+    if (!secureSocket) {
+      const body = await readBody(`${url}${PEERS_PATH}node-summary`, signal);
+      if (body !== undefined) return { text: body };
+    }
+    const text = await readBody(`${url}/node-summary`, signal, secureSocket);
     return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
   } catch (error) {
     if (error instanceof RumeurError) return { lastError: error.message };

@@ -80,6 +80,7 @@ export class TraceBuilder {
   }
 
   #arrivals(): TracedArrival[] {
+    // Only the peer that made the write reports an arrival without a sender.
     const atWriter = [...this.#observations.values()].find((observation) => observation && !observation.from);
     const writtenAt = atWriter?.at;
     const found = new Map<string, TracedArrival>();

@@ -276,11 +276,13 @@ export class EphemeralService implements EngineListener {
 
   onCopyChange({ bucket, after }: CopyChange): void {
     if (after === 'serving') return;
+    const isWiped = after === undefined;
     const isDeleted = this.#engine.placement.catalog.isDeleted(parseStoredName(bucket));
     for (const key of this.#index.listBucket(bucket)) {
-      if (after === undefined) this.#remove(key, undefined, undefined);
+      if (isWiped) this.#remove(key, undefined, undefined);
       const [host] = key.owner;
       if (isDeleted || host !== this.#hosts.self) continue;
+      // This peer still hosts the key, but must now check and release it through a holder.
       const owner = this.#findLocalOwner(key.owner) ?? createClosedOwner(key.owner);
       this.remoteKeys.add(owner, bucket, key.key);
     }

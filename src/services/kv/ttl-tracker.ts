@@ -363,15 +363,18 @@ export class TtlTracker implements EngineListener {
 
   /** Tracks the first window of a counter that ends later than `after`, unless it is the last window. */
   #trackWindows(bucket: BucketName, key: string, cell: Cell, after: number): void {
-    const last = findKeyExpiry(cell);
-    let next = Infinity;
+    const lastWindowEnd = findKeyExpiry(cell);
+    let nextWindowEnd = Infinity;
     for (const entry of withoutShadowed(cell)) {
       const end = getExpiry(entry);
-      // A window that has ended only advances `lastExpiredAt`.
-      if (end <= after) this.#windows.track(bucket, key, end, after);
-      else if (end < last) next = Math.min(next, end);
+      if (end <= after) {
+        // This window has ended, so `track` queues nothing and only advances `lastExpiredAt`.
+        this.#windows.track(bucket, key, end, after);
+      } else if (end < lastWindowEnd) {
+        nextWindowEnd = Math.min(nextWindowEnd, end);
+      }
     }
-    this.#windows.track(bucket, key, next, after);
+    this.#windows.track(bucket, key, nextWindowEnd, after);
   }
 
   onCopyChange({ bucket, after }: CopyChange): void {

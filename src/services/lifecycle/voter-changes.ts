@@ -51,6 +51,7 @@ export async function replaceEvictedVoter(context: VoterChangeContext): Promise<
     if (!isVoter(report, target.id)) return;
     // The leader gives this vote to the successor, once that peer has caught up.
     if (report.voters.some(({ id, state }) => id === target.id && state === 'replaced')) return;
+    // The bucket stays in `pending` if the check or the change throws, or outlasts the wait below.
     pending.add(stored);
     checkQuorum(survey, stored, report);
     await changeWithRetries(context, stored);

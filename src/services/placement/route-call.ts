@@ -211,18 +211,18 @@ export function mergePages<Row extends Keyed>(
 ): Reply<Row[]> {
   const compare = (a: string, b: string): number => (reverse ? compareUtf8(b, a) : compareUtf8(a, b));
   const pageEnds = pages.map(({ after }) => after).filter((after) => after !== undefined);
-  const [end] = pageEnds.sort(compare);
+  const [earliestEnd] = pageEnds.sort(compare);
   const rows = pages
     .flatMap(({ value }) => value)
-    .filter((row) => end === undefined || compare(getKey(row), end) <= 0)
+    .filter((row) => earliestEnd === undefined || compare(getKey(row), earliestEnd) <= 0)
     .sort((a, b) => compare(getKey(a), getKey(b)));
   const count = countFittingRows(rows, limit, maxBytes);
   if (count < rows.length) {
     const lastRow = rows[count - 1] as Row;
     return { value: rows.slice(0, count), more: true, after: getKey(lastRow) };
   }
-  if (end === undefined) return { value: rows };
-  return { value: rows, more: true, after: end };
+  if (earliestEnd === undefined) return { value: rows };
+  return { value: rows, more: true, after: earliestEnd };
 }
 
 function countFittingRows(rows: readonly Keyed[], limit: number, maxBytes: number): number {

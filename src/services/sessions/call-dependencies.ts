@@ -67,10 +67,13 @@ export function findDependencies(
     }
     const cell = readCell(typeof item === 'string' ? item : item.key);
     if (cell.length === 0) hasAbsentKey = true;
-    // A later call may already have replaced this call's own entry. The session does not depend on that write.
     for (const entry of cell) {
-      const write = entry.writerId === own?.writerId ? own : entry;
-      causes.addWrite(dots, bucket, write, entry.meta);
+      if (entry.writerId === own?.writerId) {
+        // A later call may have replaced this call's entry. The session depends only on its own write.
+        causes.addWrite(dots, bucket, own, entry.meta);
+      } else {
+        causes.addWrite(dots, bucket, entry, entry.meta);
+      }
     }
   }
   // An absent key may have had any of the collected tombstones.

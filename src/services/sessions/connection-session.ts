@@ -89,7 +89,7 @@ export class ConnectionSession {
     if (reply.session === undefined) return reply;
     const { session: token, ...rest } = reply;
     const state = this.#state;
-    const rows = state.add(this.#sessions.parse(token));
+    const addedRows = state.add(this.#sessions.parse(token));
     const remaining = this.#pruneIfDue();
     let removed: string | undefined;
     const wasPruned = remaining !== state;
@@ -97,11 +97,11 @@ export class ConnectionSession {
       const stable = listDifference(state, remaining);
       state.remove(stable);
       const replacementRows = state.add(remaining);
-      rows.push(...replacementRows);
+      addedRows.push(...replacementRows);
       removed = formatWithin(state, stable, MAX_WIRE_TOKEN_LENGTH);
     }
-    if (rows.length === 0 && removed === undefined) return rest;
-    const added = formatSession(state, rows);
+    if (addedRows.length === 0 && removed === undefined) return rest;
+    const added = formatSession(state, addedRows);
     this.#limitSize(added);
     return Object.assign(rest, { seen: { added, removed } });
   }

@@ -110,17 +110,17 @@ export class ReadCauses {
     // A writer that reports a write also reports its causes. This peer has those unless it lacks something.
     let settled = gcWatermark;
     if (lacking.size === 0) settled = others.reduce((common, other) => common.intersect(other), vector);
-    let left = MAX_LOADED_ENTRIES;
+    let visited = 0;
     for (const [writerId, seqs] of vector.minus(settled).entries()) {
       for (const [lo, hi] of pairs(seqs)) {
         for (const entry of state.view.dots(name, writerId, lo, hi, 'falling')) {
-          left--;
-          if (left < 0) break;
+          visited++;
+          if (visited > MAX_LOADED_ENTRIES) break;
           this.#recordArrival(name, entry, entry.meta);
         }
       }
       // Any write that this peer is known to lack may be a cause of the entries that were not read.
-      if (left < 0) {
+      if (visited > MAX_LOADED_ENTRIES) {
         const unread = this.#getEarly(name, { writerId, seq: highest(seqs) });
         unread.missing.merge(lacking);
       }

@@ -98,7 +98,8 @@ export class RowEvidence {
 
   #checkDeparted(shortId: string): CoverageCheck {
     // The peer may have handed its writes to any member.
-    const departure = this.#hasAllMembers ? findDeparture(this.#engine, shortId) : undefined;
+    if (!this.#hasAllMembers) return () => false;
+    const departure = findDeparture(this.#engine, shortId);
     if (!departure) return () => false;
     const lastSeqs = new Map(departure.lastSeqs);
     return (bucket) => {

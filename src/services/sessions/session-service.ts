@@ -158,12 +158,12 @@ export class SessionService implements EngineListener {
     if (options.consistency !== undefined) return execute();
     const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
     const tokenLength = options.session?.length ?? 0;
-    const explicitWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
+    const coarseWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
     const wait = {
       bucket: name,
       callerId: caller.auth.callerId,
       weight: Math.ceil(tokenLength / MAX_TOKEN_LENGTH),
-      waitMs: request.plainWaitMs ?? explicitWaitMs,
+      waitMs: request.plainWaitMs ?? coarseWaitMs,
       isReady: this.#createReadyCheck(request, name, coarseRows),
       onTimeout: () => this.#scope.rejectIfForeign(session),
       getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
@@ -442,6 +442,7 @@ export class SessionService implements EngineListener {
   #canReplace(row: SessionRow, view: StableView): boolean {
     // Rows with the same witnesses merge by themselves.
     if (row.writerId === view.row.writerId) return false;
+    // The interval of a pruned row ends with the time of its pruning, so this compares two times.
     if (isPruned(row) && highest(row.seqs) <= highest(view.row.seqs)) {
       const witnesses = new Set(listWitnesses(row));
       if (listWitnesses(view.row).every((id) => witnesses.has(id))) return true;

@@ -100,8 +100,7 @@ export class TokenScope {
     this.#hasSynced ||= this.#passesSyncCheck();
     // A write becomes stable only once every member has it. A peer that is no member may still lack it.
     const hasStableWrites = isMember && this.#hasSynced;
-    const progress = hasStableWrites ? undefined : inspector.measureCatchUp();
-    const isFetching = progress?.source !== undefined;
+    const isFetching = !hasStableWrites && inspector.measureCatchUp().source !== undefined;
     return {
       until: performance.now() + REFRESH_MS,
       clusterId: smallest === undefined ? '' : hashText(smallest),

@@ -48,8 +48,11 @@ export class HealthChecker {
     const { inspector, state, writeRefusal } = engine;
     const { failure } = inspector.resources();
     const isBroken = failure?.code === 'INTERNAL' && wallClock() - failure.since > MAX_RECOVERY_MS;
-    const startupProblem = this.#hasSynced ? undefined : this.#findStartupProblem(wallClock());
-    this.#hasSynced = startupProblem === undefined;
+    let startupProblem: string | undefined;
+    if (!this.#hasSynced) {
+      startupProblem = this.#findStartupProblem(wallClock());
+      this.#hasSynced = startupProblem === undefined;
+    }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const leaving = this.isStopping ? 'the peer is stopping' : writeRefusal?.message;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
@@ -123,11 +126,10 @@ export class ReadinessWaiter {
     const reason = store ?? sync;
     for (const waiter of this.#waiting) {
       const isLate = performance.now() >= waiter.deadline;
-      const mustWait = !closed && reason !== undefined;
-      if (mustWait && !isLate) continue;
       if (closed) waiter.settle(closed);
       else if (reason === undefined) waiter.settle();
-      else waiter.settle(notReadyError(reason));
+      else if (isLate) waiter.settle(notReadyError(reason));
+      else continue;
       this.#waiting.delete(waiter);
     }
     if (this.#waiting.size > 0) setTimeout(() => this.#poll(), POLL_INTERVAL_MS);

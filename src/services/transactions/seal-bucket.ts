@@ -30,8 +30,8 @@ export async function checkSealable(caller: Caller<StepService>, bucket: BucketN
     }
     failure = undefined;
     // Only the decisions of the first reply count, because a busy bucket always has newer ones.
-    awaited ??= reply;
-    awaited = awaited.filter((id) => reply.includes(id));
+    if (awaited === undefined) awaited = reply;
+    else awaited = awaited.filter((id) => reply.includes(id));
     return awaited.length === 0;
   };
   if (await pollUntil(isApplied, POLLING)) return;

@@ -91,6 +91,7 @@ export class ConnectionWatches {
     const whenWritten = async (): Promise<void> => {
       // The feed of a holder has already waited for that holder's log.
       if (!mayHoldLocalChanges) return;
+      // After the watch has moved to a holder, wait one last time for the local changes that are still held.
       mayHoldLocalChanges = watch.isLocal;
       await engine.whenWritten();
     };

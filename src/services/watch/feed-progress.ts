@@ -185,6 +185,7 @@ function addDelivered(
       return entry;
     };
     let lastDelivered: Entry | undefined;
+    // Find the smallest skip that passes all entries which the scan has not reached yet.
     // The `lowerBound` helper cannot be used here, because it is limited to 32 bits and sequence numbers can
     // be larger.
     let low = 0;

@@ -132,8 +132,8 @@ export class FeedReader {
       throw createCursorExpiredError('rollback', 'two peers have written with the same writer id');
     }
     // The buffered rows follow the reader's position only if the last read has left nothing.
-    const nextRows = this.#hasMore ? undefined : buffered.rows;
-    const page = nextRows ? this.#passOn(state, nextRows) : this.#readStore(state, buffered);
+    const page =
+      buffered.rows && !this.#hasMore ? this.#passOn(state, buffered.rows) : this.#readStore(state, buffered);
     this.#hasMore = !page.isLast;
     this.#lastRead = { bucket, count: bucket.removals.count };
     if (page.isLast && this.kind === 'consumer') {
@@ -201,10 +201,11 @@ export class FeedReader {
     let characters = 0;
     let end: Entry | undefined;
     for (const entry of writes) {
-      const growth = batches.mayFollow(scanned.at(-1)) ? MAX_PAGE_GROWTH : 1;
+      const previous = scanned.at(-1);
+      const growth = batches.mayFollow(previous) ? MAX_PAGE_GROWTH : 1;
       const isFull = scanned.length >= growth * MAX_PAGE_WRITES || characters >= growth * MAX_PAGE_CHARACTERS;
-      if (cutter.endsBefore(scanned.at(-1), entry, isFull)) {
-        end = scanned.at(-1);
+      if (cutter.endsBefore(previous, entry, isFull)) {
+        end = previous;
         break;
       }
       scanned.push(entry);
@@ -215,7 +216,8 @@ export class FeedReader {
       characters += measureChange(row);
       batches.recordChange(entry, stored, covered, bucket.vector);
     }
-    const claims = buildClaims(bucket, covered, scanned, end === undefined);
+    const isScanComplete = end === undefined;
+    const claims = buildClaims(bucket, covered, scanned, isScanComplete);
     covered.merge(VersionVector.fromDots(scanned));
     covered.merge(claims);
     this.#progress.advance(bucket, end);

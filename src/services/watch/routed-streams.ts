@@ -84,6 +84,7 @@ export const PULL_FEED = definePeerOperation({
       feed = { batches: batches[Symbol.asyncIterator](), close, position };
       openFeeds.set(connection, feed);
     }
+    // If this pull fails, or another one overlaps it, the next pull must open a new feed.
     feed.position = undefined;
     const next = await feed.batches.next();
     if (next.done === true) throw new RumeurError('CLOSED', 'the feed has ended');
@@ -337,6 +338,7 @@ export class RoutedWatch {
         else onEnd(error);
       });
     }
+    // `follow` replaces `stop` when the watch moves to a holder, so read it at the time of the call.
     return () => stop();
   }
 

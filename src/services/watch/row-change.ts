@@ -76,11 +76,13 @@ export function toRemovalRow(
   now: ReadClock,
   prefix = '',
 ): RowChange | undefined {
-  const entry = cell.at(-1) ?? sealEntry({ ...removal, value: null });
+  const newest = cell.at(-1);
+  // If the key has no stored write left, a tombstone with the removal's version describes the change.
+  const entry = newest ?? sealEntry({ ...removal, value: null });
   const isExpiry = removal.expiredAt > 0;
-  const isOnlyEntry = cell.length === 1 && isSameDot(entry, removal);
+  const storesOnlyRemovedWrite = cell.length === 1 && newest !== undefined && isSameDot(newest, removal);
   // Do not test the expired write again, because that would decode the TTLs of its whole frame.
-  const remaining = isExpiry && isOnlyEntry ? [] : cell;
+  const remaining = isExpiry && storesOnlyRemovedWrite ? [] : cell;
   const row = toRowChange(policy, { bucket, entry, cell: remaining }, now, prefix);
   if (isExpiry && row?.value === null) return { ...row, expiresAt: removal.expiredAt };
   return row;

@@ -92,6 +92,7 @@ async function* streamPages(
     const isUpToDate = needsMarker && !isPartial;
     const isHeartbeat = needsCursor && page !== undefined && isIdle(page);
     if (!page) {
+      // The bucket is temporarily unreadable.
       await waitForChange(source, POLL_MS, signal);
     } else if (page.rows.length > 0 || isUpToDate || isHeartbeat) {
       buffer.isCursorStale = false;

@@ -19,7 +19,7 @@ import { isDelete, readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
-import type { ReadClock } from '../../model/ttl.js';
+import { withLiveHosts, type ReadClock } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
@@ -278,9 +278,8 @@ export class WatchService implements EngineListener {
     if (!this.#watchers.isWatched(list.bucket)) return;
     const bucket = this.#engine.bucket(list.bucket);
     // A delete can replace an expired value before the timer has reported the expiry.
-    const reportedAt = (): number => this.#ttl.readTimes(bucket.name).emittedUpTo;
-    // A `ReadClock` also names the hosts whose ephemeral keys are visible.
-    reportedAt.liveHosts = this.#now.liveHosts;
+    const readEmittedUpTo = (): number => this.#ttl.readTimes(bucket.name).emittedUpTo;
+    const reportedAt = withLiveHosts(readEmittedUpTo, this.#now.liveHosts);
     for (const change of list.changes) {
       this.#watchers.emitChange(bucket.policy, change, this.#now, reportedAt);
     }

@@ -131,6 +131,7 @@ export class WriterTables {
       chain.push(stored);
       next = stored.parent;
     }
+    // The requested table itself was in the cache.
     if (chain.length === 0) return ancestor;
     const vector = ancestor?.vector.clone() ?? new VersionVector();
     let patchRows = ancestor?.patchRows ?? 0;

@@ -141,6 +141,7 @@ export class BackupScheduler {
     if (readSeries(engine.state.view) === undefined) await this.#write([toSeriesOp(newSeries, engine.now())]);
     await renew();
     await sleep(TICK_MS, undefined, { signal: this.#closing.signal, ref: false });
+    // The lease of another peer may have replaced this one during the wait.
     if (!isDue(this.#read(), this.#self, engine.now())) return;
     // A lease that cannot be renewed or released expires. At worst, that causes one additional backup.
     const renewInBackground = (): void => void renew().catch(() => undefined);

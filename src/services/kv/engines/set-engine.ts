@@ -77,6 +77,7 @@ export class SetEngine implements BucketEngine {
       end = resolve;
     });
     const deleted = this.#afterDeletes(() => this.#deleteSets(ops));
+    // Set it only after `#afterDeletes` has read it, or this delete would wait for itself.
     this.#lastDelete = ended;
     try {
       return await deleted;

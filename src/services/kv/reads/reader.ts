@@ -159,6 +159,7 @@ export class Reader {
    * view, so that it never sees only part of an atomic batch.
    */
   *#readAtomically<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
+    // The first step reads the live store. `frozen` replaces that view only if a second step is needed.
     let frozen: SnapshotView | undefined = undefined;
     const sets = new SetReader(({ name }, range) => {
       const view = frozen ?? this.#getView(name);

@@ -88,6 +88,7 @@ export class SnapshotView implements StoreView {
       const order = compareUtf8(savedKeys[next] as string, key);
       return range.reverse ? order > 0 : order < 0;
     };
+    /** Advances to the next saved key, and returns zero or one cells for the key that it passes. */
     const takeSaved = (): readonly Cell[] => {
       const original = saved?.cells.get(savedKeys[next] as string);
       next++;

@@ -165,6 +165,7 @@ export class InvalidationRules {
     const wasPending = existing !== undefined && this.getPending(bucket).has(existing);
     const beforeAllWrites = createStamp(0);
     const rule = this.add(caller, bucket, filter, beforeAllWrites);
+    // `add` has replaced the existing rule, which removed it from the pending set.
     if (wasPending) this.getPending(bucket).add(rule);
   }
 

@@ -56,6 +56,7 @@ export async function clearRange(
     await nextTurn();
   } while (after !== undefined && !signal?.aborted);
   // Every holder applies the rule, so an aborted call must not add it.
-  if (after === undefined) await addRule?.();
+  const hasReachedEnd = after === undefined;
+  if (hasReachedEnd) await addRule?.();
   return count;
 }

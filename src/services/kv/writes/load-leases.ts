@@ -142,6 +142,7 @@ export class LoadLeases {
         const [renewed] = await write([
           { ...placeholder, tags: [runningLease, ...tags], ifTag: runningLease },
         ]);
+        // The write has no version if the leader skipped it because the placeholder is gone.
         if (renewed?.version !== undefined) return runningLease;
       }
       await write([{ ...placeholder, tags: [lease, ...tags] }]);

@@ -51,10 +51,10 @@ export class ChannelTable {
     const { stream, opened } = this.#getLink(link);
     return getOrCreate(opened, id, () => {
       const channel = new OriginChannel(id, stream, () => {
-        cancel();
+        removeAbortListener();
         opened.delete(id);
       });
-      const cancel = whenAborted(connection, () => channel.close(createDisconnectedError()));
+      const removeAbortListener = whenAborted(connection, () => channel.close(createDisconnectedError()));
       return channel;
     });
   }
