@@ -118,7 +118,8 @@ function createJoinLoad(guard: CallGuard, requestLock: LockRequester, encode: En
     };
 
     // A load that was already running may have missed a delete that this call must see. The call then waits for
-    // that load, ignores its result and joins the next one. `load.text` is unset until a load has started.
+    // that load, ignores its result and joins the next one, with `hasWaited` set. On the first attempt, the
+    // load is new only if it has no `text` yet.
     const startedAfterCall = hasWaited ?? !load.text;
     load.waiters++;
     try {
@@ -171,9 +172,9 @@ export function discardLoads(guard: CallGuard, options: unknown, key?: unknown):
     return;
   }
   const keyPattern = prefix ?? pattern ?? '';
-  const start = `${bucket}/${keyPattern}`.split('*')[0] as string;
+  const idPrefix = `${bucket}/${keyPattern}`.split('*')[0] as string;
   for (const [id, { tags }] of loads) {
     const matchesTag = !tag || tags?.includes(tag);
-    if (matchesTag && id.startsWith(start)) loads.delete(id);
+    if (matchesTag && id.startsWith(idPrefix)) loads.delete(id);
   }
 }

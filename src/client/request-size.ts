@@ -25,6 +25,7 @@ export function checkRequestSize(
   if (maxBytes <= messageBytes) return;
   const bytes = utf8Length(JSON.stringify(request)) + PACKET_OVERHEAD;
   if (bytes <= messageBytes) return;
+  // The request is too large. If its key is at fault, throw the more specific error.
   if (typeof args[0] === 'string') checkKey(args[0]);
   const message = `the request is ${bytes} bytes, but the peer accepts at most ${messageBytes}`;
   if (!args.some(Array.isArray)) throw new RumeurError('ARGUMENT_INVALID', message);

@@ -47,6 +47,7 @@ export function configFromEnv(
 ): ConfigInput {
   const environment = new EnvironmentOverrides(variables, { isOnlySource: true });
   for (const message of environment.warnings) warn(message);
+  // This call only validates. The caller gets the fields without their defaults.
   parseConfig({}, 'the environment', undefined, environment);
   return environment.applyTo({}) as ConfigInput;
 }

@@ -56,13 +56,15 @@ export function parseCheckpoint(
   const storedPositions = stored ? [...stored.positions] : [];
   const positions = storedPositions.filter(([bucket]) => isSource(bucket));
   const deferredSweeps = stored?.deferredSweeps?.filter(isSource);
-  if (stored?.prefix === from.prefix && !isResync) {
+  const hasPrefixChanged = stored !== undefined && stored.prefix !== from.prefix;
+  const discardsCursors = isResync || hasPrefixChanged;
+  if (stored && !discardsCursors) {
     return { ...stored, positions: new Map(positions), deferredSweeps };
   }
   return {
     prefix: from.prefix,
     positions: new Map(positions.map(([bucket]) => [bucket, createCopy('recopy')])),
-    hasResynced: isResync || stored !== undefined,
+    hasResynced: discardsCursors,
     deferredSweeps,
   };
 }

@@ -41,10 +41,12 @@ export class ClaimedState {
     const options = { consistency: 'linearizable', signal: this.#signal } as const;
     const stored = await this.#bucket.entry(toCheckpointKey(name), options);
     this.#version = stored?.version ?? null;
-    const newScope = this.record.scope;
     const storedRecord = claimRecord.safeParse(stored?.value).data;
-    if (storedRecord) this.record = storedRecord;
-    if (isTakeover) this.record.scope = newScope;
+    if (storedRecord) {
+      // A takeover keeps the random scope with which this object was created.
+      const scope = isTakeover ? this.record.scope : storedRecord.scope;
+      this.record = { ...storedRecord, scope };
+    }
     await this.#commit([]);
     for await (const { value } of this.#bucket.entries({ prefix: toDeadLetterPrefix(name), ...options })) {
       const letter = deadLetter.safeParse(value).data;

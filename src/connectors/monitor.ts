@@ -62,9 +62,9 @@ export class ConnectorMonitor {
   recordWait(bucket: string, error: Error): number {
     const previous = this.waiting.get(bucket);
     const current = this.report(`waits for bucket '${bucket}'`, error, previous);
-    const at = previous?.at ?? current.at;
-    this.waiting.set(bucket, { ...current, at });
-    return current.at - at;
+    const firstFailedAt = previous?.at ?? current.at;
+    this.waiting.set(bucket, { ...current, at: firstFailedAt });
+    return current.at - firstFailedAt;
   }
 
   #describeState(): Pick<ConnectorStatus, 'state' | 'lastError'> {

@@ -40,8 +40,8 @@ export interface DeliveryContext extends SourceContext {
 interface CommitOptions {
   /** Whether any record was read outside the feed. The checkpoint must then cover that read. */
   readonly hasReads?: boolean;
-  /** Receives the ambiguous failures, which otherwise become dead letters at once. */
-  readonly held?: HeldRecords;
+  /** Whether to hold the records with an ambiguous failure, which otherwise become dead letters at once. */
+  readonly holdsFailures?: boolean;
 }
 
 function isRejection(item: unknown): boolean {
@@ -88,7 +88,8 @@ export class SinkDelivery {
   async #runFeeds({ isProbe }: { isProbe: boolean }): Promise<SourceFeeds> {
     const { monitor, connector, state } = this.#context;
     const feeds = new SourceFeeds(this.#context, this.#checkpoint);
-    let takenAt = 0;
+    let hasDelivered = false;
+    let nextBatchAt = -Infinity;
     try {
       for (;;) {
         feeds.signal.throwIfAborted();
@@ -101,7 +102,7 @@ export class SinkDelivery {
           if (isProbe) return feeds;
           if (isSweepDue && !isCopying) return feeds;
           // Stopping discards the queued pages, so retries wait until these feeds have made progress.
-          const hasProgressed = takenAt > 0 || feeds.isEmpty;
+          const hasProgressed = hasDelivered || feeds.isEmpty;
           if (hasProgressed && state.retries.isDue) return feeds;
           if (feeds.isEmpty && !isCopying) {
             monitor.behindSince = undefined;
@@ -111,7 +112,6 @@ export class SinkDelivery {
         // A probe discards its pages, because a full queue would block the feeds that have not started.
         if (isProbe) feeds.take();
         const { maxDelayMs } = connector.batch;
-        const nextBatchAt = takenAt + maxDelayMs;
         const delayMs = feeds.isFull ? 0 : nextBatchAt - Date.now();
         // A delay above the maximum means that the clock has gone back.
         const waitsForMore = delayMs > 0 && delayMs <= maxDelayMs;
@@ -121,8 +121,10 @@ export class SinkDelivery {
           await waitAtMost(feeds.whenChanged(), delayMs);
         } else {
           const takesAllChanges = !feeds.isFull && !isCopying;
-          takenAt = Date.now();
+          const takenAt = Date.now();
+          nextBatchAt = takenAt + maxDelayMs;
           await this.#deliver(feeds.take());
+          hasDelivered = true;
           if (takesAllChanges) monitor.behindSince = takenAt;
         }
       }
@@ -255,7 +257,7 @@ export class SinkDelivery {
       else this.#checkpoint.positions.delete(bucket);
     }
     const hasReads = pages.some((page) => page.hasReads);
-    await this.commit([...latest.values()], { hasReads, held: this.#held });
+    await this.commit([...latest.values()], { hasReads, holdsFailures: true });
     // The target works, so a held record that fails again becomes a dead letter.
     if (this.#held.isTargetWorking) await this.commit(this.#held.takeAll());
     if (this.#held.size > 0) {
@@ -269,7 +271,7 @@ export class SinkDelivery {
   /** Writes records with distinct keys, and the current checkpoint. */
   async commit(
     records: readonly PreparedRecord[],
-    { hasReads = false, held }: CommitOptions = {},
+    { hasReads = false, holdsFailures = false }: CommitOptions = {},
   ): Promise<void> {
     const { sink, source, state, connector, monitor } = this.#context;
     if (hasReads || this.#checkpoint.session !== undefined) this.#checkpoint.session = source.sessionToken();
@@ -278,7 +280,7 @@ export class SinkDelivery {
       this.#deferSweeps(deletes.map(({ bucket }) => bucket));
     }
     const checkpoint = formatCheckpoint(this.#checkpoint);
-    held?.supersede(records);
+    if (holdsFailures) this.#held.supersede(records);
     const failed = records.filter(({ error }) => error);
     await this.#reject(failed.map((record) => ({ record, error: toRumeurError(record.error) })));
     const valid = failed.length > 0 ? records.filter(({ error }) => !error) : records;
@@ -291,9 +293,9 @@ export class SinkDelivery {
         const isLastPart = i + size >= valid.length;
         // The new checkpoint must not pass a record that is unsent or held.
         const partCheckpoint = isLastPart && this.#held.size === 0 ? checkpoint : this.#committed;
-        await this.#write(valid.slice(i, i + size), partCheckpoint, held);
-        const mayBeTargetFault = held !== undefined && !held.isTargetWorking;
-        if (mayBeTargetFault && held.size > connector.maxDeadLetters) throw held.toTargetError();
+        await this.#write(valid.slice(i, i + size), partCheckpoint, holdsFailures);
+        const mayBeTargetFault = holdsFailures && !this.#held.isTargetWorking;
+        if (mayBeTargetFault && this.#held.size > connector.maxDeadLetters) throw this.#held.toTargetError();
       }
       if (this.#held.size > 0) return;
       if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
@@ -302,7 +304,7 @@ export class SinkDelivery {
     monitor.counts.deadLetters = state.deadLetters.size;
   }
 
-  async #write(records: readonly PreparedRecord[], checkpoint: string, held?: HeldRecords): Promise<void> {
+  async #write(records: readonly PreparedRecord[], checkpoint: string, holdsFailures = false): Promise<void> {
     const { sink, target, state, monitor, checkLock } = this.#context;
     const needsCheckpoint = sink.storesCheckpoint === true && checkpoint !== this.#committed;
     if (records.length === 0 && !needsCheckpoint) return;
@@ -310,7 +312,7 @@ export class SinkDelivery {
     const result: unknown = await target.call(() => sink.write({ records, checkpoint }));
     const rejected = Array.isArray(result) ? (result as RejectedRecord[]) : [];
     if (rejected.length === 0) {
-      held?.observe(records, []);
+      if (holdsFailures) this.#held.observe(records, []);
       if (records.length > 0) monitor.counts.successes++;
       monitor.counts.delivered += records.length;
       return state.removeDeadLetters(records);
@@ -326,7 +328,7 @@ export class SinkDelivery {
     }
     // A dead letter that fails again says nothing about the target.
     const withoutDeadLetters = records.filter((record) => !state.deadLetters.has(toKeyText(record)));
-    held?.observe(withoutDeadLetters, rejected);
+    if (holdsFailures) this.#held.observe(withoutDeadLetters, rejected);
     await this.#reject(rejected.filter(({ record }) => !this.#held.has(record)));
     const restCheckpoint = this.#held.size > 0 ? this.#committed : checkpoint;
     return this.#write(rest, restCheckpoint);

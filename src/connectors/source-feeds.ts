@@ -114,13 +114,10 @@ export class SourceFeeds {
     return this.#change;
   }
 
-  /** Removes the pages of the next batch. A marker is committed alone, before any later record. */
+  /** Removes the pages of the next batch. */
   take(): SourcePage[] {
-    const markerAt = this.#pages.findIndex(({ marker }) => marker);
     const all = this.#pages;
-    let count = all.length;
-    if (markerAt === 0) count = 1;
-    else if (markerAt > 0) count = markerAt;
+    const count = countPagesOfBatch(all);
     this.#pages = [];
     this.#queued = { pages: 0, records: 0 };
     for (const page of all.slice(count)) this.#enqueue(page);
@@ -217,9 +214,12 @@ export class SourceFeeds {
     const { monitor, connector, source, sink } = this.#context;
     const cause = await this.#diagnose(bucket, error);
     if (this.signal.aborted) return false;
-    if (cause !== 'lost') {
+    if (cause === 'other') {
+      monitor.recordWait(bucket, error);
+      return false;
+    }
+    if (cause === 'behind') {
       const waitedMs = monitor.recordWait(bucket, error);
-      if (cause === 'other') return false;
       // The peer may still catch up while the deletes are retained.
       if (waitedMs < connector.retentionMs) return false;
     }
@@ -326,6 +326,13 @@ export class SourceFeeds {
       cancel();
     }
   }
+}
+
+/** Returns how many leading pages form the next batch. A marker is committed alone, before any later record. */
+function countPagesOfBatch(pages: readonly SourcePage[]): number {
+  if (pages[0]?.marker) return 1;
+  const markerAt = pages.findIndex(({ marker }) => marker);
+  return markerAt === -1 ? pages.length : markerAt;
 }
 
 /** The feed reports single members, but a record is the whole set, with the version of its last change. */

@@ -178,7 +178,7 @@ async function repair(
     const { state, updatedAt, lastError } = await getConnector(db, name, options);
     if (acceptedAt !== undefined) {
       // The runner deletes a repair request after it has delivered the keys.
-      if (keys) return true;
+      if (kind === 'repair') return true;
       // It deletes a resync request before the copy, which has ended once a later status is `streaming`.
       if (state === 'streaming' && updatedAt > acceptedAt) return true;
     }

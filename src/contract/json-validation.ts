@@ -16,7 +16,7 @@ interface Level {
   /** The property names; `undefined` for an array. */
   readonly names: readonly string[] | undefined;
   readonly size: number;
-  /** The index of the property or item being checked. */
+  /** The index of the property or item being checked; -1 before the first one. */
   at: number;
 }
 
@@ -27,10 +27,10 @@ interface Level {
  */
 export function checkJson(value: unknown, limits: ValueLimits): void {
   const levels: Level[] = [];
-  // `size` is a lower bound on the length of the JSON text. Tracking it lets the check stop early. This
+  // `minLength` is a lower bound on the length of the JSON text. Tracking it lets the check stop early. This
   // matters for an object that refers to the same nested objects many times: it is small in memory, but would
   // serialise to a huge text.
-  let size = visit(unwrap(value, ''), levels, limits);
+  let minLength = visit(unwrap(value, ''), levels, limits);
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     level.at++;
     if (level.at >= level.size) {
@@ -43,8 +43,8 @@ export function checkJson(value: unknown, limits: ValueLimits): void {
       : (level.container as unknown[])[level.at];
     const child = unwrap(original, name);
     if (level.names && isOmitted(child)) continue;
-    size += visit(child, levels, limits) + name.length;
-    if (size > limits.valueBytes) throw valueTooLarge(`more than ${limits.valueBytes}`, limits);
+    minLength += visit(child, levels, limits) + name.length;
+    if (minLength > limits.valueBytes) throw valueTooLarge(`more than ${limits.valueBytes}`, limits);
   }
 }
 

@@ -181,6 +181,7 @@ export function encodeRaw(text: unknown, limits: ValueLimits): string {
   }
   checkSize(json, limits);
   // Check the depth before parsing, so the result does not depend on how the parser handles deep nesting.
+  // Each level takes at least one character, so a short text needs no scan.
   if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth) {
     throw valueTooDeep('', limits);
   }

@@ -176,12 +176,18 @@ function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
 }
 
 /**
+ * The result of checking the shape of a list item. A string says what is wrong with the shape. A function
+ * means that the shape is right: calling it validates the content, and builds the op.
+ */
+type ProblemOrParser<T> = string | (() => T);
+
+/**
  * Parses the argument of `setMany`.
  * @param parseOp validates a key and its value
  * @throws `ARGUMENT_INVALID` unless `input` is a list of up to 1,000 pairs; the errors of `parseOp`
  */
 const parsePairs = <T>(input: unknown, parseOp: (key: unknown, value: unknown) => T): T[] =>
-  parseItems(input, '[key, value] pairs', 'pair', (pair) => {
+  parseItems(input, '[key, value] pairs', 'pair', (pair): ProblemOrParser<T> => {
     if (Array.isArray(pair) && pair.length === 2) return () => parseOp(pair[0], pair[1]);
     const found = Array.isArray(pair) ? `an array of length ${pair.length}` : describeType(pair);
     return `must be [key, value], not ${found}`;
@@ -219,16 +225,15 @@ const parseChangeList = <T extends object>(
  * Parses each item of a list into an op.
  * @param listName names the items in errors about the whole list
  * @param itemName names one item in errors, followed by its index
- * @param read returns a function that builds the item's op, or a description of the item's problem
  */
 function parseItems<T>(
   input: unknown,
   listName: string,
   itemName: string,
-  read: (item: unknown) => string | (() => T),
+  checkShape: (item: unknown) => ProblemOrParser<T>,
 ): T[] {
   return parseList(input, listName).map((item, index) => {
-    const problemOrParse = read(item);
+    const problemOrParse = checkShape(item);
     if (typeof problemOrParse === 'string') {
       throw new RumeurError(
         'ARGUMENT_INVALID',

@@ -192,8 +192,9 @@ export class RumeurStore extends Store {
     const idsByDataKey = new Map<string, string>();
     for await (const { key, value } of scan(this.#activePrefix)) {
       const suffix = key.slice(this.#activePrefix.length);
-      const plainId = this.#hasHashTag ? suffix.slice(1, -1) : suffix;
-      idsByDataKey.set(this.#dataPrefix + suffix, typeof value === 'string' ? value : plainId);
+      const idInKey = this.#hasHashTag ? suffix.slice(1, -1) : suffix;
+      const isIdHashed = typeof value === 'string';
+      idsByDataKey.set(this.#dataPrefix + suffix, isIdHashed ? value : idInKey);
     }
     const sessions = [];
     for await (const entry of scan(this.#dataPrefix)) {

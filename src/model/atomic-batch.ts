@@ -45,15 +45,15 @@ export function omitIncompleteBatches<T extends Batched>(
   getCoveredSeqs: (writerId: WriterId) => Intervals,
 ): readonly T[] {
   if (writes.every(({ batch }) => batch === undefined)) return writes;
-  let checked: BatchRange | undefined;
+  let lastChecked: BatchRange | undefined;
   let isComplete = true;
   const complete = writes.filter(({ writerId, batch }) => {
     if (batch === undefined) return true;
-    // The writes of a batch are adjacent, and usually share one range object.
-    if (batch !== checked) {
+    // The writes of a batch are adjacent, and usually share one range object, so reuse the last result.
+    if (batch !== lastChecked) {
       const missing = subtract([batch.first, batch.last], getCoveredSeqs(writerId));
       isComplete = missing.length === 0;
-      checked = batch;
+      lastChecked = batch;
     }
     return isComplete;
   });

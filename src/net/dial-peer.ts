@@ -37,6 +37,7 @@ export interface DialEvents {
 export function dialPeer(url: string, options: DialOptions, events: DialEvents): (reason: string) => void {
   let raw: RawSocket | undefined;
   let remote = url;
+  /** Set once the dial has succeeded. A failure then ends the link instead of the dial. */
   let link: ConnectionListener | undefined;
   let secureSocket: Socket | undefined;
   const aborter = new AbortController();

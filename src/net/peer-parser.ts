@@ -70,6 +70,7 @@ class Decoder extends EventEmitter {
       this.#connected = true;
     }
     const hasPayload = text.length > 1;
+    // A connect error must have a payload. Without one, `JSON.parse` throws below.
     if (!hasPayload && type !== CONNECT_ERROR) return { type, nsp: '/' };
     const data: unknown = JSON.parse(text.slice(1));
     const isObject = typeof data === 'object' && data !== null;

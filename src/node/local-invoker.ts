@@ -101,6 +101,7 @@ class LocalSubscription implements Subscriptions {
 
 /** Returns a stream that reads from `opening` once it has started. */
 function deferSource(opening: Promise<StreamSource>): StreamSource {
+  // Only `next` reports a failed start. `return` and `end` then have nothing to stop.
   const opened = opening.catch(() => undefined);
   return {
     async next() {

@@ -171,9 +171,9 @@ export class AddressBook {
       this.#setIdentity(address, id, name);
       return false;
     }
-    const { readmits = false, ...record } = address.record;
+    const { readmits = false, ...withoutReadmits } = address.record;
     if (!readmits) return false;
-    address.record = record;
+    address.record = withoutReadmits;
     this.#changed = true;
     this.#forgetRemoved((removal) => removal.id === id);
     return true;
@@ -319,10 +319,12 @@ export class AddressBook {
    */
   add(url: string): void {
     const address = this.#addresses.get(url);
-    const { id, source: former, removed } = address?.record ?? {};
+    const former = address?.record;
+    const id = former?.id;
     this.#forgetRemoved((record) => record.url === url);
     if (id !== undefined) this.#forgetRemoved((record) => record.id === id);
-    const source = former === 'config' && !removed ? 'config' : 'added';
+    const isConfigured = former?.source === 'config' && !former.removed;
+    const source = isConfigured ? 'config' : 'added';
     const added = this.#insert({ ...(id && { id }), url, source, readmits: true });
     // Preserve the `dialing` flag, because a transport allows only one connection attempt per address.
     added.dialing = address?.dialing ?? false;
@@ -379,11 +381,14 @@ export class AddressBook {
       const next = answer.has(url) ? reviseListed(address, link) : this.#reviseUnlisted(address, link);
       if (next === record) continue;
       this.#changed = true;
-      if (next?.url === url) {
+      if (!next) {
+        this.#addresses.delete(url);
+      } else if (next.url === url) {
         address.record = next;
       } else {
+        // The record has become a placeholder that blocks only the id of a removed peer.
         this.#addresses.delete(url);
-        if (next) this.#insert(next);
+        this.#insert(next);
       }
     }
     for (const url of answer) {

@@ -102,7 +102,8 @@ export class ClusterInvoker implements Invoker {
   ): Promise<ReplyOf<N, 'stored'>> {
     checkRequestSize(this.limits, args, options);
     const route = describeCall(name, args, options, kind);
-    // Options that are not an object are sent unchanged, and the peer rejects them.
+    // `describeCall` keeps the options only if they are an object. Any other value is sent unchanged, and the
+    // peer rejects it.
     const hasValidOptions = route.options === options;
     const isMessage = route.routing.subject === 'message';
     const expires = kind.isWrite && hasValidOptions && !isMessage && !isAdminCall(route);
@@ -127,6 +128,7 @@ export class ClusterInvoker implements Invoker {
   #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
     // The peer's own copy recognizes an earlier attempt only if that attempt could not run anywhere else.
     if (call.mayBeApplied) return call.mayRunAnywhere ? 'leader' : 'own-copy';
+    // No attempt has had an effect yet. Once one attempt is sent without a condition, the next ones are too.
     if (!this.#expectsOwnCopy?.(endpoint, call.route)) call.mayRunAnywhere = true;
     return call.mayRunAnywhere ? undefined : 'own-copy';
   }
@@ -205,8 +207,8 @@ export class ClusterInvoker implements Invoker {
     { route, deadline }: PendingCall<T>,
     earlier: Promise<unknown[]>,
   ): Promise<void> {
-    const results = await waitAtMost(earlier, getRemainingMs(deadline));
-    if (results) return;
+    const settledInTime = await waitAtMost(earlier, getRemainingMs(deadline));
+    if (settledInTime) return;
     throw new RumeurError(
       'TIMEOUT',
       `${route.name} was not sent, because earlier calls did not settle in time`,

@@ -226,6 +226,7 @@ export class EndpointPool {
     const now = performance.now();
     this.#ticks++;
     const isRebalanceDue = this.#ticks % (REBALANCE_MS / TICK_MS) === 0;
+    // Keeping no endpoint makes the balancer choose again.
     if (isRebalanceDue) this.#balancer.keepOnly([]);
     for (const endpoint of all) endpoint.tick();
     for (const endpoint of all) {
@@ -235,6 +236,7 @@ export class EndpointPool {
       } else {
         this.#moveStreamsIfImpaired(endpoint);
       }
+      // An endpoint from the options has no `listedAt`, so it never counts as departed.
       const { listedAt = now, connection } = endpoint;
       const hasDeparted = !connection && now - listedAt > DEPARTED_AFTER_MS;
       // During an outage no peer lists any endpoint, so a missing listing proves nothing.
@@ -276,9 +278,9 @@ export class EndpointPool {
   #admit(endpoint: ClusterEndpoint, report: PeerReport): void {
     const identity = report.identity as ClusterIdentity;
     const connected = this.#endpoints.filter((other) => other !== endpoint && other.connection);
-    // If this peer has joined a cluster, the connected peers that are still joining do not count as alternatives.
-    const hasOthers = connected.some((other) => identity.isJoining || !other.isJoining);
-    const isOnlyChoice = !isDiscovered(endpoint) && !hasOthers;
+    // Any connected peer is an alternative to one that is still joining. Otherwise, it must have joined too.
+    const hasAlternative = connected.some((other) => identity.isJoining || !other.isJoining);
+    const isOnlyChoice = !isDiscovered(endpoint) && !hasAlternative;
     this.#options.session.cluster.admit(endpoint.url, identity, isOnlyChoice);
     endpoint.isJoining = identity.isJoining;
     this.limits = endpoint.limits ?? this.limits;

@@ -127,6 +127,7 @@ export class ResumingStream implements StreamSource {
     if (this.#recentBytes <= MAX_RECENT_BYTES) {
       this.#recent.set(change['key'], change);
     } else {
+      // There is no room for this change, and the remembered one is no longer the last change of its key.
       this.#recent.delete(change['key']);
     }
   }

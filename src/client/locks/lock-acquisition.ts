@@ -92,7 +92,7 @@ export class LockAcquisition {
     const { ifAvailable, signal } = this.#options;
     const defaultTimeoutMs = ifAvailable ? 0 : Infinity;
     const timeoutMs = this.#options.timeoutMs ?? defaultTimeoutMs;
-    // A caller that does not wait for the lock still waits for a leader to respond.
+    // With a `timeoutMs` of 0, the caller does not wait for the lock, but still waits for a leader to respond.
     const retryMs = timeoutMs || this.#client.retryMs;
     const isWanted = (): boolean => !this.#isClosed && this.#waited() < retryMs;
     const request = async (): Promise<Grant> => {

@@ -67,6 +67,7 @@ export class PlainSession {
     socket.on('disconnect', () => this.#remembered.delete(connection));
     // The peer reports each change once, so the reply to a call that has timed out counts too.
     socket.io.on('packet', ({ data }: { data?: { seen?: SessionUpdate }[] }) => {
+      // The data of an acknowledgement is its list of arguments, of which the first is the reply.
       const update = data?.[0]?.seen;
       if (update) this.#receive(connection, update);
     });

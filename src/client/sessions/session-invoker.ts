@@ -46,7 +46,8 @@ export class SessionInvoker implements Invoker {
   ): MaybePromise<ReplyOf<N, 'stored'>> {
     // Messages are not stored, so they need no token. The dispatcher rejects options that are not an object.
     if (name === 'publish' || !isRecord(options)) return this.#base.call(name, args, options, kind, signal);
-    const { state } = this;
+    const { state: stateAtCall } = this;
+    // The token of the latest attempt. The cluster client calls `getToken` again for each one.
     let sent: string;
     const getToken = (): string => {
       sent = this.#formatFor({ name, args, options });
@@ -59,10 +60,10 @@ export class SessionInvoker implements Invoker {
       const received = parseSession(reply.session);
       // The sent token matters only if the peer has shortened it, or if the session has been reset since.
       const wasShortened = reply.session.includes(ALL_BUCKETS);
-      if (wasShortened || state !== this.state) {
+      if (wasShortened || stateAtCall !== this.state) {
         this.state.mergeReply(parseSession(sent), received);
       } else {
-        state.add(received);
+        stateAtCall.add(received);
       }
       return reply;
     });

@@ -132,6 +132,7 @@ function buildWrite(
   const checks = fields
     .filter(canChangeValue)
     .map((column) => `WHEN NOT (${buildFitCheck(column)}) THEN '${column.name}'`);
+  // Selects the name of one field that its column would change, or NULL if all of them fit.
   const changed = checks.length > 0 ? `min(CASE ${checks.join(' ')} END) FROM ${rows}` : 'NULL::text';
   // The insert reads `deleted`, so that the deletes run first and release their unique values.
   return `WITH changed (field) AS (SELECT ${changed}), fence AS (

@@ -127,10 +127,11 @@ export class PostgresSink implements Sink {
     const present = new Set(presentKeys.map(toKeyText));
     const isPresent = (record: SinkRecord): boolean => present.has(toKeyText(record));
     const equal = new Set<string>();
-    // A record that PostgreSQL cannot store is not equal to any row.
-    await findRejected(records.filter(isPresent), async (part) => {
+    const collectEqual = async (part: readonly SinkRecord[]): Promise<void> => {
       for (const key of await verifier.findEqual(part)) equal.add(toKeyText(key));
-    }).catch(rethrow);
+    };
+    // A record that PostgreSQL cannot store fails its whole query. Bisecting skips it, so it counts as unequal.
+    await findRejected(records.filter(isPresent), collectEqual).catch(rethrow);
     const isWrong = (record: SinkRecord): boolean => {
       if (isDelete(record)) return isPresent(record);
       return !equal.has(toKeyText(record));
@@ -187,6 +188,7 @@ export class PostgresSink implements Sink {
     const upserts = records.filter((record) => !isDelete(record));
     const deletesFirst = [...records.filter(isDelete), ...upserts];
     const attempt = async (part: readonly SinkRecord[]): Promise<void> => {
+      // This undoes the previous part only if it failed, because an accepted part moves the savepoint.
       await client.query('ROLLBACK TO part');
       await this.#apply(connection, part, '');
       await client.query('RELEASE part; SAVEPOINT part');

@@ -96,6 +96,7 @@ export function parseConnector(name: string, definition: ConnectorDefinition): P
     });
   if (!CONNECTOR_NAME.test(name)) throw invalid('the name must be 1 to 64 characters from a-z 0-9 _ -');
   const { to, transform } = definition;
+  // A sink or a transform that is given as code passes through without validation.
   const schema = connectorDefinition.extend({
     to: isSink(to) ? z.any() : sinkOptions,
     transform: typeof transform === 'function' ? z.any() : connectorDefinition.shape.transform,

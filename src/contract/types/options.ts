@@ -21,16 +21,18 @@ type AlteredByJson = OmittedByJson | ArrayBufferView | ArrayBuffer | Iterable<un
  * Resolves to `T` if JSON can represent it. That includes interfaces, class instances and objects with
  * `toJSON`. An unsupported type or member resolves to `never`, which causes a compile error.
  */
-export type AsJson<T> = T extends ArrayBufferView
-  ? never // Bytes cannot be nested, even though a `Buffer` has `toJSON`.
-  : T extends Json | HasToJson
-    ? T // The type is valid as it is.
-    : T extends readonly unknown[]
-      ? { [K in keyof T]: AsJson<T[K]> } // Check each element.
-      : T extends AlteredByJson | bigint
-        ? never // JSON would alter or refuse the type.
-        : // Check each property, and allow those that JSON omits.
-          { [K in keyof T]: AsJson<Exclude<T[K], OmittedByJson>> | Extract<T[K], OmittedByJson> };
+export type AsJson<T> = T extends ArrayBufferView ? never : AsNonBinaryJson<T>;
+
+/** Accepts a type that is valid as it is. Bytes must be excluded first, because a `Buffer` has `toJSON`. */
+type AsNonBinaryJson<T> = T extends Json | HasToJson ? T : AsJsonContainer<T>;
+
+/** Checks each element of an array. Any other type must be a valid object. */
+type AsJsonContainer<T> = T extends readonly unknown[] ? { [K in keyof T]: AsJson<T[K]> } : AsJsonObject<T>;
+
+/** Rejects what JSON would alter or refuse. Otherwise, each property must be valid, or one that JSON omits. */
+type AsJsonObject<T> = T extends AlteredByJson | bigint
+  ? never
+  : { [K in keyof T]: AsJson<Exclude<T[K], OmittedByJson>> | Extract<T[K], OmittedByJson> };
 
 /** Resolves to `T` if it is a valid value: JSON or bytes. */
 export type AsValue<T> = T extends Uint8Array ? T : AsJson<T>;

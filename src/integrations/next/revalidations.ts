@@ -84,13 +84,15 @@ export class Revalidations {
     if (record === undefined) return;
     const ttlMs = key.startsWith('tag/') ? TAG_TTL_MS : undefined;
     await storeLatest(bucket, this.#prefix + key, record, ttlMs);
-    if (this.#unsent.get(key) === record) this.#unsent.delete(key);
+    const wasRevalidatedAgain = this.#unsent.get(key) !== record;
+    if (!wasRevalidatedAgain) this.#unsent.delete(key);
   }
 
   /** @param startedAt the wall-clock time at which the render of the entry started */
   async check(bucket: Bucket<unknown>, tags: readonly string[], startedAt: number): Promise<Freshness> {
     const now = Date.now();
-    const toKey = now - startedAt < MAX_RECENT_AGE_MS ? toTagKey : toSlotKey;
+    const isRecent = now - startedAt < MAX_RECENT_AGE_MS;
+    const toKey = isRecent ? toTagKey : toSlotKey;
     const bases = [...new Set([ALL_ENTRIES_TAG, ...tags])].map(toKey);
     const keys = bases.flatMap((base) => RECORD_KINDS.map((kind) => `${base}/${kind}`));
     const applied = await this.#filterApplied(bucket, keys, startedAt);

@@ -311,6 +311,7 @@ export class AdapterGroup {
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
   #handleLine(from: string, line: string): void {
+    // The recipient `ALL_SERVERS` is empty, so such a line starts with the space.
     const isForAll = line.startsWith(' ');
     if (!isForAll && !line.startsWith(this.id)) return;
     try {

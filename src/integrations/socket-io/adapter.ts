@@ -151,22 +151,23 @@ export class RumeurAdapter extends ClusterAdapter {
   ): Promise<void> {
     const missingAcks = new Map<string, number>();
     // Each server first sends the number of its clients, and then one acknowledgement for each client.
-    // The result is true for the last response of a server.
-    const onResponse = ({ type, data }: AdapterMessage, from: string): boolean => {
-      const missing = missingAcks.get(from);
-      if (missing !== undefined) {
-        missingAcks.set(from, missing - 1);
-        if (type === MessageType.BROADCAST_ACK) onAck(data.packet);
-        const hasServerLeft = type === 'empty';
-        const isLastAck = missing === 1;
-        return hasServerLeft || isLastAck;
-      }
+    // These handlers return true for the last response of a server.
+    const onFirstResponse = ({ type, data }: AdapterMessage, from: string): boolean => {
       // Report no count for a failed server. With a count of zero, the broadcast would appear to succeed.
       if (type === 'failure') return true;
       const { clientCount = 0 } = data;
       missingAcks.set(from, clientCount);
       onClientCount(clientCount);
       return clientCount === 0;
+    };
+    const onResponse = (response: AdapterMessage, from: string): boolean => {
+      const missing = missingAcks.get(from);
+      if (missing === undefined) return onFirstResponse(response, from);
+      missingAcks.set(from, missing - 1);
+      if (response.type === MessageType.BROADCAST_ACK) onAck(response.data.packet);
+      const hasServerLeft = response.type === 'empty';
+      const isLastAck = missing === 1;
+      return hasServerLeft || isLastAck;
     };
     const request = this.#build(MessageType.BROADCAST, opts, { packet });
     const error = await this.#group.request(request, onResponse, opts.flags?.timeout);

@@ -38,7 +38,8 @@ export class GroupRequest {
       const problem = `Socket.IO server ${from} failed to respond: ${error.message}`;
       this.#failure ??= new RumeurError(error.code, problem, error);
     }
-    if (this.#onResponse(response, from)) this.#missing.delete(from);
+    const isLastFromServer = this.#onResponse(response, from);
+    if (isLastFromServer) this.#missing.delete(from);
     if (this.#missing.size === 0) this.#onEnd(this.#failure);
   }
 

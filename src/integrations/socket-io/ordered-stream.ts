@@ -194,6 +194,7 @@ export class StreamReceiver {
 
   #deliver({ text = '', isContinued }: StreamFrame): void {
     if (isContinued !== true) this.#beginLine();
+    // Each part before a line break completes a line. The last part continues in the next frame.
     const lineEndings = text.split('\n');
     const unfinished = lineEndings.pop() ?? '';
     for (const ending of lineEndings) {

@@ -150,6 +150,7 @@ export class Recovery {
     if (!message.data.session || message.nsp !== nsp) return null;
     const claim = { ...message.data, nsp, server: stored.server, offset };
     if (!this.#findMissed(claim)) return null;
+    // A message without a session makes every server delete its copy.
     this.#share({ type: 'session', data: { pid } });
     this.#claims.set(message.data.session.sid, claim, stored.text.length);
     return { ...message.data.session, missedPackets: [] };
@@ -166,9 +167,10 @@ export class Recovery {
    */
   sendMissed(socket: Socket): void {
     const claim = this.#claims.get(socket.id);
-    const missed = claim && this.#findMissed(claim);
+    if (!claim) return;
+    const missed = this.#findMissed(claim);
     this.#claims.delete(socket.id);
-    if (!claim || !missed) return;
+    if (!missed) return;
     this.#caughtUp.add(socket);
     this.#histories.set(socket, [claim.offset]);
     for (const { offset, text } of missed) {
@@ -209,9 +211,10 @@ export class Recovery {
       // The session may not list this sender. A recent sender has then started after the disconnection, so the
       // client has missed all its packets. Any other sender stopped long before, so the client has missed none.
       const unlistedPosition = this.#isRecent(sender) ? 0 : last;
-      const position = reached.get(sender) ?? unlistedPosition;
-      if (position > last) return undefined;
-      for (let next = position + 1; next <= last; next++) {
+      const reachedPosition = reached.get(sender) ?? unlistedPosition;
+      const isThisServerBehind = reachedPosition > last;
+      if (isThisServerBehind) return undefined;
+      for (let next = reachedPosition + 1; next <= last; next++) {
         const packet = this.#packets.get(`${sender}:${next}`);
         if (!packet) return undefined;
         // A local broadcast reaches only the sockets of its sender.

@@ -42,6 +42,7 @@ export class FairShare {
   hasRoom(caller: string | undefined, amount: number): boolean {
     const used = caller === undefined ? 0 : this.getUsage(caller);
     const free = this.#limit - this.#charged;
+    // The dynamic threshold: the caller's whole usage, not only the new amount, must fit in what is free.
     return used + amount <= free;
   }
 

@@ -90,6 +90,7 @@ export function coversBucket(row: SessionRow, stored: string): boolean {
   if (!isCoarse(row)) return row.bucket === stored;
   // `*` covers every bucket, and `name@*` covers every stored name of one bucket.
   const prefix = row.bucket.slice(0, -1);
+  // The added `@` lets a stored name without an id match `name@` too.
   return `${stored}@`.startsWith(prefix);
 }
 

@@ -49,7 +49,7 @@ export class Catalog {
     } else {
       return false;
     }
-    const definition = this.#deleted.has(key) ? undefined : toDefinition(latest);
+    const definition = statement.kind === 'delete' ? undefined : toDefinition(latest);
     if (definition) this.#definitions.set(key, definition);
     else this.#definitions.delete(key);
     this.#updateNameIndex(statement, definition);

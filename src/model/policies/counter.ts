@@ -272,6 +272,8 @@ function reset(
   { increment: value, resets = [], expiresAt }: IncrementOp,
   writer: WriterState,
 ): WriteContent {
+  // `replaced` becomes the new offsets. It starts with the current totals, and gains those in transit and the
+  // earlier offsets.
   const { totals: replaced, offsets: earlier } = readState(visible);
   // A received total is either current or deleted. After a delete, its writer starts again from zero.
   const inTransit = resets.filter((total) => !writer.vector.covers(total));
@@ -350,11 +352,13 @@ function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
   if (!hasValue(entry)) return rewriteCausalEntry(entry, writer);
   const context = contextWithoutOwn(entry, writer);
   const { total, base, takenOver, offsets } = readTotal(entry);
-  const last = writer.firstSeq - 1;
+  const seqAtOpen = writer.firstSeq - 1;
   // At other peers, the reused sequence numbers name other totals.
-  const kept = offsets?.filter(({ writerId, seq }) => writerId !== entry.writerId || seq <= last);
-  if (last > 0) context.add(entry.writerId, 1, last);
-  const former: WriterTotal = { writerId: entry.writerId, seq: last, total: base };
+  const isReused = ({ writerId, seq }: WriterTotal): boolean =>
+    writerId === entry.writerId && seq > seqAtOpen;
+  const kept = offsets?.filter((offset) => !isReused(offset));
+  if (seqAtOpen > 0) context.add(entry.writerId, 1, seqAtOpen);
+  const former: WriterTotal = { writerId: entry.writerId, seq: seqAtOpen, total: base };
   const rewritten: CounterTotal = {
     total: total - base,
     base: 0,

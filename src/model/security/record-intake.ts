@@ -21,6 +21,7 @@ export function addRecordsFromMember(store: TrustStore, records: readonly string
     return json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement);
   };
   for (const json of records) {
+    // `add` returns false both for a skipped record and for a bad signature. The verdict distinguishes them.
     const verdict = { isAllowed: false };
     const isStored = store.add(json, (by, statement) => {
       // An earlier record may have admitted the signer, so refresh `state` before a rejection. Refreshing it

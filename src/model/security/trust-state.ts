@@ -308,7 +308,8 @@ export class TrustState {
     );
     const isAdmittedAsAdmin = ofSelf.some((record) => admitsAdmin(record) && this.#isFollowed(record));
     const isAdmittedAsMember = ofSelf.some((record) => !admitsAdmin(record));
-    if (isAdmittedAsAdmin || !isAdmittedAsMember) admins.add(this.#self);
+    const isOnlyMember = isAdmittedAsMember && !isAdmittedAsAdmin;
+    if (!isOnlyMember) admins.add(this.#self);
     return admins;
   }
 

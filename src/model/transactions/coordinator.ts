@@ -17,6 +17,7 @@ import {
   type TransactionPart,
   type TransactionPlan,
   type TransactionStep,
+  type TransactionVerdict,
 } from './transaction-types.js';
 
 /** How many times the coordinator sends its decision before it leaves the transaction to recovery. */
@@ -90,7 +91,15 @@ function combineVotes(
   if (failed.length > 0) return { verdict: { failed: failed.sort((a, b) => a - b) } };
   const refusal = verdicts.find((verdict) => !('rows' in verdict));
   if (refusal) return { verdict: refusal };
-  // Each bucket returns its rows in the order of its ops.
+  return { verdict: { rows: mergeRows(ops, buckets, verdicts) } };
+}
+
+/** Returns one row for each op of the plan. Each bucket has returned its rows in the order of its own ops. */
+function mergeRows(
+  ops: TransactionPlan['ops'],
+  buckets: readonly BucketName[],
+  verdicts: readonly TransactionVerdict[],
+): OpResultRow[] {
   const rowsByBucket = verdicts.map((verdict) => ('rows' in verdict ? [...verdict.rows] : []));
   const rows: OpResultRow[] = [];
   for (const { bucket } of ops) {
@@ -98,7 +107,7 @@ function combineVotes(
     const row = remaining?.shift();
     if (row) rows.push(row);
   }
-  return { verdict: { rows } };
+  return rows;
 }
 
 /** Sends the decision to the decider, if it needs a record. Returns `undefined` if the outcome is unknown. */

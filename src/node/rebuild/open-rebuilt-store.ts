@@ -66,13 +66,14 @@ export async function openRebuiltStore(location: string, context: RebuildContext
   const directory = config.storage === 'memory' ? undefined : config.dataDir;
   if (directory !== undefined) await discardPartialRestore(directory);
   const rebuild = new Rebuild(location, context);
-  const empty = await opener.open();
-  const fill = await rebuild.prepare(empty.stored).catch(async (error: unknown) => {
-    await empty.close();
+  const existing = await opener.open();
+  const fill = await rebuild.prepare(existing.stored).catch(async (error: unknown) => {
+    await existing.close();
     throw error;
   });
-  if (!fill) return empty;
-  const store = await empty.begin();
+  // An earlier start has already rebuilt this store.
+  if (!fill) return existing;
+  const store = await existing.begin();
   try {
     if (directory !== undefined) await setRestoreMarker(directory, 'present');
     // An empty store may know the members of the lost cluster, which would block tombstone collection.

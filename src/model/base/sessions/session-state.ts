@@ -41,6 +41,7 @@ export class SessionState implements Session {
       const seqs = union(before, row.seqs);
       // `union` returns its first argument if the second has nothing new.
       if (seqs === before) continue;
+      // Deleting the row first moves it to the end of the map.
       this.rows.delete(key);
       this.rows.set(key, { ...row, seqs });
       added.push(row);
