@@ -100,7 +100,8 @@ export async function main(argv: readonly string[]): Promise<number> {
 }
 
 function validate({ only, before, from }: BenchOptions): void {
-  const unknown = only.find((name) => !SCENARIOS.some((scenario) => scenario.name === name));
+  const knownNames = SCENARIOS.map(({ name }) => name);
+  const unknown = only.find((name) => !knownNames.includes(name));
   if (unknown !== undefined) throw new Error(`unknown scenario '${unknown}'`);
   if (from !== undefined && !existsSync(from)) throw new Error(`the result file ${from} does not exist`);
   if (before === undefined) return;
@@ -119,19 +120,23 @@ function findSystems({ systems, before }: BenchOptions): {
     const git = spawnSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: before, encoding: 'utf8' });
     if (git.status === 0) versions['before'] = git.stdout.trim();
   }
-  const installed = systems.filter((variant) => {
-    if (!isRival(variant)) return true;
+  const installed: Variant[] = [];
+  for (const variant of systems) {
+    if (!isRival(variant)) {
+      installed.push(variant);
+      continue;
+    }
     const name = SYSTEM_NAMES[variant];
     const version = getServerVersion(variant);
     const client = CLIENT_PACKAGES[variant];
     if (version === undefined) {
       printNote(`${name} skipped: install ${RIVALS[variant].debianPackage}`);
-      return false;
+      continue;
     }
     versions[RIVALS[variant].program] = version;
     if (client !== undefined) versions[client] = getInstalledVersion(client);
-    return true;
-  });
+    installed.push(variant);
+  }
   return { systems: installed, versions };
 }
 
@@ -173,7 +178,8 @@ async function runAll(options: BenchOptions, folder: string, failures: string[])
         printNote(`FAILED: ${text}`);
       },
     });
-    scenarios[scenario.name] = { seconds: secondsSince(begin), foreign: load.share(), rounds: measured };
+    const seconds = secondsSince(begin);
+    results.scenarios[scenario.name] = { seconds, foreign: load.share(), rounds: measured };
     // Save after each scenario, so that an interrupted run keeps what it has measured.
     if (options.save !== undefined) saveResultFile(options.save, results);
   }

@@ -82,7 +82,9 @@ function splitWords(argv: readonly string[]): Words {
     } else {
       const [name = word] = word.split('=');
       options.add(name);
-      if (OPTIONS_WITH_VALUE.has(word)) at++;
+      // Look up the whole word, because `--url=value` already contains its value.
+      const takesNextWord = OPTIONS_WITH_VALUE.has(word);
+      if (takesNextWord) at++;
     }
   }
   return { positions, options };

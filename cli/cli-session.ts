@@ -227,11 +227,12 @@ export class CliSession {
    */
   async #addHint(error: unknown, { isFromConfig }: TargetPeer): Promise<unknown> {
     if (!(error instanceof RumeurError) || error.code !== 'PEER_UNREACHABLE') return error;
-    let hint = error.hint ?? 'is the peer running?';
-    if (isFromConfig) {
-      await this.config();
-      hint = error.hint ?? `is it running? start it with: ${this.self} start`;
-    }
+    // The config is loaded only to throw its error, if it is invalid.
+    if (isFromConfig) await this.config();
+    const defaultHint = isFromConfig
+      ? `is it running? start it with: ${this.self} start`
+      : 'is the peer running?';
+    const hint = error.hint ?? defaultHint;
     return new RumeurError(error.code, error.message, { hint, cause: error, details: error.details });
   }
 }

@@ -103,6 +103,7 @@ export class BenchCluster {
     const { variant, config, beforeDir, dataDir } = this.#options;
     const settings = { variant, name, peers, config, beforeDir, dataDir: join(dataDir, name) };
     await peer.call('prepare', settings);
+    // A rival's data is in its server, which starts next. Other systems keep it in the forked process.
     const launched = this.#servers ? now() : forked;
     const server = await this.#servers?.start(this.#members.length);
     const { url, begin } = await peer.call('open', { ...settings, server });

@@ -130,10 +130,12 @@ export class PeerDriver {
         const index = from + offset;
         const value = buildValue(index, 0, version);
         const acknowledged = peer.set(buildKey(prefix, index), value, ttlMs);
-        if (acknowledged) await acknowledged;
-        // Even if writes are acknowledged synchronously, yield regularly so that the peer can do its socket
-        // I/O.
-        else if (position % inFlight === 0) await turn();
+        if (acknowledged) {
+          await acknowledged;
+        } else if (position % inFlight === 0) {
+          // Even with synchronous acknowledgements, yield regularly so that the peer can do its socket I/O.
+          await turn();
+        }
       }
     };
     const begin = now();
@@ -213,6 +215,7 @@ export class PeerDriver {
   async watch({ prefix }: { prefix: string }): Promise<void> {
     await this.#firstPeer.watch(prefix, ({ at }, notifiedAt) => {
       const end = now();
+      // Only `setOne` puts the time of the write in a value. All other writes leave it at 0.
       if (at > 0) this.#notify({ valueMs: end - at, notifiedMs: (notifiedAt ?? end) - at });
     });
   }

@@ -11,7 +11,8 @@ export function summarizeFigure(
   { scenario, figure, against }: ComparedFigure,
   variant: Variant,
 ): SeriesSummary | undefined {
-  if (variant !== 'fsync' && !against.includes(variant)) return undefined;
+  const isRumeur = variant === 'fsync';
+  if (!isRumeur && !against.includes(variant)) return undefined;
   const rounds = scenarios[scenario]?.rounds ?? [];
   const values = rounds.map((round) => round[variant]?.[figure]).filter((value) => value !== undefined);
   return values.length === 0 ? undefined : summarize(values);
@@ -104,7 +105,7 @@ export function formatConditions({ date, machine, sizes, scenarios }: BenchResul
   // The rounds of `cli-get` are pairs of commands.
   const withRounds = all.filter(([name]) => name !== 'cli-get');
   const counts = new Set(withRounds.map(([, scenario]) => scenario.rounds.length));
-  const rounds = [...counts].join(' or ') || String(sizes.gets);
+  const rounds = counts.size > 0 ? [...counts].join(' or ') : String(sizes.gets);
   const lines = [
     `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
     fillSizes('Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.', sizes),

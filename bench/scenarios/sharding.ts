@@ -92,6 +92,7 @@ async function waitForSync({ peers }: Cluster): Promise<void> {
 /** Writes through the cluster client, first single keys and then batches. */
 async function measureWrites(cluster: Cluster, settings: object) {
   const { peers } = cluster;
+  // Starting a peer appends it to `peers`.
   while (peers.length < PEERS) await startPeer(cluster);
   for (const peer of peers) await peer.connected(PEERS - 1);
   report(`${PEERS} peers are connected`);

@@ -60,11 +60,12 @@ async function* download(client: Connection, id: string): AsyncIterable<Uint8Arr
     page.catch(() => undefined);
     return page;
   };
-  let next: Promise<BackupPage> | undefined = request();
-  while (next) {
+  let next = request();
+  for (;;) {
     const { data, done }: BackupPage = await next;
-    next = done ? undefined : request();
+    if (!done) next = request();
     yield Buffer.from(data, 'base64');
+    if (done) return;
   }
 }
 

@@ -111,6 +111,7 @@ async function deleteBucket(
 ): Promise<number | undefined> {
   const force = options['force'] === true;
   if (options['acceptDataLoss'] !== true) {
+    // The dry run throws if the peer would refuse the deletion.
     await client.call('deleteBucket', name, { dryRun: true, force });
     const { value: details } = await client.call('showBucket', name, {});
     await printResult(cliSession, details, () => formatDeletePlan(name, details));

@@ -43,6 +43,7 @@ export const command: CommandModule = {
       }
     });
     const { name, remaining } = result;
+    // Steps remain only after a dry run.
     const text = remaining.length > 0 ? `would decommission ${name}:` : `${name} is decommissioned`;
     const lines = [text, ...remaining.map((step) => `  ${step}`)];
     await printResult(cliSession, result, `${lines.join('\n')}\n`);
@@ -58,8 +59,9 @@ async function retire(
   const plan = await callUntilDone(connection, peer, { dryRun: true });
   if (plan.warning !== undefined) printDiagnostic(`warning: ${plan.warning}`);
   const steps: string[] = [];
+  if (isDryRun) return { ...plan, steps };
   let { remaining } = plan;
-  while (!isDryRun && remaining.length > 0) {
+  while (remaining.length > 0) {
     printDiagnostic(`${plan.name}: ${remaining[0]}`);
     const progress = await callUntilDone(connection, plan.id, {});
     if (progress.performed !== undefined) steps.push(progress.performed);

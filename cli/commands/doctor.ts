@@ -21,7 +21,8 @@ export const command: CommandModule = {
     const notice = setTimeout(() => printDiagnostic('waiting for the peers and their disks...'), 1_000);
     const facts = await gatherFacts(cliSession).finally(() => clearTimeout(notice));
     const findings = diagnose(facts);
-    const passed = CHECKS.filter((name) => !findings.some(({ check }) => check === name));
+    const checksWithFindings = new Set(findings.map(({ check }) => check));
+    const passed = CHECKS.filter((name) => !checksWithFindings.has(name));
     const problems = findings.filter(({ severity }) => severity !== 'skipped').length;
     const summary = problems === 0 ? 'no problems found' : `${pluralize(problems, 'problem')} found`;
     await printResult(

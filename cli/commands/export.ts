@@ -148,6 +148,7 @@ async function writeAll(
   for await (const page of pages) {
     if (page.text !== '') await write(page.text);
     keys += page.keys;
+    // An export measures its progress in keys, so the position and the count are the same.
     progress.update(keys, keys);
   }
   return keys;

@@ -61,7 +61,8 @@ const injectFault = async (client: Connection, fault: Fault): Promise<DemoTopolo
   (await client.call('fault', fault, {})).value;
 
 function parseDelay(verb: string, by: string | undefined): { delayMs?: number } {
-  if (verb !== 'slow' && by !== undefined) {
+  if (verb !== 'slow') {
+    if (by === undefined) return {};
     throw usageError('fault', '--by can only be used with the "slow" fault');
   }
   const delayMs = parseDuration(by ?? '100ms');
@@ -71,7 +72,7 @@ function parseDelay(verb: string, by: string | undefined): { delayMs?: number } 
       `--by must be a duration up to ${MAX_DELAY_MS}ms, such as 100ms, got ${JSON.stringify(by)}`,
     );
   }
-  return verb === 'slow' ? { delayMs } : {};
+  return { delayMs };
 }
 
 /**

@@ -73,7 +73,8 @@ export const command: CommandModule = {
     }
     // The input is read twice, once to check it and once to import it. A pipe can be read only once, so it is
     // copied to a temporary file first.
-    const spool = size === undefined ? await spoolToFile(chunks) : undefined;
+    const isPipe = size === undefined;
+    const spool = isPipe ? await spoolToFile(chunks) : undefined;
     try {
       const file = spool?.file ?? path;
       const job = await Import.open(context, { file, format, size: await getFileSize(file) });
@@ -150,6 +151,7 @@ class Import {
         for (const line of entries) {
           completeness.add(line);
           lines++;
+          // Only the side effect of `#route` is needed: it reports and counts an invalid line.
           if (isStrict && !isManifest(line)) this.#route(line, progress);
         }
         progress.update(position, lines);

@@ -61,6 +61,7 @@ export const command: CommandModule = {
         // cursor maintains state outside this command. That user needs to see the error in order to rebuild
         // the state.
         if (initialSince !== 'start' && initialSince !== 'now') return true;
+        // After this returns false, `subscribe` runs again and starts from this position.
         since = initialSince;
         if (initialSince === 'now') {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');

@@ -87,6 +87,7 @@ export class DemoCluster {
     });
     try {
       await Promise.race([ended, scenario()]);
+      // A scenario that has resolved leaves its peers running until `end` is called.
       await ended;
       return this.#exitCode;
     } finally {

@@ -64,11 +64,11 @@ export function verifyMembershipProof(
   const admissions = new TrustStore(verifier);
   const chain = [anchor];
   for (const record of proof.path) {
-    // A peer with the role `member` must not receive tokens, because it could use them at an admin.
-    const isNext = admissions.add(
-      record,
-      (by, statement) => statement.kind === 'admit' && !statement.role && by === chain.at(-1),
-    );
+    const isNext = admissions.add(record, (by, statement) => {
+      // A peer with the role `member` must not receive tokens, because it could use them at an admin.
+      const admitsAdmin = statement.kind === 'admit' && !statement.role;
+      return admitsAdmin && by === chain.at(-1);
+    });
     // `add` also returns true for a repeated record, but stores nothing. `subject` is then undefined.
     const newRecordIndex = chain.length - 1;
     const subject = admissions.records[newRecordIndex]?.statement.subject;

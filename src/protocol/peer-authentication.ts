@@ -359,6 +359,7 @@ function* admit(
   const root = invitationFields.root ?? chooseRoot(context, theirs);
   let record: string | undefined;
   if (needsAdmission(trustStore, result, credential, root)) {
+    // The record must be dated after the key's last invitation, even if the local clock is behind.
     const at = Math.max(clock, state.getInvitationTime(key) + 1);
     record = trustStore.declare({
       kind: 'admit',

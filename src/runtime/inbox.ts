@@ -120,6 +120,7 @@ export class Inbox {
 
   /** Prevents the next write from being merged into the last entry in the queue. */
   endTurn(): void {
+    // `write` starts a new entry when the last one counts as full.
     this.#turnWrites = MAX_TURN_WRITES;
   }
 
@@ -189,7 +190,8 @@ export class Inbox {
     while (waiting.moved < overflow.length && waiting.queued < SHARE_BYTES) {
       const next = overflow[waiting.moved] as ReceivedMessage | ReplicaInput;
       waiting.moved++;
-      if ('kind' in next) this.#inputs.push(next);
+      const isLinkClosedEvent = 'kind' in next;
+      if (isLinkClosedEvent) this.#inputs.push(next);
       else this.#queue(next, waiting);
     }
     // Remove the already moved messages from `overflow` in bulk. Calling `shift` on a long array for each

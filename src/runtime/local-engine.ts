@@ -44,6 +44,7 @@ export class LocalEngine implements Engine {
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
   readonly #dependencies = new Map<BucketName, Dependencies>();
+  /** The cached clock offset (`ms`), and the readings of both clocks from which it was computed. */
   #offset = { wall: NaN, now: NaN, ms: 0 };
   #state: { readonly incarnation: Incarnation; readonly state: ReadableState } | undefined;
 
@@ -200,10 +201,12 @@ export class LocalEngine implements Engine {
   #emitChange(change: CellUpdate | ChangeList, at: number): void {
     // The commit that contains the change may also have wiped the bucket.
     if (isSystemBucket(change.bucket) || !this.#core.buckets.has(change.bucket)) return;
-    const { bucket, from } = change;
-    const isList = 'changes' in change;
-    const list = isList ? change : { bucket, from, changes: [change] };
-    if (isList || isVisible(change)) {
+    if ('changes' in change) {
+      for (const listener of this.#listeners) listener.onChanges?.(change, at);
+      return;
+    }
+    const list = { bucket: change.bucket, from: change.from, changes: [change] };
+    if (isVisible(change)) {
       for (const listener of this.#listeners) listener.onChanges?.(list, at);
     } else {
       for (const listener of this.#listeners) listener.onCollect?.(list);

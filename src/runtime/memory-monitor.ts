@@ -146,7 +146,8 @@ export class MemoryMonitor {
   #findState(usedBytes: number): MemoryState {
     const currentRank = MEMORY_STATES.indexOf(this.state);
     const reached = MEMORY_STATES.findLast((state, rank) => {
-      const margin = rank <= currentRank ? HYSTERESIS : 0;
+      const wasReached = rank <= currentRank;
+      const margin = wasReached ? HYSTERESIS : 0;
       return usedBytes >= this.#toBytes(THRESHOLDS[state] - margin);
     });
     return reached ?? 'ok';
@@ -177,6 +178,7 @@ export class MemoryMonitor {
       this.#isCompacting = false;
       if (!this.#isClosed) this.update();
     } catch (error) {
+      // A failed compaction leaves `#isCompacting` set, so this monitor starts no other.
       if (!this.#isClosed) this.#options.onError(error);
     }
   }

@@ -81,6 +81,7 @@ export class ReplicaSupervisor {
 
   get disk(): DiskState {
     const stall = this.#running?.loop.stalled ?? NO_ERROR;
+    // A failure that is being recovered from takes precedence over a stall.
     const { error, since } = this.#recovery.error ? this.#recovery : stall;
     if (!this.incarnation.handle.closeReason) {
       const openStore = this.#running ?? this.#store;
@@ -199,6 +200,7 @@ export class ReplicaSupervisor {
     this.#store = store;
     const { failure } = this.incarnation;
     const { stored, view } = store;
+    // An empty store has nothing to read, so the placeholder stays until writes resume.
     if (!failure || !stored) return;
     this.incarnation = createReadOnlyIncarnation(
       this.#options,

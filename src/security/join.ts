@@ -68,7 +68,8 @@ function mustStayAdmin({ trustStore, config }: Keyring, hasWrites: boolean): boo
   const deleted = new Set(deletes.map(toQualifiedName));
   // A bucket from the config has the same id at every peer, so the admins' definition of it takes over.
   const created = state.catalog.filter(({ name }) => !Object.hasOwn(config.buckets, name));
-  return created.some((statement) => !deleted.has(toQualifiedName(statement)));
+  const remaining = created.filter((statement) => !deleted.has(toQualifiedName(statement)));
+  return remaining.length > 0;
 }
 
 const UNREACHABLE_HINT =

@@ -62,6 +62,7 @@ export class Keyring {
       await writeGitignore(config.dataDir);
       const adminToken = await loadAdminToken(files.adminToken);
       const keyPair = parseKeyPair(key, files.key);
+      // The file and the keyring need each other, so this callback refers to the keyring created below.
       const onGrowth = (): void => keyring.#scheduleNotification();
       const file = await TrustStoreFile.open(files.trustStore, keyPair, onGrowth);
       const credentials = await Credentials.open(config, key, hooks);

@@ -111,19 +111,20 @@ export class SecureListener implements ConnectionFilter {
     const isCounted = !this.#isProxy(address, NEAREST_HOP);
     const waitMs = isCounted ? this.rateLimiter.admit(address) : 0;
     if (waitMs === undefined) return false;
-    let ready: Socket | undefined;
+    // Requests arrive on the TLS socket that wraps `plain`. It stays unset if the TLS handshake fails.
+    let requestSocket: Socket | undefined;
     const startTls = (): SecureContext => {
       // If the client sends no request after starting TLS, record a failure. The wasted handshake costs
       // as much as a failed authentication.
       plain.once('close', () => {
-        const wasUsed = ready !== undefined && this.#used.has(ready);
+        const wasUsed = requestSocket !== undefined && this.#used.has(requestSocket);
         if (isCounted && !wasUsed) this.rateLimiter.recordFailure(address);
       });
       return this.#credentials.context;
     };
     const begin = (): void => {
       sniffTls(plain, startTls, (socket) => {
-        ready = socket;
+        requestSocket = socket;
         onReady(socket);
       });
     };
@@ -131,12 +132,13 @@ export class SecureListener implements ConnectionFilter {
       if (this.rateLimiter.isBlocked(address)) plain.destroy();
       else begin();
     };
-    const timer = waitMs > 0 ? setTimeout(beginUnlessBlocked, waitMs) : undefined;
+    const mustWait = waitMs > 0;
+    const timer = mustWait ? setTimeout(beginUnlessBlocked, waitMs) : undefined;
     plain.once('close', () => {
       clearTimeout(timer);
       if (isCounted) this.rateLimiter.release(address);
     });
-    if (!timer) begin();
+    if (!mustWait) begin();
     return true;
   }
 }

@@ -176,8 +176,9 @@ class ReadableLog implements ReadableStore {
       }
       if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
       const ids = chooseIds(this.#found, this.#setup.newId);
-      let stored = this.stored;
-      if (isUnreliable || !stored) stored = await runCooperatively(loadStoredState(this.#found, ids));
+      // The state that was loaded at opening does not describe a log that has started over.
+      const reusable = isUnreliable ? undefined : this.stored;
+      const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
       return await this.#begin(ids, { ...stored, peerId: ids.peer, writerId: ids.writerId });
     } catch (error) {
       await release();
@@ -194,6 +195,7 @@ class ReadableLog implements ReadableStore {
       const failed = (thrown: unknown, isUnreliable: boolean): RumeurError => {
         if (isUnreliable && !isTransientError(thrown)) onUnreliable?.();
         const error = toDiskError(thrown, directory ?? 'memory');
+        // The store exists only once the log is ready. An earlier failure rejects `begin` instead.
         if (store) store.fail(error);
         else reject(error);
         return error;

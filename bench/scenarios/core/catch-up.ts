@@ -47,6 +47,7 @@ export const catchUp = runInterleaved('catch-up', (options, { keys, missed }) =>
     return {
       memory,
       rejoin: rejoin.ms,
+      // Adds the start of the process, which lasts from `launched` to `begin`.
       rejoinFromLaunch: rejoin.ms + back.begin - back.launched,
       rejoinBytes: rejoin.bytes,
       join: join.ms,

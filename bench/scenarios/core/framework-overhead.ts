@@ -103,6 +103,7 @@ async function measureThroughput(port: number, connect: Connect): Promise<number
   const connections = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(port)));
   let count = 0;
   const end = performance.now() + DURATION_MS;
+  // A connection calls this once after each response, so it also counts the responses.
   const isMoreWanted = (): boolean => {
     if (performance.now() >= end) return false;
     count++;

@@ -70,7 +70,7 @@ export async function startEtcd(program: string, parent: string): Promise<EtcdCl
   };
 }
 
-/** Returns the leader's client port, or 0 if there is no leader. */
+/** Returns the leader's client port, or 0 if there is no leader, which makes `eventually` retry. */
 async function findLeader(ports: readonly number[]): Promise<number> {
   const metrics = await Promise.all(
     ports.map(async (port) => (await fetch(`${buildUrl(port)}/metrics`)).text()),

@@ -62,6 +62,7 @@ export async function startRumeur(
     await Promise.all(peers.map((peer) => peer.connected(VOTERS - 1)));
     const port = await eventually('one peer leads all leader buckets', async () => {
       const isLeader = await Promise.all(peers.map(leadsAllBuckets));
+      // `eventually` retries while the result is 0.
       return ports.find((_, i) => isLeader[i]) ?? 0;
     });
     return { pids: peers.flatMap(({ pid }) => pid ?? []), connect: () => connectTo(port), stop };
@@ -100,6 +101,7 @@ async function connectTo(port: number): Promise<RumeurConnection> {
       fail(new Error(text));
       return;
     }
+    // An ack has the form `43<id>[...]`, and `parseInt` stops at the bracket.
     const id = parseInt(text.slice(ACK.length));
     waiting.get(id)?.resolve(bytes);
     waiting.delete(id);

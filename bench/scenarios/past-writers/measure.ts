@@ -80,12 +80,12 @@ async function measureReconnects(
       );
       await sleep(ANNOUNCEMENT_WAIT_MS);
     });
-    // Skip the first round, which is the initial sync.
-    if (round > 0) {
-      samples.push(sample);
-    } else {
+    if (round === 0) {
+      // The initial sync is not a sample. It ends when the peer's feed reaches the server's cursor.
       const cursors = await readCursor(server, 'now');
       await readCursor(peer, cursors.at(-1) ?? '');
+    } else {
+      samples.push(sample);
     }
     await peer.removePeer(url);
     await peer.close();

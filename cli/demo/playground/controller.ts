@@ -129,6 +129,7 @@ export class PlaygroundController {
     if (fault.do === 'kill-in-commit') return peer.killInCommit();
     const state = fault.do === 'kill' ? 'killed' : 'stopped';
     if (peer.name === receiver) {
+      // The response passes through this peer, so send it first, with the peer's next state.
       peer.state = state;
       respondEarly();
       await wait(REPLY_GRACE_MS);

@@ -129,6 +129,7 @@ export class DelayLine {
       return;
     }
     this.#waiting.push({ dueAt: performance.now() + delayMs, action });
+    // The first waiting action starts the timer. Later actions find it running.
     if (this.#waiting.length === 1) this.#runUntil(performance.now());
   }
 

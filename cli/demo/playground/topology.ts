@@ -41,7 +41,7 @@ export function buildLinks(count: number): LinkEnds[] {
   const links: LinkEnds[] = [];
   for (let a = 0; a < count; a++) {
     for (let b = a + 1; b < count; b++) {
-      const areVoters = b < VOTERS;
+      const areVoters = a < VOTERS && b < VOTERS;
       const closesRing = a === 0 && b === count - 1;
       const areRingNeighbours = b === a + 1 || closesRing;
       const isShortcut = oppositePeers.get(a) === b;

@@ -86,8 +86,8 @@ export function encodeFrame(
   const hasGaps = writes.some(({ seq }, i) => seq !== firstSeq + i);
   const hasOneStamp = runs.length > 0 && !hasGaps && writes.every(({ stamp }) => stamp === firstStamp);
   // The header lists each sequence number and timestamp, unless they all follow from the first ones.
-  let isListed = hasGaps;
-  if (!hasGaps && !hasOneStamp) isListed = !hasConsecutiveStamps(writes, firstStamp);
+  const followFromFirst = !hasGaps && (hasOneStamp || hasConsecutiveStamps(writes, firstStamp));
+  const isListed = !followFromFirst;
   const keys = JSON.stringify(columns.keys);
   const contexts = packContexts(writerId, writes);
   const rowsAt = FIXED_HEADER_BYTES + bucket.length;

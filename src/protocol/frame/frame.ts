@@ -413,7 +413,9 @@ export class Frame {
   }
 
   meta(i: number): EntryMeta | undefined {
-    if (!this.#hasOnlyExpiries) return this.hasMeta ? this.metas()[i] : undefined;
+    if (!this.hasMeta) return undefined;
+    if (!this.#hasOnlyExpiries) return this.metas()[i];
+    // Rebuilding the metadata from the expiry time saves reading the header of an unloaded frame.
     const expiresAt = this.expiry(i);
     return expiresAt === Infinity ? undefined : { expiresAt };
   }
@@ -499,15 +501,15 @@ function packBytes(writes: readonly FrameEntry[]): PackedValues {
   return {
     ends,
     copyTo(bytes, at) {
-      let runStart: number | undefined;
+      let firstUncopied = 0;
       for (let i = 0; i < writes.length; i++) {
-        const { frame, valueStart, valueEnd } = writes[i] as FrameEntry;
-        runStart ??= valueStart;
+        const { frame, valueEnd } = writes[i] as FrameEntry;
         const next = writes[i + 1];
         const isNextAdjacent = next?.frame === frame && next.valueStart === valueEnd;
         if (isNextAdjacent) continue;
-        at += frame.values.copy(bytes, at, runStart, valueEnd);
-        runStart = undefined;
+        const { valueStart } = writes[firstUncopied] as FrameEntry;
+        at += frame.values.copy(bytes, at, valueStart, valueEnd);
+        firstUncopied = i + 1;
       }
     },
   };

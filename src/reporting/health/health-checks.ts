@@ -150,8 +150,9 @@ const checkLeaders: Check = ({ clusterStatus, groups }) => {
   const voterCount = latest.voters.length;
   const lacksQuorum = voterCount > 0 && largestSide < needed;
   let why = 'An election is in progress';
-  if (voterCount === 0) why = `Reported cause: ${latest.warning}`;
-  if (lacksQuorum) {
+  if (voterCount === 0) {
+    why = `Reported cause: ${latest.warning}`;
+  } else if (lacksQuorum) {
     why = `It needs ${needed} of its ${voterCount} voters, but at most ${largestSide} can reach each other`;
   }
   // A peer that does not respond could be the leader. Only a demo can see across a partition.
@@ -289,6 +290,7 @@ const checkRefusedBuckets: Check = ({ up }) => {
     peer.status.links.flatMap((link) => Object.entries(link.refused ?? {}));
   const refusalsPerLink = (peer: RespondingPeer): number =>
     refusals(peer).length / Math.max(1, peer.status.links.length);
+  // A misconfigured peer has refusals on all of its links. The others have them only on their link to it.
   const [outlier] = up.toSorted((a, b) => refusalsPerLink(b) - refusalsPerLink(a));
   if (!outlier) return undefined;
   const [refusal] = refusals(outlier);

@@ -58,7 +58,8 @@ export function buildBucketStatuses(
 
 /** Whether this peer knows of other permanent peers, but has no link to any of them. */
 export function isCutOff({ addresses, members, self }: ReplicaCore, links: readonly Link[]): boolean {
-  if (links.some(({ hello }) => !hello?.temporary)) return false;
+  const hasPermanentNeighbour = links.some(({ hello }) => !hello?.temporary);
+  if (hasPermanentNeighbour) return false;
   // A member has no address here if it only dialled in, or has left DNS.
   if (members.listActive().some(({ peer }) => peer !== self.peer)) return true;
   return [...addresses.active()].some(({ record }) => {

@@ -300,6 +300,7 @@ export class ReplicaInspector {
   /** Like `peers`, and also lists the members without a known address. */
   knownPeers(): KnownPeer[] {
     const { core, liveness, members, lastSeen } = this.#replica;
+    // `listPeers` adds the members without an address to a partial view, so request one even in a full mesh.
     return listPeers(core, this.#links, { liveness, members, isPartialView: true }).map((peer) => ({
       ...peer,
       disconnectedAt: peer.id === null ? undefined : lastSeen.get(peer.id)?.at,
@@ -434,7 +435,8 @@ export class ReplicaInspector {
         if (peer === core.self.peer) continue;
         if (among === 'linked' && !findLink(core, peer)) continue;
         // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.
-        if (copies?.some(([bucket]) => bucket === name)) continue;
+        // `copies` lists only such copies.
+      if (copies?.some(([bucket]) => bucket === name)) continue;
         const madeByMember = new VersionVector(writerIds.map((id) => [id, vector.get(id)]));
         dots = dots.minus(announced).minus(madeByMember);
       }
@@ -489,6 +491,7 @@ function buildDiskStatus({ error, since, sizes, salvaged }: DiskState): Pick<Sta
   if (!sizes) return failure ? { failure } : {};
   const state = toDiskCondition(error);
   const { fileBytes, liveBytes, freeBytes } = sizes;
+  // The state is also `ok` after a failure that the disk did not cause.
   const diskFailure = state === 'ok' ? undefined : failure;
   const disk = { state, ...diskFailure, fileBytes, liveBytes, freeBytes, ...(salvaged && { salvaged }) };
   return failure ? { failure, disk } : { disk };

@@ -128,9 +128,22 @@ function findLastKnownLag(core: ReplicaCore, peer: PeerId, { members, lastSeen }
   const announced = record && { at: stampMillis(record.number), vectors: new Map(record.vectors) };
   const announcedAt = announced?.at ?? 0;
   const hasLinkVectors = lastLink !== undefined && lastLink.vectors.size > 0;
-  const isByLink = hasLinkVectors && lastLink.at >= announcedAt;
-  const last = isByLink ? lastLink : announced;
-  if (!last) return { buckets: {} };
+  if (hasLinkVectors && lastLink.at >= announcedAt) {
+    return {
+      buckets: measureOfflineLags(core, lastLink),
+      ...toUnconfirmedField(lastLink.unconfirmed),
+      asOf: { at: lastLink.at, by: 'link' },
+    };
+  }
+  if (!announced) return { buckets: {} };
+  return { buckets: measureOfflineLags(core, announced), asOf: { at: announced.at, by: 'announcement' } };
+}
+
+/** Compares each bucket with the last known vector of an offline peer. Buckets with no lag are omitted. */
+function measureOfflineLags(
+  core: ReplicaCore,
+  last: { readonly at: number; readonly vectors: ReadonlyMap<string, VersionVector> },
+): Record<string, BucketLag> {
   const lags: [string, BucketLag][] = [];
   for (const bucket of core.buckets.values()) {
     const vector = last.vectors.get(bucket.name);
@@ -139,11 +152,7 @@ function findLastKnownLag(core: ReplicaCore, peer: PeerId, { members, lastSeen }
     const lag = compareVectors(bucket, vector);
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since: last.at }]);
   }
-  return {
-    buckets: Object.fromEntries(lags),
-    ...(isByLink ? toUnconfirmedField(lastLink.unconfirmed) : {}),
-    asOf: { at: last.at, by: isByLink ? 'link' : 'announcement' },
-  };
+  return Object.fromEntries(lags);
 }
 
 const compareVectors = (

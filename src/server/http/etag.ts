@@ -55,7 +55,8 @@ export function parseConditions(
     throw invalidCondition('this operation does not support If-Match or If-None-Match');
   }
   if (ifNoneMatch !== undefined) {
-    if (ifNoneMatch !== '*' || match !== undefined) {
+    const isLoneWildcard = ifNoneMatch === '*' && match === undefined;
+    if (!isLoneWildcard) {
       throw invalidCondition('a write accepts either If-Match or If-None-Match: *');
     }
     return { ifVersion: null };

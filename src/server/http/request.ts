@@ -164,6 +164,7 @@ export function parseQuery(operation: OperationSpec, query: RequestParts['query'
     }
     // On a route that returns an entry, `raw` selects the response format and is not passed to the operation.
     const selectsForm = name === 'raw' && operation.http?.sendsEntry === true;
+    // The query options omit `raw`, so it is validated against all options of the operation.
     const accepted = selectsForm ? operation.options : getQueryOptions(operation);
     const option = Object.hasOwn(accepted, name) ? accepted[name] : undefined;
     if (text === '' && option?.destructive) {

@@ -73,14 +73,16 @@ export function sendResult(
   const name = getPathArgumentName(operation);
   if (operation.http?.method === 'GET' && list === undefined) return sendJson(reply, value);
   // Assign the fields one by one, because spreading objects of many shapes is slow.
-  const body: Record<string, unknown> = list === undefined ? { success: true } : {};
-  if (name !== undefined) body[name] = subject;
   if (list !== undefined) {
-    Object.assign(body, { [list]: value, more, after });
-    return sendJson(reply, body);
+    const page: Record<string, unknown> = {};
+    if (name !== undefined) page[name] = subject;
+    Object.assign(page, { [list]: value, more, after });
+    return sendJson(reply, page);
   }
+  const body: Record<string, unknown> = { success: true };
+  if (name !== undefined) body[name] = subject;
   Object.assign(body, formatWritten(written), value);
-  // The status already says that the key was found.
+  // Omit `found` from the JSON, because the status already says that the key was found.
   body['found'] = undefined;
   const group = findGroup();
   if (group && name === 'key') body['leaderId'] = group.leaderName ?? 'Unknown';

@@ -174,6 +174,7 @@ export function sendTopics(
 ): FastifyReply {
   const pattern = getTopicPattern(request);
   checkKey(pattern);
+  // The query is parsed only to reject invalid parameters.
   parseQuery(operation, (request as RequestParts).query);
   const isSse = wantsSse(request);
   const texts = new StreamBuffer<string>(

@@ -115,10 +115,11 @@ export class SocketAuthMiddleware {
       return;
     }
     runAfter(waitMs, request.socket, () => {
+      const isOpen = existing !== undefined;
       const socketSession = existing ?? new ThrottledSocketSession(auth);
-      if (!existing) this.#byFirstRequest.set(request, socketSession);
+      if (!isOpen) this.#byFirstRequest.set(request, socketSession);
       this.#authenticator.secureListener.setUser(request.socket, socketSession);
-      next(socketSession, existing !== undefined);
+      next(socketSession, isOpen);
     });
   }
 

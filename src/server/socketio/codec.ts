@@ -108,11 +108,13 @@ export class ClientDecoder extends EventEmitter {
     if (!this.#waiting) throw new Error('received binary data that no packet announced');
     this.#bytes += bytes.length;
     const isOverLimit = this.#bytes > this.#maxBytes || this.#waiting.count > MAX_LIST;
+    // `#insertAttachments` notices the dropped attachments, and marks the event as invalid.
     if (isOverLimit) this.#attached = [];
     else this.#attached.push(bytes);
     this.#remaining--;
     if (this.#remaining > 0) return;
     try {
+      // This calls the `decoded` listener synchronously, which inserts the attachments.
       this.#inner.add(this.#waiting.frame);
     } finally {
       this.#waiting = undefined;

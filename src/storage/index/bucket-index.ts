@@ -92,6 +92,7 @@ export class BucketIndex {
       this.#build = { remaining: this.slots[Symbol.iterator](), changed: new ShardedMap() };
       this.#order = new SortedKeys();
     }
+    // An earlier call has completed the order.
     if (!this.#build) return true;
     const { remaining, changed } = this.#build;
     for (let i = 0; i < KEYS_PER_STEP; i++) {

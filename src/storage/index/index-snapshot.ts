@@ -98,9 +98,13 @@ export class IndexSnapshot implements StoreSnapshot {
       const key = keys[i] as string;
       const mayHaveLiveSiblings = state === UNCHANGED && hasSiblings;
       const slots = mayHaveLiveSiblings ? this.#live.getSlots(bucket, key) : [slot];
-      // Siblings come from the live index, or from the saved cell if the key has changed since.
-      const siblings = slots.length > 1 ? this.#live.get(bucket, key) : this.#cells.get(slot);
-      cells.push(siblings ?? [whole.entry(i, key)]);
+      if (slots.length > 1) {
+        cells.push(this.#live.get(bucket, key));
+      } else {
+        // A cell is saved only if the key had siblings and has changed since the snapshot was taken.
+        const savedCell = this.#cells.get(slot);
+        cells.push(savedCell ?? [whole.entry(i, key)]);
+      }
       this.#cells.delete(slot);
       this.#setState(slots, SKIPPED);
     }

@@ -123,9 +123,12 @@ export class LogIndex implements StoreView {
       this.#slots.push(check, frame.valueEnd(i));
       if (!isValueChecksum(check)) location.tombstones++;
       this.observer?.onWrite(1, frame, i, key, check);
-      if (mode !== 'new') this.#saveKey(frame.bucket, key);
-      if (mode === 'new') bucket.insert(key, slot);
-      else if (mode === 'replace') this.#replace(bucket, key, slot);
+      if (mode === 'new') {
+        bucket.insert(key, slot);
+        continue;
+      }
+      this.#saveKey(frame.bucket, key);
+      if (mode === 'replace') this.#replace(bucket, key, slot);
       else this.#addSibling(bucket, key, slot);
     }
     return location;
@@ -154,6 +157,7 @@ export class LogIndex implements StoreView {
       this.#replace(bucket, key, slot);
       return;
     }
+    // Supersede the earlier copy of this write, if there is one.
     this.#keepOnly(bucket, key, others);
     const slots = [...others, slot];
     bucket.slots.set(key, slots);

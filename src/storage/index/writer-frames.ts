@@ -80,8 +80,10 @@ export class WriterFrames {
     const compare = isRising ? byRisingSeq : byFallingSeq;
     const from = this.#firstReaching(lo);
     const last = this.#firstAbove(hi) - 1;
+    // The entries that have been read but not yielded yet, in the requested order.
     let found: Entry[] = [];
-    for (let step = 0; from + step <= last; step++) {
+    const frameCount = last - from + 1;
+    for (let step = 0; step < frameCount; step++) {
       const at = isRising ? from + step : last - step;
       const opened = open(this.#frames[at] as FrameLocation);
       if (found.length === 0) found = isRising ? opened : opened.reverse();

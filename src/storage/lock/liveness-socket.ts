@@ -53,6 +53,7 @@ export function probeLiveness(path: string): Promise<LockHolderStatus> {
       if (DEAD_CODES.has(code)) resolve({ isAlive: false });
       else if (!BUSY_CODES.has(code)) reject(error);
     });
+    // `close` also follows an error. It decides the result only if the listener above has not.
     socket.on('close', () => {
       clearTimeout(timer);
       resolve({ isAlive: true, pid: parsePid(answer) });

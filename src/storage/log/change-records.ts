@@ -46,9 +46,11 @@ export function buildChange(puts: readonly CellChange[]): Change {
   for (const { bucket, key, before, after } of puts) {
     const added = without(after, before);
     const replacesCell = added.length === 1 && after.length === 1;
-    const builder = replacesCell ? replacing : siblings;
-    for (const entry of added) builder.add(bucket, entry);
-    if (replacesCell) continue;
+    if (replacesCell) {
+      for (const entry of added) replacing.add(bucket, entry);
+      continue;
+    }
+    for (const entry of added) siblings.add(bucket, entry);
     for (const { writerId, seq } of without(before, after)) removed.push([bucket, key, writerId, seq]);
   }
   const siblingFrames = siblings.frames();

@@ -276,6 +276,7 @@ export class LogWriter {
         this.#flushedBytes = length;
         this.#flushedUpTo = upTo;
         // The checkpoint is now on disk, so any segment that is not listed in the checkpoint can be deleted.
+        // A checkpoint is always the first item. Until it is written, the segment is the previous run's.
         const hasWrittenCheckpoint = upTo > 0;
         if (isFirst && hasWrittenCheckpoint) this.#removeObsoleteFiles();
       },

@@ -263,10 +263,12 @@ export class Log {
     if (hasEnded) return false;
     const name = segmentFileName(current);
     const isStillLinked = (await this.#fs.isStillLinked?.(name)) ?? true;
+    // The log may have closed or failed during the check.
     if (writer.hasEnded) return false;
     // The missing file is not an error if its segment is no longer active, because compaction may have
     // removed it.
-    if (isStillLinked || current !== writer.current) return true;
+    const hasNewerSegment = current !== writer.current;
+    if (isStillLinked || hasNewerSegment) return true;
     this.#fail(new FileRemovedError(name), { isUnreliable: false });
     return false;
   }
@@ -295,6 +297,7 @@ export class Log {
       const identity = this.#fs.identify(segmentFileName(this.#segment));
       const metadata = Buffer.from(JSON.stringify(identity));
       this.#fs.create(name);
+      // Append the marker, flush its file, then flush the directory. The callbacks are in reverse order.
       const flushDirectory = onSuccess(() => this.#fs.flushDirectory(done));
       const flush = onSuccess(() => this.#fs.flush(name, flushDirectory));
       this.#fs.append(name, [metadata], flush);

@@ -99,6 +99,7 @@ export class Replay {
       yield* this.#replay(n, length);
       liveSegments.push([n, length]);
     }
+    // No checkpoint records the length of the newest segment.
     const end = yield* this.#replay(segment, undefined);
     this.#index.observer = undefined;
     liveSegments.push([segment, end]);

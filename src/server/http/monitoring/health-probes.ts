@@ -34,12 +34,11 @@ function sendProbe(
   reply: FastifyReply,
 ): FastifyReply {
   const query = request.query as object;
+  const isReadiness = name === 'readyz';
+  const requiresWrites = isReadiness && 'writes' in query;
   const checks = [...baseChecks];
-  let warning: string | undefined;
-  if (name === 'readyz') {
-    if ('writes' in query) checks.push('writes');
-    else warning = health.writes;
-  }
+  if (requiresWrites) checks.push('writes');
+  const warning = isReadiness && !requiresWrites ? health.writes : undefined;
   const isHealthy = checks.every((check) => health[check] === undefined);
   const showsReasons = canReadCluster(request.server.getAuthContext(request));
   const redact = (reason: string): string => (showsReasons ? reason : 'reason withheld');

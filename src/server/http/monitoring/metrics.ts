@@ -418,6 +418,7 @@ const countBy = <T>(
 export function addMetrics(app: FastifyInstance, services: Services, options: MetricsOptions): void {
   let registry: Registry | undefined;
   const diskSpace = new DiskSpaceCache(options.diskSpace);
+  // The registry is created only once, so each scrape stores the connectors here.
   let connectors: Scrape['connectors'] | null;
   app.get('/metrics', async (_request, reply) => {
     const [currentConnectors] = await Promise.all([services.readConnectors(), diskSpace.refresh()]);
@@ -486,6 +487,7 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
   let scrape: Scrape | undefined;
   const getScrape = (): Scrape => {
     if (scrape) return scrape;
+    // Discard the snapshot once this scrape has collected its metrics.
     setImmediate(() => {
       scrape = undefined;
     });

@@ -107,9 +107,11 @@ function listDetails(event: Signature, request: DocumentedRequest | undefined): 
     text: description,
   }));
   if (!request) return [...args, ...options];
+  const argumentNames = new Set(args.map(({ name }) => name));
   const parameters: Detail[] = request.parameters
-    .filter(({ name }) => !args.some((item) => item.name === name))
+    .filter(({ name }) => !argumentNames.has(name))
     .map(({ name, description }) => ({ name, text: description }));
+  // Compare the descriptions, because an option may have another name over HTTP, such as `Idempotency-Key`.
   const isListed = ({ text }: Detail, list: readonly Detail[]): boolean =>
     list.some((item) => item.text === text);
   const details: Detail[] = [...args];
