@@ -52,13 +52,17 @@ export async function printStream<N extends StreamName>(
     process.stdout.on('drain', () => {
       resume?.();
       resume = undefined;
-      if (isSubscribeDeferred) trySubscribe();
+      if (!isSubscribeDeferred) return;
+      isSubscribeDeferred = false;
+      trySubscribe();
     });
     const trySubscribe = (): void => {
       const isPaused = resume !== undefined;
-      // The `drain` listener subscribes when the pause ends.
-      isSubscribeDeferred = isPaused;
-      if (isPaused) return;
+      if (isPaused) {
+        // The `drain` listener subscribes when the pause ends.
+        isSubscribeDeferred = true;
+        return;
+      }
       subscribe(client).catch((thrown: unknown) => {
         const error = toRumeurError(thrown);
         // `PEER_UNREACHABLE` means that the connection dropped before the response. Ignore it, because the

@@ -117,17 +117,18 @@ const Help = ({ onClose }: { readonly onClose: () => void }): VNode => (
 
 function useShortcuts(page: string, help: () => void): void {
   const [focusSelector, setFocusSelector] = useState<string | undefined>(undefined);
-  const go = (to: string, field?: string) => (): void => {
+  const go = (to: string, field?: string): void => {
     if (to !== page) location.assign(href([to]));
     setFocusSelector(field);
   };
-  const digitShortcuts = Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, go(id)]));
+  const digitShortcuts = Object.fromEntries(PAGES.map(({ id }, i) => [i + 1, () => go(id)]));
   useKeys({
     ...digitShortcuts,
-    w: go('network', '#write input'),
-    '/': go('data', '#find'),
+    w: () => go('network', '#write input'),
+    '/': () => go('data', '#find'),
     '?': help,
   });
+  // Runs after every render, because the field exists only once its page has opened.
   useLayoutEffect(() => {
     if (focusSelector === undefined) return;
     const field = document.querySelector<HTMLInputElement>(focusSelector);

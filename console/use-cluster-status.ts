@@ -29,19 +29,14 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
   const home = useRef<string | undefined>(undefined);
   const [isStale, setStale] = useState(false);
   const fetchStatus = async (): Promise<PolledStatus> => {
-    const running = last.current ? listRunningDemoPeers(last.current.clusterStatus) : [];
-    const preferredName = at ?? home.current;
-    const preferred = running.filter(({ name }) => name === preferredName);
-    const urls = [...preferred, ...running].map(({ name, url }) =>
-      name === home.current ? location.origin : url,
-    );
     const isFirst = !last.current;
-    const candidates = new Set([...urls, location.origin]);
-    last.current = await fetchFromAnyPeer([...candidates]);
-    const { clusterStatus } = last.current;
+    const running = last.current ? listRunningDemoPeers(last.current.clusterStatus) : [];
+    const fetched = await fetchFromAnyPeer(listUrlsToTry(running, at, home.current));
+    last.current = fetched;
+    const { clusterStatus } = fetched;
     home.current ??= clusterStatus.peers.find(({ id }) => id === clusterStatus.self)?.name;
     // Only the first status reveals the address of the peer that `at` names.
-    return isFirst && at !== undefined ? fetchStatus() : last.current;
+    return isFirst && at !== undefined ? fetchStatus() : fetched;
   };
   const polled = usePoll(
     (superseded) => {
@@ -59,6 +54,14 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
     [at],
   );
   return isStale ? { ...polled, error: new Error('no response yet') } : polled;
+}
+
+/** Lists the preferred peer, the other running peers, and the page's origin, without duplicates. */
+function listUrlsToTry(running: readonly DemoPeer[], chosenName?: string, homeName?: string): string[] {
+  const preferredName = chosenName ?? homeName;
+  const preferred = running.filter(({ name }) => name === preferredName);
+  const getUrl = ({ name, url }: DemoPeer): string => (name === homeName ? location.origin : url);
+  return [...new Set([...preferred.map(getUrl), ...running.map(getUrl), location.origin])];
 }
 
 function listRunningDemoPeers({ demo, peers }: ClusterStatus): DemoPeer[] {

@@ -162,13 +162,14 @@ export class SimNetwork<Peer extends NetworkPeer> {
     const link = this.#links.nextId();
     const random = this.#world.stream(`link ${link}`);
     const [min, max] = this.#options.delayMs;
-    const low = min + random.float() * (max - min);
+    const low = this.#drawDelay(random, [min, max]);
+    const high = this.#drawDelay(random, [low, max]);
     return {
       peer,
       incarnation: peer.incarnation,
       link,
       random,
-      delayMs: [low, low + random.float() * (max - low)],
+      delayMs: [low, high],
       open: true,
       lastArrival: 0,
       lag: { ms: 0, until: 0 },
@@ -269,7 +270,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     if (this.#options.coalesces) to.packet = { sentAt: now, messages };
     const distanceMs = this.getDistanceMs?.(from, to.peer) ?? 0;
     this.#arrive(to, distanceMs, () => {
-      if (to.packet?.messages === messages) to.packet = undefined;
+      // No further message may join a packet that has arrived.
+      const isLatestPacket = to.packet?.messages === messages;
+      if (isLatestPacket) to.packet = undefined;
       if (!to.open || to.peer.incarnation !== to.incarnation) return;
       for (const { bytes: arrived } of messages) {
         const kind = getMessageType(arrived);

@@ -158,16 +158,16 @@ export class SimPeer {
    * src/runtime/replay-salvage.ts does this.
    */
   #salvageMore(): void {
+    if (!this.#salvaged) return;
     let next;
     try {
-      next = this.#salvaged?.next();
+      next = this.#salvaged.next();
     } catch (error) {
       // Reading the corrupted store can reveal more corruption, which ends the simulated process. Recovery
       // continues after the peer restarts.
       if (this.#hasStoreFailed()) return;
       throw error;
     }
-    if (!next) return;
     if (!next.done) {
       this.take({ kind: 'salvage', request: ++this.#lastRequest, ...next.value });
       return;
@@ -348,6 +348,7 @@ export class SimPeer {
     if (this.running && !this.#hasFailed) this.#inbox.take(input);
   }
 
+  /** Any store access can set the field. A method keeps TypeScript from assuming that it is unchanged. */
   #hasStoreFailed(): boolean {
     return this.#hasFailed;
   }
@@ -393,16 +394,16 @@ export class SimPeer {
    */
   #acknowledge({ writeOutcomes: outcomes = [], flushMark }: Effects, writes: readonly LocalWrite[]): void {
     const written = outcomes.flatMap((outcome, i) => listAcknowledged(outcome, writes[i]));
+    const hasWrites = written.length > 0;
+    const isEarly = this.injectedBugs.acknowledgesEarly === true;
+    if (hasWrites && isEarly) this.#world.observer.acknowledged?.(this, written);
+    const hasWaitingWrites = hasWrites && !isEarly;
     const notify = (): void => {
-      if (written.length > 0 && this.options.durable) this.#world.observer.acknowledged?.(this, written);
+      if (hasWaitingWrites && this.options.durable) this.#world.observer.acknowledged?.(this, written);
       if (flushMark !== undefined) this.take({ kind: 'flushed', mark: flushMark });
     };
-    if (this.injectedBugs.acknowledgesEarly && written.length > 0) {
-      this.#world.observer.acknowledged?.(this, written);
-      written.length = 0;
-    }
     if (this.injectedBugs.reportsFlushEarly) this.#world.after(0, notify);
-    else if (written.length > 0 || flushMark !== undefined) this.store.whenFlushed(notify);
+    else if (hasWaitingWrites || flushMark !== undefined) this.store.whenFlushed(notify);
   }
 
   /**

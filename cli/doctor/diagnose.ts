@@ -83,18 +83,19 @@ function* checkConfig({ local, configError, running, now }: Facts): Iterable<Fin
   }
 }
 
-function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding> {
-  const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
+function* explainMissingStatus({ stopped, statusError }: Facts): Iterable<Finding> {
+  const listenError = stopped?.listenError;
+  const isPortFree = stopped !== undefined && !listenError;
   // A peer that rejects the caller is running, so its port is expected to be in use.
-  const isSilent = statusError?.code === 'PEER_UNREACHABLE';
-  const holdsOwnPort = listenError?.code === 'IN_USE' && !isSilent;
+  const hasResponded = statusError?.code !== 'PEER_UNREACHABLE';
+  const holdsOwnPort = listenError?.code === 'IN_USE' && hasResponded;
   if (listenError && !holdsOwnPort) {
     yield report(
       'PORT_UNAVAILABLE',
       `${listenError.message}; ${statusError?.message}`,
       listenError.hint ?? 'check "host" and "port"',
     );
-  } else if (stopped && !listenError) {
+  } else if (isPortFree) {
     yield report('PEER_NOT_RUNNING', 'the peer is not running', 'run `rumeur <config> start`');
   } else if (statusError) {
     yield report(
@@ -103,6 +104,12 @@ function* checkStopped({ local, stopped, statusError }: Facts): Iterable<Finding
       statusError.hint ?? 'check that the peer is running',
     );
   }
+}
+
+function* checkStopped(facts: Facts): Iterable<Finding> {
+  const { local, stopped, statusError } = facts;
+  const { listenError, storeError, seeds = [], dns = [] } = stopped ?? {};
+  yield* explainMissingStatus(facts);
   if (listenError?.code === 'IN_USE') {
     yield skip('disk', 'the store was not read, because a running peer may be using it');
   }
@@ -319,6 +326,7 @@ function* checkExpiry(
 function* checkVersions(cluster: ClusterStatus): Iterable<Finding> {
   const up = listRespondingPeers(cluster);
   const protocols = up.flatMap(({ name, status }) => (status.protocol ? { name, ...status.protocol } : []));
+  // Each peer supports a range of protocols. If any two ranges do not overlap, these two do not.
   const [oldest] = protocols.toSorted((a, b) => a.max - b.max);
   const [newest] = protocols.toSorted((a, b) => b.min - a.min);
   if (oldest && newest && oldest.max < newest.min) {

@@ -70,20 +70,23 @@ export class BucketMapper {
         hint: 'choose one with --from-bucket. To import all of them, omit --bucket',
       });
     }
-    // With `--bucket`, empty buckets have no target, and a difference is only a warning.
-    const compared = to === undefined ? selected : sources;
-    const differing = compared.filter((name) => !this.#matchesTarget(name, policies.get(name)));
+    const differs = (name: string): boolean => !this.#matchesTarget(name, policies.get(name));
     const describe = (name: string): string => this.#describeDifference(name, policies.get(name));
-    const fatal = to === undefined ? differing.filter((name) => nonEmptyBuckets.has(name)) : [];
-    if (fatal.length > 0) {
-      const allExist = fatal.every((name) => this.#buckets.has(name));
+    const differingSources = sources.filter(differs);
+    if (to !== undefined) {
+      for (const name of differingSources) printDiagnostic(`warning: ${describe(name)}`);
+      return sources.length === 0 ? [] : [to];
+    }
+    if (differingSources.length > 0) {
+      const allExist = differingSources.every((name) => this.#buckets.has(name));
       const code = allExist ? 'UNSUPPORTED_BY_POLICY' : 'BUCKET_UNKNOWN';
-      throw new RumeurError(code, `nothing was written: ${fatal.map(describe).join('; ')}`, {
+      throw new RumeurError(code, `nothing was written: ${differingSources.map(describe).join('; ')}`, {
         hint: 'create the buckets with `bucket create`, or choose a target with --from-bucket <name> --bucket <target>',
       });
     }
-    for (const name of differing) printDiagnostic(`warning: ${describe(name)}`);
-    return sources.map((name) => to ?? name);
+    // Only buckets without records can still differ.
+    for (const name of selected.filter(differs)) printDiagnostic(`warning: ${describe(name)}`);
+    return sources;
   }
 
   #matchesTarget(name: string, exportedPolicy: string | undefined): boolean {

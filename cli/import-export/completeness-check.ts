@@ -11,10 +11,9 @@ export class CompletenessCheck {
   readonly #policies = new Map<string, string>();
   /** The buckets that have at least one record. */
   readonly nonEmptyBuckets = new Set<string>();
-  /**
-   * The number of records since the last header, or `undefined` when not between a header and its trailer.
-   */
-  #records: number | undefined;
+  #awaitsTrailer = false;
+  /** The number of records since the last header. */
+  #records = 0;
 
   /** The bucket policies declared in the headers. Empty if the file has no header. */
   get policies(): BucketPolicies {
@@ -29,7 +28,7 @@ export class CompletenessCheck {
   }
 
   #addRecord(record: ParsedRecord): void {
-    if (this.#records !== undefined) this.#records++;
+    this.#records++;
     if (!isInvalidRecord(record)) this.nonEmptyBuckets.add(record.bucket ?? DEFAULT_BUCKET);
   }
 
@@ -38,19 +37,20 @@ export class CompletenessCheck {
     this.checkComplete();
     for (const [name, policy] of policies) this.#policies.set(name, policy);
     this.#records = 0;
+    this.#awaitsTrailer = true;
   }
 
   #addTrailer(expected: number): void {
-    if (this.#records === undefined) throw createIncompleteError('its header is missing or not readable');
+    if (!this.#awaitsTrailer) throw createIncompleteError('its header is missing or not readable');
     if (this.#records !== expected) {
       throw createIncompleteError(`it has ${this.#records} records, but its trailer expects ${expected}`);
     }
-    this.#records = undefined;
+    this.#awaitsTrailer = false;
   }
 
   /** @throws RumeurError `VALUE_INVALID` if a header has no trailer */
   checkComplete(): void {
-    if (this.#records !== undefined) {
+    if (this.#awaitsTrailer) {
       throw createIncompleteError(`it is truncated after ${this.#records} records`);
     }
   }

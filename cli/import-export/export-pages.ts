@@ -73,13 +73,13 @@ async function* readValues(source: Source, prefix: string): Records {
 async function* readSets({ client, options, bucket }: Source, prefix: string): Records {
   for await (const keys of listPages(client, 'keys', [], { ...options, prefix })) {
     for (const key of keys) {
-      // Marks every line of a set after its first. `undefined` omits the field.
-      let continued: true | undefined;
+      let isFirstLine = true;
       for await (const members of listPages(client, 'smembers', [key], options)) {
         if (members.length === 0) continue;
-        const line = formatRecord({ bucket, key, continued, value: JSON.stringify(members) });
-        yield { keys: continued ? 0 : 1, lines: [line] };
-        continued = true;
+        const record = { bucket, key, value: JSON.stringify(members) };
+        if (isFirstLine) yield { keys: 1, lines: [formatRecord(record)] };
+        else yield { keys: 0, lines: [formatRecord({ ...record, continued: true })] };
+        isFirstLine = false;
       }
     }
   }

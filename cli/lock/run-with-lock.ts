@@ -58,18 +58,17 @@ export async function runWithLock(
       watchdog.track(pid);
       tree.track(pid);
     }
-    const lost = once(lock.signal, 'abort').then(() => undefined);
-    // The exit code is `undefined` if the lock was lost while the program was running.
-    const code = await Promise.race([exited, lost]);
+    const lost = once(lock.signal, 'abort').then(() => 'lock-lost' as const);
+    const outcome = await Promise.race([exited, lost]);
     const { found, survivors } = await tree.terminate(() => lease.remainingMs);
     if (survivors.length > 0) {
       printDiagnostic(`rumeur: cannot kill these processes of ${program}: ${survivors.join(', ')}`);
-    } else if (code !== undefined && found > 0) {
+    } else if (outcome !== 'lock-lost' && found > 0) {
       const noun = found === 1 ? 'process' : 'processes';
       printDiagnostic(`rumeur: terminated ${found} ${noun} that ${program} left running`);
     }
-    if (code === undefined || lock.signal.aborted) throw lock.signal.reason;
-    return code;
+    if (outcome === 'lock-lost' || lock.signal.aborted) throw lock.signal.reason;
+    return outcome;
   } finally {
     clearInterval(timer);
     watchdog.stop();

@@ -97,11 +97,11 @@ function selectSources(
 
 function isSelected(source: SourceBucket, bucket: string, target: string | undefined): boolean {
   if (bucket === toQualifiedName(parseStoredName(source.storedName))) return true;
-  // `findTarget` returns `name@id` unchanged if the cluster has that definition. The id then identifies
-  // the destination, and the source is matched by name alone, because the backup may have another id.
-  const existsInCluster = bucket === target;
-  const wantedName = existsInCluster ? toUserName(bucket) : bucket;
-  return source.displayName === wantedName;
+  // `findTarget` removes the id from `name@id` only if the cluster lacks that definition.
+  const isDeletedDefinition = target !== bucket;
+  if (isDeletedDefinition) return source.displayName === bucket;
+  // An id identifies the destination here. The backup may have another id, so only the names must match.
+  return source.displayName === toUserName(bucket);
 }
 
 /** Checks that a bucket of the cluster exists, and has the policy that it had in the backup. */

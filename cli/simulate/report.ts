@@ -41,7 +41,7 @@ export function formatReport(result: ExperimentResult): string {
     ...formatWarmRows(result),
     ['messages', formatMessages(result)],
     ['tree', `${grafts} grafts, ${prunes} prunes`],
-    ['sent', `${formatKibibytes(bytes)}, ${formatRatio(bytes, minBytes)} the minimum`],
+    ['sent', `${formatKibibytes(bytes)}, ${compareWithMinimum(bytes, minBytes)}`],
     [
       'sent per peer',
       `${formatKibibytes(bytesPerPeer.mean)} on average, ${formatKibibytes(bytesPerPeer.max)} at most`,
@@ -109,5 +109,5 @@ function formatTime(millis: number): string {
 
 const formatKibibytes = (bytes: number): string => `${(bytes / 1024).toFixed(1)} KiB`;
 
-const formatRatio = (bytes: number, minBytes: number): string =>
-  minBytes === 0 ? 'with 0 bytes as' : `${(bytes / minBytes).toFixed(1)} times`;
+const compareWithMinimum = (bytes: number, minBytes: number): string =>
+  minBytes === 0 ? 'with 0 bytes as the minimum' : `${(bytes / minBytes).toFixed(1)} times the minimum`;

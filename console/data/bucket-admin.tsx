@@ -219,19 +219,24 @@ function UpdateBucket({ client, details }: Props): VNode {
 /** Deletes by qualified name, so that it never deletes a later bucket with the same name. */
 function DeleteBucket({ client, details }: Props): VNode {
   const { run, error } = useAction();
-  const [typed, setTyped] = useState<string | undefined>(undefined);
+  const [isConfirming, setConfirming] = useState(false);
+  const [typed, setTyped] = useState('');
+  const openDialog = (): void => {
+    setTyped('');
+    setConfirming(true);
+  };
   const remove = async (): Promise<void> => {
     await client.call('deleteBucket', toQualifiedName(details), {});
     location.assign(href(['data']));
   };
   return (
     <>
-      <button class="btn" onClick={() => setTyped('')}>
+      <button class="btn" onClick={openDialog}>
         Delete bucket…
       </button>
       <ErrorMessage error={error} />
-      {typed !== undefined && (
-        <Dialog title={`Delete ${toQualifiedName(details)}?`} onClose={() => setTyped(undefined)}>
+      {isConfirming && (
+        <Dialog title={`Delete ${toQualifiedName(details)}?`} onClose={() => setConfirming(false)}>
           <p class="soft">Every peer erases the data permanently. Only a backup can bring it back.</p>
           <label>
             Type {details.name} to confirm

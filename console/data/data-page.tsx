@@ -31,16 +31,15 @@ export function DataPage(props: PageProps): VNode {
   const summary = buckets.get(bucket);
   const { view } = route.query;
   const showsKeys = view === undefined && summary !== undefined;
-  const routeState = showsKeys ? { ...props, bucket, summary, name } : undefined;
+  const selection = { ...props, bucket, name };
   const hasKey = name !== '' || route.query['new'] !== undefined;
-  const isOpen = routeState && hasKey;
   return (
-    <div class={isOpen ? 'data with-key' : 'data'}>
+    <div class={showsKeys && hasKey ? 'data with-key' : 'data'}>
       <header class="actions">
-        {routeState ? <Title {...routeState} /> : <h1>{formatHeading(view, bucket)}</h1>}
+        {showsKeys ? <Title {...selection} summary={summary} /> : <h1>{formatHeading(view, bucket)}</h1>}
         {view !== 'create' && summary && (
-          <a class="btn" href={href(['data', bucket], routeState ? { view: 'placement' } : {})}>
-            {routeState ? 'Placement' : 'Show keys'}
+          <a class="btn" href={href(['data', bucket], showsKeys ? { view: 'placement' } : {})}>
+            {showsKeys ? 'Placement' : 'Show keys'}
           </a>
         )}
       </header>
@@ -62,13 +61,13 @@ export function DataPage(props: PageProps): VNode {
       {view === 'placement' && (
         <BucketPlacement key={bucket} client={client} clusterStatus={clusterStatus} bucket={bucket} />
       )}
-      {routeState && (
+      {showsKeys && (
         <section key={bucket} class="key-list" aria-label="Keys of the bucket">
-          <Search {...routeState} />
-          <KeyList {...routeState} />
+          <Search {...selection} summary={summary} />
+          <KeyList {...selection} summary={summary} />
         </section>
       )}
-      {isOpen && <KeyDetails key={`${bucket}/${name}`} {...routeState} />}
+      {showsKeys && hasKey && <KeyDetails key={`${bucket}/${name}`} {...selection} summary={summary} />}
     </div>
   );
 }

@@ -40,7 +40,7 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
     link.click();
     URL.revokeObjectURL(href);
   };
-  const fetching = (use: typeof show) => (): void =>
+  const fetchThen = (use: typeof show): void =>
     action.run(() => fetchFullValue(routeState, keyState, value).then(use));
   return (
     <div class="lazy-value">
@@ -50,10 +50,10 @@ export function LazyValue({ routeState, keyState, value, isFinal, change }: Prop
       </p>
       {beginning && <code>{beginning}</code>}
       <div class="actions">
-        <button type="button" class="btn small" onClick={fetching(show)}>
+        <button type="button" class="btn small" onClick={() => fetchThen(show)}>
           Show
         </button>
-        <button type="button" class="btn small" onClick={fetching(download)}>
+        <button type="button" class="btn small" onClick={() => fetchThen(download)}>
           Download
         </button>
         {!isFinal && (

@@ -101,9 +101,10 @@ function Charts({ history: { points, intervalMs }, chosenAt }: ChartsProps): VNo
   const leftIndex = last - windowSize;
   const sampleWidth = width / windowSize;
   const frame: ChartFrame = { points, width, x: (index) => (index - leftIndex) * sampleWidth };
-  const chosen = points.findIndex(({ at }) => at === chosenAt);
-  const selected = chosen < 0 ? last : chosen;
-  const index = Math.max(0, Math.min(last, hovered ?? selected));
+  const indexInUrl = points.findIndex(({ at }) => at === chosenAt);
+  const selected = indexInUrl === -1 ? last : indexInUrl;
+  // The pointer can be beyond either end of the samples.
+  const index = hovered === undefined ? selected : Math.max(0, Math.min(last, hovered));
   const point = points[index] as MetricsSample;
   const when = index === last ? 'now' : `at ${new Date(point.at).toLocaleTimeString('en-GB')}`;
   const cursor = index < last && <i class="cursor" style={{ left: `${frame.x(index)}px` }} />;

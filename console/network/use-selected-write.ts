@@ -16,6 +16,14 @@ const OFFSET_DECAY = 0.6;
 export const formatWriteId = ({ bucket, shard, version }: WriteId): string =>
   shard === undefined ? `${bucket}.${version}` : `${bucket}.${shard}.${version}`;
 
+function fetchTrace(client: PageProps['client'], writeId: string): Promise<Trace> {
+  // The version is the last two parts: a writer id and a sequence number.
+  const parts = writeId.split('.');
+  const version = parts.slice(-2).join('.');
+  const [bucket, shard] = parts.slice(0, -2);
+  return client.call('trace', version, { bucket, ...(shard && { shard: Number(shard) }) });
+}
+
 function isEverywhere({ bucket, arrivals }: Trace, { peers, placement }: ClusterStatus): boolean {
   const replicas = placement?.[bucket]?.replicas ?? Infinity;
   if (arrivals.length >= replicas) return true;
@@ -64,18 +72,12 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   const { value, error } = usePoll(
     async (): Promise<Trace | undefined> => {
       if (id === undefined) return undefined;
-      const previous = last.current;
+      // Polls run after the render, so `shownTrace`, which is declared below, is initialized.
+      const previous = shownTrace.current;
       const isSameWrite = previous !== undefined && formatWriteId(previous) === id;
       // A write that has reached every holder needs no further polls.
       if (isSameWrite && isEverywhere(previous, clusterStatus)) return previous;
-      // The version is the last two parts: a writer id and a sequence number.
-      const parts = id.split('.');
-      const version = parts.slice(-2).join('.');
-      const [bucket, shard] = parts.slice(0, -2);
-      return client.call('trace', version, {
-        bucket,
-        ...(shard && { shard: Number(shard) }),
-      });
+      return fetchTrace(client, id);
     },
     POLL_INTERVAL_MS,
     [id],
@@ -83,7 +85,7 @@ export function useSelectedWrite({ client, clusterStatus, route }: PageProps, he
   // After a failed poll, `value` can still be the trace of the write that was selected before.
   const isOfAnotherWrite = value !== undefined && formatWriteId(value) !== id;
   const trace = error && isOfAnotherWrite ? undefined : value;
-  const last = useLatest(trace);
+  const shownTrace = useLatest(trace);
   const arrivals = trace?.arrivals.map(toArrival) ?? [];
   // Replay when the write reaches more peers, for example after a partition heals.
   const playbackKey = trace && `${formatWriteId(trace)} ${trace.replicas}`;

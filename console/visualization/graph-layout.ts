@@ -57,7 +57,8 @@ export function layOutByHops(ids: readonly string[], arrivals: readonly MapArriv
     return branches.reduce((sum, child) => sum + countLeaves(child), 0);
   };
   const deepest = Math.max(...inTree.map(({ hops }) => hops ?? 0));
-  const ringCount = inTree.length < ids.length ? deepest + 1 : deepest;
+  const hasPeersOutsideTree = inTree.length < ids.length;
+  const ringCount = hasPeersOutsideTree ? deepest + 1 : deepest;
   const radius = (hops: number): number => (hops / Math.max(1, ringCount)) ** RING_EXPONENT;
   const at = new Map<string, Point>();
   // Angles are in turns. A peer is in the middle of its wedge, and its children divide that wedge.

@@ -213,6 +213,18 @@ function Label(props: {
   );
 }
 
+/** Returns the share of a hop that the write has travelled, and both ends of that part as SVG coordinates. */
+function measureProgress(segment: HopSegment, position: number, where: GetPosition) {
+  const { start, end, from, peer } = segment;
+  const hasArrived = end <= position;
+  const share = hasArrived ? 1 : (position - start) / (end - start);
+  const [fromX, fromY] = where(from ?? peer);
+  const [toX, toY] = where(peer);
+  const tipX = fromX + share * (toX - fromX);
+  const tipY = fromY + share * (toY - fromY);
+  return { segment, share, origin: `${fromX} ${fromY}`, tip: `${tipX} ${tipY}` };
+}
+
 /** Draws the animated markers in a separate SVG, so that the static map is not repainted in each frame. */
 function WriteMarkers(
   props: Pick<Props, 'peers' | 'links' | 'head'> & {
@@ -237,23 +249,13 @@ function WriteMarkers(
   };
   const begun = segments
     .filter(({ start, peer }) => start <= position && !down.has(peer))
-    .map((segment) => {
-      const share = segment.end <= position ? 1 : (position - segment.start) / (segment.end - segment.start);
-      const [x0, y0] = where(segment.from ?? segment.peer);
-      const [x1, y1] = where(segment.peer);
-      return {
-        segment,
-        share,
-        start: `${x0} ${y0}`,
-        tip: `${x0 + share * (x1 - x0)} ${y0 + share * (y1 - y0)}`,
-      };
-    })
+    .map((segment) => measureProgress(segment, position, where))
     .filter(({ share }) => share > 0);
   const routes = { pushed: '', late: '' };
-  for (const { segment, start, tip } of begun) {
+  for (const { segment, origin, tip } of begun) {
     if (isBroken(segment)) continue;
     const kind = segment.isLate ? 'late' : 'pushed';
-    routes[kind] += `M${start}L${tip}`;
+    routes[kind] += `M${origin}L${tip}`;
   }
   return (
     <svg class="overlay">

@@ -103,7 +103,8 @@ export class SimFileSystem implements FileSystem {
         done(systemError('EIO'));
         return;
       }
-      if (file.flushed >= start) file.flushed = Math.max(file.flushed, size);
+      const areEarlierBytesFlushed = file.flushed >= start;
+      if (areEarlierBytesFlushed) file.flushed = Math.max(file.flushed, size);
       done(null);
     });
   }

@@ -117,9 +117,11 @@ export class MeasurementWindow {
     this.received++;
     if (isGrown) this.grown.received++;
     if (hops[to.index] !== NOT_ARRIVED) return;
+    const storedForSender = hops[from.index] ?? NOT_ARRIVED;
     // A sender whose own arrival was not recorded counts as the writer.
-    const senderHops = Math.max(AT_WRITER, hops[from.index] ?? NOT_ARRIVED);
-    hops[to.index] = Math.min(MAX_HOPS, senderHops) + 1;
+    const senderHopCount = storedForSender === NOT_ARRIVED ? 0 : storedForSender - AT_WRITER;
+    const hopCount = Math.min(MAX_HOPS, senderHopCount + 1);
+    hops[to.index] = AT_WRITER + hopCount;
     afterMs[to.index] = this.#world.now - madeAt;
     this.minBytes += bytes;
     if (isGrown) this.grown.needed++;

@@ -120,7 +120,7 @@ function traceWrite(
   const { needed, duplicates } = tracer;
   while (needed.length < peers - 1) {
     step(world);
-    const partitionShare = Math.min(1, since() / partitionMs);
+    const partitionShare = partitionMs === 0 ? 1 : Math.min(1, since() / partitionMs);
     const reachedShare = needed.length / (peers - 1);
     progress(partitionShare * reachedShare);
   }
