@@ -100,6 +100,7 @@ test('regenerate creates a new session, and destroy deletes it', async () => {
 test('a session expires an hour after its last request', async () => {
   const { cookie } = await browse('/visit');
   const visits = [];
+  // The pauses between these times are 0.7, 0.7 and 1.1 hours, so only the last one ends the session.
   for (const hours of [0.7, 1.4, 2.5]) {
     aheadMs = hours * HOUR_MS;
     visits.push((await browse('/', cookie)).visits);

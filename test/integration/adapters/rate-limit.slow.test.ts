@@ -134,6 +134,7 @@ test('in a counter bucket, each side of a partition admits the limit until it he
     expect(await countAllowed(limiters, 15)).toBe(20);
     pair.proxy.heal();
     await pair.sync();
+    // Rejected requests count too: 15 on each side, and this one.
     expect(await limiters[0]?.consume('ada')).toMatchObject({ allowed: false, totalHits: 31 });
   } finally {
     await pair.close();

@@ -100,7 +100,7 @@ test('kill -9 of the command or of the peer leaves no file that looks whole', as
     expect(current.equals(original)).toBe(true);
   }
   const partial = readdirSync(folder).filter((name) => name !== whole);
-  // A partial file is hidden, and ends in `.tmp`.
+  // Only SIGKILL prevents the command from removing its partial file, which is hidden and ends in `.tmp`.
   expect(partial).toEqual([expect.stringMatching(/^\..*\.tmp$/)]);
   const verified = await cli(['backup', 'verify', join(folder, ...partial)]);
   expect(verified.stderr).toContain('truncated');

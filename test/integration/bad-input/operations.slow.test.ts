@@ -62,7 +62,10 @@ const readState = async (): Promise<unknown> => {
 
 type Schemas = Readonly<Record<string, Schema>>;
 
-/** Generates a random subset of the options, and a bucket that supports the operation. */
+/**
+ * Generates a random subset of the options, and a bucket that supports the operation.
+ * @param schemas the options as one transport names them; HTTP renames or omits some of the operation's
+ */
 function generateOptions(
   schemas: Schemas,
   { options, policies }: Operation,
@@ -76,8 +79,8 @@ function generateOptions(
   const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
   const otherOptions = fc.oneof(fc.constant({}), validRecords(otherSchemas));
   // Keep timeouts short, because there are no other peers to wait for.
-  const chooseTimeouts = (record: object, bucketOption: object): object => {
-    const isLeaderBucket = 'bucket' in bucketOption && bucketOption.bucket === 'locks';
+  const chooseTimeouts = (generated: object, bucketOption: { bucket?: string }): object => {
+    const isLeaderBucket = bucketOption.bucket === 'locks';
     // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
     const isLockRequest = 'mode' in options;
     if (isLockRequest) {
@@ -88,7 +91,7 @@ function generateOptions(
     if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
     const isWriteWithTimeout = 'timeoutMs' in schemas && 'idempotencyKey' in options;
     if (isLeaderBucket && isWriteWithTimeout) return { timeoutMs: 5000 };
-    return 'acks' in record ? { timeoutMs: 1 } : {};
+    return 'acks' in generated ? { timeoutMs: 1 } : {};
   };
   return fc.tuple(otherOptions, bucket).map(([record, bucketOption]) => ({
     ...record,

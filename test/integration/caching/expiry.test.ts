@@ -39,6 +39,7 @@ describe('a value with a TTL', () => {
     expect((await two.status()).buckets['default']).toMatchObject({ keys: 2, tombstones: 0 });
     await Promise.all([waitForExpiry(one, 'session'), waitForExpiry(two, 'session')]);
     expect(Date.now() - writtenAt).toBeGreaterThanOrEqual(2995);
+    // The watcher sees the two writes and the expiry.
     await eventually('the watcher is notified', () => changesSeen.length === 3);
     const ofSession = changesSeen.filter(({ key }) => key === 'session');
     expect(ofSession.map(({ deleted }) => deleted)).toEqual([undefined, true]);

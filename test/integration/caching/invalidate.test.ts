@@ -21,10 +21,10 @@ test('invalidating a tag deletes only the tagged values, on every peer', async (
     (await one.getMany(['page:2', 'page:3', 'page:4'])).every(Boolean),
   );
   expect(await one.invalidate({ tag: 'user:7' })).toBe(2);
-  await eventually(
-    'peer two has deleted the values',
-    async () => !(await two.has('page:1')) && !(await two.has('page:2')),
-  );
+  await eventually('peer two has deleted the values', async () => {
+    const hasEither = (await two.has('page:1')) || (await two.has('page:2'));
+    return !hasEither;
+  });
   expect(await two.get('page:3')).toBe('c');
   // A value that was overwritten without the tag survives.
   await one.set('page:3', 'new');

@@ -117,16 +117,16 @@ test('a truncated export is rejected before the first write', async () => {
   const target = await open();
   // Each line keeps its line break.
   const lines = backup.split(/(?<=\n)/);
-  const truncated = [
-    '',
-    lines.slice(0, -1).join(''),
-    backup.slice(0, backup.length / 2),
-    backup.slice(0, -5),
-    backup.slice(0, 30),
-    lines.toSpliced(2, 1).join(''),
-    lines.slice(0, 3).join('') + backup,
-  ];
-  for (const text of truncated) {
+  const truncated = {
+    empty: '',
+    withoutTrailer: lines.slice(0, -1).join(''),
+    firstHalf: backup.slice(0, backup.length / 2),
+    endsInTrailer: backup.slice(0, -5),
+    endsInHeader: backup.slice(0, 30),
+    withoutOneRecord: lines.toSpliced(2, 1).join(''),
+    followedByWholeExport: lines.slice(0, 3).join('') + backup,
+  };
+  for (const text of Object.values(truncated)) {
     await writeFile(path('cut.ndjson'), text);
     for (const file of ['-', path('cut.ndjson')]) {
       expect(await run(target, ['import', file], text)).toMatchObject({
@@ -194,12 +194,13 @@ test('a failed export keeps the previous file', async () => {
 
 test('strips a byte order mark from a text value, but keeps it with --bytes', async () => {
   const target = await open();
-  await writeFile(path('value.json'), `${BOM}{"a":1}\r\n`);
+  const content = `${BOM}{"a":1}\r\n`;
+  await writeFile(path('value.json'), content);
   await run(target, ['set', 'file', '--file', path('value.json')]);
   await run(target, ['set', 'bytes', '--file', path('value.json'), '--bytes']);
   await run(target, ['set', 'stdin', '-', '--string'], `${BOM}text`);
   await run(target, ['import', path('value.json')]);
   expect(await run(target, ['import', '-'], BOM + backup)).toMatchObject({ code: 0 });
   expect(await target.getMany(['file', 'stdin', 'a'])).toEqual([{ a: 1 }, 'text', 1]);
-  expect(await target.get('bytes')).toHaveLength(12);
+  expect(await target.get('bytes')).toHaveLength(Buffer.byteLength(content));
 });

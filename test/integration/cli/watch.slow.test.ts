@@ -93,6 +93,7 @@ test('resumes after a reconnect, and from the cursor of an earlier run', async (
   const lines = later.seen.out.trim().split('\n');
   const items = lines.map((line) => JSON.parse(line) as { key?: string });
   const keys = items.map(({ key }) => key);
+  // The last item is the `upToDate` marker, which has no key.
   expect(keys).toEqual(['on:2', 'on:3', undefined]);
   // Changes made while the connection is down are printed after the reconnect.
   await peer.kill('SIGTERM');

@@ -107,6 +107,7 @@ test(
       },
     });
     await host.set('k', 1, EPHEMERAL);
+    // A repeated id keeps its position in the map, so only a new id can become the last entry.
     for (let round = 0; round < 2; round++) {
       await eventually('the key is there', () => [...byId.values()].at(-1) === 1);
       proxy.partition();

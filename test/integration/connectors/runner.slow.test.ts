@@ -100,6 +100,7 @@ test('another runner resumes from the checkpoint, and delivers each state once',
   await peer.delete('a');
   await untilTarget({ 'default/b': 2 });
   await untilStatus({ state: 'streaming', runner: 'two', copies: 0 });
+  // `a` is delivered once with its value, and once as a delete.
   expect(target.written.map(({ key }) => key).sort()).toEqual(['a', 'a', 'b']);
 });
 
@@ -123,14 +124,16 @@ test('reads only one batch ahead of a blocked target, and retries after the time
     await peer.setMany(Array.from({ length: 1000 }, (_, j) => [`${i}/${j}`, j] as const));
   }
   let transformed = 0;
-  let transformedAtTimeout: number | undefined;
+  const transformedAtEachClose: number[] = [];
+  let hasTimedOut = false;
   // The target blocks until the runner times out and closes the sink.
   target.beforeWrite = (records) => {
-    const isBlocked = records.length > 0 && transformedAtTimeout === undefined;
+    const isBlocked = records.length > 0 && !hasTimedOut;
     return isBlocked ? new Promise(() => undefined) : undefined;
   };
   const close = (): Promise<void> => {
-    transformedAtTimeout ??= transformed;
+    hasTimedOut = true;
+    transformedAtEachClose.push(transformed);
     return Promise.resolve();
   };
   const sink = { ...target.createSink(), close };
@@ -144,7 +147,7 @@ test('reads only one batch ahead of a blocked target, and retries after the time
     },
   });
   await eventually('all keys arrive', () => target.rows.size === 10_000);
-  expect(transformedAtTimeout).toBeLessThanOrEqual(3000);
+  expect(transformedAtEachClose[0]).toBeLessThanOrEqual(3000);
   expect(logs.join()).toContain('TARGET_FAILED: the target did not respond within 500 ms');
 });
 

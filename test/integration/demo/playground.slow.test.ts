@@ -67,6 +67,7 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     process.kill(pid, 'SIGSTOP');
     await eventually('the peer stops responding', async () => (await linkCounts())[4] === '-');
     process.kill(pid, 'SIGKILL');
+    // Its neighbours, peer2, peer4 and peer6, each lose one link.
     await untilLinks('3232-2');
     expect((await runAt(1, 'fault heal')).stdout).toBe('killed: peer5\n');
   });
@@ -76,6 +77,7 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     expect((await runAt(1, 'fault start peer5')).stdout).toBe('cut: peer2-peer5, peer4-peer5, peer5-peer6\n');
     await runAt(1, 'fault cut peer4 peer3');
     await runAt(5, 'set city Lyon');
+    // peer5 has no links, and peer4 has lost those to peer3 and peer5.
     await untilLinks('322102');
     expect((await runAt(1, 'get city')).code).toBe(1);
     await runAt(5, 'fault heal');

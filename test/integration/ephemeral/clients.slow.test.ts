@@ -46,7 +46,8 @@ test(
       proxy.heal();
       // The client restores its keys in order, so `kept` returns last.
       await waitForValue(peer, 'kept', 1);
-      expect(await peer.getMany(keys)).toEqual([undefined, 2, undefined, undefined, undefined, 2, 1]);
+      const remaining: Partial<Record<string, number>> = { 'own batch': 2, 'set later': 2, kept: 1 };
+      expect(await peer.getMany(keys)).toEqual(keys.map((key) => remaining[key]));
     }
   }),
 );

@@ -76,16 +76,16 @@ test(
     const { peer: host, proxy } = await fixture.openBehindProxy(observer);
     await host.set('k', 1, EPHEMERAL);
     const mirror = new Mirror();
-    const resume = async (db: Database, ...keys: string[]): Promise<void> => {
+    const resumeAndExpect = async (db: Database, keys: readonly string[]): Promise<void> => {
       const feed = db.changes({ since: mirror.cursor || 'start' });
       await mirror.follow(feed).waitForKeys(...keys);
       await feed.return();
     };
-    await resume(observer, 'k');
+    await resumeAndExpect(observer, ['k']);
     proxy.partition();
     await waitForValue(observer, 'k', undefined);
-    await resume(observer);
-    await resume(host, 'k');
+    await resumeAndExpect(observer, []);
+    await resumeAndExpect(host, ['k']);
   }),
 );
 

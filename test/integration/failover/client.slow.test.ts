@@ -192,6 +192,7 @@ test('a peer rejects a write that the network delivers after the client has give
 test('a stalled client, and peers that are all silent, lose no connection', async () => {
   const { proxies, db } = await openProxied({ timeoutMs: 25_000 });
   for (const proxy of proxies) proxy.hold('back');
+  // The peer rejects the empty key, so that error proves that its reply has arrived.
   const write = db.incr('', 1).catch((error: unknown) => error);
   await waitForStates(db, 'degraded', 'degraded');
   // Block the event loop for 2.5 seconds.

@@ -75,6 +75,7 @@ test('streams, scans, locks and idempotent writes continue after kill -9 of the 
     expect((await db.locks.query()).held).toMatchObject([{ fencingToken }]);
     expect(signal.aborted).toBe(false);
   });
+  // The scan had returned the first of the 1,500 rows before the kill.
   expect(await scan.toArray()).toHaveLength(1499);
   await db.set('w:after', 3);
   await eventually('the watch has all changes', () => watch.items.at(-1)?.key === 'w:after');

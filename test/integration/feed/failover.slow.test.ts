@@ -38,15 +38,15 @@ class Mirror {
   resets = 0;
   #cursor = 'start';
 
-  /** Reads from a peer until `isDone` returns true or the peer goes away. */
-  async read(url: string, isDone: (line: Line) => boolean): Promise<void> {
+  /** Reads from a peer until `isDone` returns true or the feed ends. Returns whether it is done. */
+  async read(url: string, isDone: (line: Line) => boolean): Promise<boolean> {
     const ending = new AbortController();
     try {
       if (this.#cursor === 'start') this.state.clear();
       const response = await fetch(`${url}/changes?since=${this.#cursor}`, { signal: ending.signal });
       if (response.status === 410) {
         this.#reset();
-        return;
+        return false;
       }
       let rest = '';
       for await (const chunk of response.body ?? []) {
@@ -56,10 +56,10 @@ class Mirror {
           const line = JSON.parse(text) as Line;
           if (line.code === 'CURSOR_EXPIRED') {
             this.#reset();
-            return;
+            return false;
           }
           this.#apply(line);
-          if (isDone(line)) return;
+          if (isDone(line)) return true;
         }
       }
     } catch (error) {
@@ -68,6 +68,7 @@ class Mirror {
     } finally {
       ending.abort();
     }
+    return false;
   }
 
   #apply({ key, value, deleted, cursor }: Line): void {
@@ -116,13 +117,8 @@ test('a reader that switches peers each time one is killed sees the last value o
   await cluster.converged();
   for (const { url } of peers.toReversed()) {
     // The feed reports upToDate only after it has sent all pending changes.
-    const feed = { isUpToDate: false };
-    while (!feed.isUpToDate) {
-      await mirror.read(url, ({ upToDate = false }) => {
-        feed.isUpToDate = upToDate;
-        return upToDate;
-      });
-    }
+    let isUpToDate = false;
+    while (!isUpToDate) isUpToDate = await mirror.read(url, ({ upToDate }) => upToDate === true);
     const response = await fetch(`${url}/entries`, { headers: { accept: 'application/x-ndjson' } });
     const lines = await response.text();
     const entries = lines

@@ -157,13 +157,15 @@ describe('a hostile peer during repair', () => {
     );
     // Report that every block differs, at every level of the hash tree.
     let lastAnswered = 0;
+    const answerOnce = (query: CompareMessage): void => {
+      if (query.n === lastAnswered) return;
+      lastAnswered = query.n;
+      fixture.raw.send(differ(query, { n: query.n, blocks: [...query.blocks.keys()], start: null }));
+    };
     const listing = await eventually('the victim sends a listing', () => {
       const last = fixture.raw.received.findLast(({ type }) => type === 'compare' || type === 'listing');
       if (last?.type === 'listing') return last;
-      if (last?.type !== 'compare') return undefined;
-      if (last.n === lastAnswered) return undefined;
-      lastAnswered = last.n;
-      fixture.raw.send(differ(last, { n: last.n, blocks: [...last.blocks.keys()], start: null }));
+      if (last?.type === 'compare') answerOnce(last);
       return undefined;
     });
     if (!listing) throw new Error('nothing was listed');

@@ -52,6 +52,7 @@ test('pipelined requests are processed in order', async () => {
   const responses = await text(send(requests.join('')));
   const statusCodes = responses.match(/(?<=HTTP\/1.1 )\d+/g);
   expect(statusCodes).toEqual(['200', '200', '200', '200', '200', '404']);
+  // A PUT echoes its value, and the following GET returns it again.
   const values = responses.match(/(?<="value":)\d/g);
   expect(values).toEqual(['1', '1', '2', '2']);
 });

@@ -57,7 +57,7 @@ test('reading a large set over several event loop turns never shows part of a co
   const read = peer.get<string[]>('s', options);
   await peer.sadd('s', ['a', 'z'], options);
   const setMembers = (await read) ?? [];
-  expect(setMembers.filter((element) => element.length === 1)).toEqual([]);
+  expect(setMembers.filter((element) => element === 'a' || element === 'z')).toEqual([]);
 });
 
 test('the feed of a leader bucket returns cursors only between transactions', async () => {

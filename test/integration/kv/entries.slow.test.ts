@@ -91,6 +91,7 @@ test('large values are replaced by their size, and explain shows the TTL and tag
   await one.value('sadd', 'many', ['a', 'b', 'c', 'd', 'e'], { bucket: 'tags' });
   const listed = async (bucket: string) =>
     (await entries({ bucket, maxValueBytes: 10 })).map(({ value, omitted }) => value ?? omitted);
+  // With its quotes, the first value has exactly 10 bytes. The second has 11, so only its size is listed.
   expect(await listed('default')).toEqual(['éééé', 11]);
   // The peer stops measuring a set at the first member that exceeds the limit.
   expect(await listed('tags')).toEqual([['x'], '["a","b","c"]'.length]);

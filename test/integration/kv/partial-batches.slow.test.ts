@@ -70,6 +70,7 @@ test.each(['default', 'sharded', 'siblings'])(
     ]);
     const filler = 'v'.repeat(64 * 1024);
     await Promise.all(Array.from({ length: 48 }, (_, i) => db.set(`{a}${i}`, filler)));
+    // Only the siblings bucket has a stale context. It predates the batch, so this write adds a sibling.
     if (stale) await db.set('{a}x', 2, { context: stale.context });
     else await db.touch('{a}x', { ttlMs: 600_000 });
     await using client = await connect(peer.url);
@@ -147,9 +148,9 @@ describe('a repair that removes what a batch has deleted', () => {
     const request = await offer(CURRENT);
     neighbour.send({ type: 'repairRequired', request });
     await eventually('the cart is purged', async () => {
-      if (!(await peer.has('cart'))) return true;
-      answerQueries();
-      return false;
+      const hasCart = await peer.has('cart');
+      if (hasCart) answerQueries();
+      return !hasCart;
     });
   });
 

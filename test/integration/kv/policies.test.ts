@@ -248,9 +248,9 @@ describe('peers that write concurrently', () => {
       [a, 'its policy is lww on the remote peer and counter on this peer'],
       [b, 'its policy is counter on the remote peer and lww on this peer'],
     ] as const;
-    for (const [peer, visits] of reasons) {
+    for (const [peer, reason] of reasons) {
       const { peers, buckets, inSync } = await peer.status();
-      expect(peers).toMatchObject([{ refused: { visits }, behind: 0, ahead: 0 }]);
+      expect(peers).toMatchObject([{ refused: { visits: reason }, behind: 0, ahead: 0 }]);
       expect(buckets['default']).toMatchObject({ inSync: true });
       expect(buckets['visits']?.inSync).toBe(false);
       expect(inSync).toBe(false);

@@ -71,6 +71,7 @@ test('an HTTP lock expires unless renewed; the library renews its locks, even af
     const [, { id, fencingToken }] = await http('POST', `${url}?ttl=3.2`);
     expect(await http('POST', `${url}?timeoutMs=5`)).toMatchObject([423, { code: 'LOCKED' }]);
     expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([200, { fencingToken, ttlMs: 3200 }]);
+    // This request waits until the HTTP lock expires, which takes longer than its own TTL.
     const isLostWhenGranted = await three.locks.request('h', { ttlMs: 3000 }, ({ signal }) => signal.aborted);
     expect(isLostWhenGranted).toBe(false);
     expect(await http('PUT', `${url}?id=${String(id)}`)).toMatchObject([410, { code: 'LOCK_LOST' }]);
@@ -154,6 +155,7 @@ test('without a leader bucket, the error shows the required config', async () =>
 
 test('holders and waiters survive a leader change, but not the loss of their peer or of the quorum', async () => {
   const leader = await waitForLeader(peers);
+  // The leader will close, and `waitForPending` queries `two`, so these must be the followers.
   [two, three] = peers.filter((peer) => peer !== leader) as [Peer, Peer];
   const closeAndWaitForLoss = async (peer: Peer, lock: Lock): Promise<void> => {
     await peer.close();

@@ -36,6 +36,7 @@ describe('an AbortSignal', () => {
   test('does not undo a write, and prevents a write if it is already aborted', async () => {
     const signal = AbortSignal.abort(new Error('no time'));
     await expect(peer.set('never', 1, { signal })).rejects.toThrow('no time');
+    // `given-up` is the key of the pending `set` that an earlier test has aborted.
     expect(await peer.getMany(['given-up', 'never'])).toEqual([1, undefined]);
   });
 

@@ -96,7 +96,12 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     await readUntilEnd(bob);
     expect(outgoing).toEqual([['end', { n: 1 }]]);
     const replacer = (_name: string, value: unknown): unknown => (value === 1 ? 'one' : value);
-    const parser = { Decoder, Encoder: Encoder.bind(null, replacer) };
+    class ReplacingEncoder extends Encoder {
+      constructor() {
+        super(replacer);
+      }
+    }
+    const parser = { Decoder, Encoder: ReplacingEncoder };
     const [sender, receiver] = await fixture.startServers(
       [dbs[0], dbs[1]],
       { parser },

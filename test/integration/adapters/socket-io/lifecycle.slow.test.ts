@@ -76,6 +76,7 @@ test.each(CLIENTS)(
     await fixture.addClient(late);
     await fixture.openPeer({ port });
     fixture.defer(() => Promise.all([early.io.close(), late.io.close()]));
+    // The third server is the one that started together with `early`.
     await waitForCount([early, late], 3);
     await waitForSocket(early);
     expect(early.errors.map(({ code }) => code)).not.toContain('SESSION_BEHIND');

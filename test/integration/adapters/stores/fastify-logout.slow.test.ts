@@ -81,6 +81,7 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
         deployment.partition?.();
         for (const { action, cookie, laterCookies } of races) {
           let logoutStatus = 0;
+          // The whole logout runs after the late request has loaded the session, and before its action.
           const late = await appB(cookie, async (request) => {
             const logout = await appA(cookie, logOut);
             logoutStatus = logout.status;

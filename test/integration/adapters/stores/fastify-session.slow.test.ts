@@ -39,7 +39,8 @@ describe('at one peer', () => {
     const app = await createApp('11.2', { store });
     const { cookie } = await app('', logIn);
     const removeUser: RequestAction = (request) => delete request.session.user;
-    await app(cookie, () => app(cookie, removeUser));
+    const waitForConcurrentChange: RequestAction = () => app(cookie, removeUser);
+    await app(cookie, waitForConcurrentChange);
     expect((await app(cookie)).body).toBe('anonymous');
   });
 
@@ -87,6 +88,7 @@ test('only one of two concurrent regenerations succeeds', async () => {
   const app = await createApp('11.2', { store });
   const { cookie } = await app('', logIn);
   let winner = '';
+  // The inner request regenerates the session after the outer one has loaded it.
   const loser = await app(cookie, async (request) => {
     winner = (await app(cookie, rotate)).cookie;
     await rotate(request);
@@ -110,6 +112,7 @@ test('a concurrent generation stays invalid after the generation of the logout h
     expect(rotated.body).toBe('ada');
     pair.proxy.heal();
     await pair.sync();
+    // A session lasts an hour. The logout will be 1.2 hours old, and the rotation only 0.7 hours.
     clock.advance(0.7 * HOUR_MS);
     expect((await appB(rotated.cookie)).body).toBe('anonymous');
   } finally {

@@ -199,6 +199,7 @@ describe('@fastify/rate-limit', () => {
 
   test('exponentialBackoff doubles the window for each further rejection', async () => {
     const send = await serve({ exponentialBackoff: true, store: createStore('leader') });
+    // The two allowed requests and the first rejection see the normal window of five hours.
     for (const hoursLeft of [5, 5, 5, 10, 20]) expect(await send('/global')).toMatchObject({ hoursLeft });
     clock.advance(19 * HOUR_MS);
     expect(await send('/global')).toMatchObject({ statusCode: 429 });

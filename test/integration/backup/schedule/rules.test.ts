@@ -40,6 +40,7 @@ describe('the schedule', () => {
 
   test('prefers the last successful peer, then another after a failure, and temporary peers last', () => {
     const peers = [self, { ...self, peer: 'b' }, { ...self, peer: 'c', isTemporary: true }];
+    // A peer waits one lease (10 ms) if it is not preferred, and two more if it is temporary.
     expect(peers.map((peer) => getDelayMs({ success }, peer))).toEqual([0, 10, 30]);
     expect(peers.map((peer) => getDelayMs({ success, failure }, peer))).toEqual([10, 0, 20]);
     const afterTemporaryPeer = { success: { ...success, peer: 'c' } };
@@ -97,6 +98,7 @@ describe('a series', () => {
   test('removes only stale partial files of its cluster', async () => {
     const toPartial = (name: string): string => `.${name}.01234567.tmp`;
     const now = 48 * HOUR_MS;
+    // The age limit of one hour applies to this series. Files of another series are kept for longer.
     const recent = [nameAt(now - HOUR_MS), nameAt(now - 2 * HOUR_MS, '0000bbbb')];
     const kept = [...recent, nameAt(0, OWN, 'blog'), 'notes'].map(toPartial);
     const stale = [nameAt(now - 2 * HOUR_MS), nameAt(0, '0000bbbb'), nameAt(2 * now)].map(toPartial);

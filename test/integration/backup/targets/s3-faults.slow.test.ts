@@ -109,6 +109,7 @@ test('every object and every part has the checksum that Object Lock requires', a
   });
   await target.write('small', streamZeros(1));
   await target.write('large', streamZeros(PART_BYTES + 1));
+  // The small object, and the two parts of the large one.
   expect(matches).toEqual([true, true, true]);
 });
 
@@ -140,10 +141,13 @@ test('an upload succeeds if only the reply to its completion is lost', async () 
   const target = await serve((request, response) => {
     const isCompletion = completesUpload(request);
     request.resume().on('end', () => {
-      if (isCompletion) completions++;
-      if (request.method === 'GET') response.end(Buffer.alloc(PART_BYTES));
-      else if (!isCompletion) response.end(UPLOAD_STARTED);
-      else if (completions === 1) request.socket.destroy();
+      if (!isCompletion) {
+        response.end(request.method === 'GET' ? Buffer.alloc(PART_BYTES) : UPLOAD_STARTED);
+        return;
+      }
+      completions++;
+      // The first reply is lost, and the retry finds that the upload has already ended.
+      if (completions === 1) request.socket.destroy();
       else response.writeHead(404).end(formatError('NoSuchUpload'));
     });
   });

@@ -296,6 +296,7 @@ describe('a failure that either the record or the receiver may cause', () => {
         await waitForStatus('streaming', 0);
         await write('key', 20);
       }
+      // An attempt makes at most 20 requests for the keys, and one for the marker of a copy.
       await eventually('the third attempt has begun', () => requests > 50);
       expect(await listDeadLetters(fixture.source, fixture.connector)).toEqual([]);
       receiver.respond = () => 204;
