@@ -76,6 +76,7 @@ describe('Peer', () => {
     );
     scan.mockRestore();
     expect(seen).toHaveLength(21);
+    // Four of the 20 smaller values would exceed 1 MiB. The largest value gets a page of its own.
     expect(pages.map(({ rows }) => rows.length)).toEqual([3, 3, 3, 3, 3, 3, 2, 1]);
   });
 

@@ -175,6 +175,7 @@ describe("a peer that shares an application's HTTP server", () => {
     await expect(share({ port: 3001 } as object)).rejects.toThrow(
       /port: not allowed together with the "server" option/,
     );
+    // Like an Express application, this is a function with a `listen` method, but not a server.
     const app = Object.assign(() => undefined, { listen: () => undefined });
     await expect(Peer.open({ server: app as never })).rejects.toThrow(/expected a server of node:http/);
   });

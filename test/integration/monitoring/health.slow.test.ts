@@ -124,6 +124,7 @@ test('after a restore, every status report shows that writes fail and names the 
       const { voters } = await peer.voters();
       return voters.length === 3 && voters.every(({ state }) => state === 'replaced');
     });
+    // No voter is left, and the quorum is two.
     expect(await peer.voters()).toMatchObject({ leader: null, failureTolerance: -2 });
     expect(await fetchText(peer, '/readyz?writes')).toMatch(
       /^503 [^]*writes failed.*voters default --recover-quorum/,

@@ -142,6 +142,7 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
   await publishStatus(one, { name: 'orders' });
   const samples = await scrape();
   expect(expressions.flatMap((expression) => findMissing(expression, samples))).toEqual([]);
+  // The check itself works: it reports both an unknown label value and an unknown label.
   expect(findMissing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);
 });
 

@@ -31,7 +31,7 @@ test('a layout is complete, spans the zones, and is stable, whatever the previou
       // Choose a random subset. One peer is always included, so that the subset is never empty.
       const candidates = listPeers(12, zones).filter((_, i) => i === change || random.float() < 0.6);
       const request = { candidates, replicas: random.integer(1, 5), seed };
-      previous = computeLayout({ ...request, previous });
+      const layout = computeLayout({ ...request, previous });
       const size = Math.min(request.replicas, candidates.length);
       const countZones = (peers: readonly PeerId[]): number => {
         const chosen = candidates.filter(({ peer }) => peers.includes(peer));
@@ -40,13 +40,14 @@ test('a layout is complete, spans the zones, and is stable, whatever the previou
         return new Set(chosenZones).size;
       };
       const availableZones = countZones(candidates.map(({ peer }) => peer));
-      for (const holders of previous) {
+      for (const holders of layout) {
         expect(holders).toHaveLength(size);
         expect(countZones(holders)).toBe(Math.min(size, availableZones));
       }
-      expect(computeLayout({ ...request, previous })).toEqual(previous);
-      const loads = candidates.map(({ peer }) => countShards(previous, peer));
+      expect(computeLayout({ ...request, previous: layout })).toEqual(layout);
+      const loads = candidates.map(({ peer }) => countShards(layout, peer));
       if (zones === 0) expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(1);
+      previous = layout;
     }
   }
 });
@@ -114,6 +115,7 @@ test('shards follow joins and decommissions, at most four at a time, but not cra
   first.take({ kind: 'evict', request: 1, target: third.replica.peerId });
   cluster.run(30_000);
   expect(countCopies()).toEqual([24, 0, 24]);
+  // The creation, the join, the decommission and the eviction each publish one layout.
   expect(first.replica.core.placement.catalog.getLayout(definition)?.revision).toBe(4);
 });
 

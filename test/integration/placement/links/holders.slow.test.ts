@@ -29,16 +29,16 @@ function addPeers(
 
 /** Writes a key, and returns the outcome of waiting for its acks. */
 function confirm(cluster: CatalogCluster, peer: SimPeer, bucket: BucketName, wanted: Quorum): unknown {
-  let outcome: ReplicaReply['outcome'] | undefined;
+  const allReplies: ReplicaReply[] = [];
   cluster.world.observer.handled = (_peer, _input, { replies }) => {
-    outcome ??= replies[0]?.outcome;
+    allReplies.push(...replies);
   };
   peer.write(bucket, { key: 'k', value: '1' });
   cluster.run(100);
   const dots = peer.getBucket(bucket).vector.clone();
   peer.take({ kind: 'confirm', request: 1, bucket, dots, wanted, withinMs: 2_000 });
   cluster.run(3_000);
-  return outcome;
+  return allReplies[0]?.outcome;
 }
 
 test('ring neighbours choose each other, and connect all holders, also those that cannot be dialled', () => {
@@ -94,6 +94,7 @@ test('the holders of a bucket link to each other in a partial view, and stay lin
     return ids.filter((id) => id !== undefined);
   };
   const links = listLinks();
+  // Each of the three links is listed at both of its ends.
   expect(links.length).toBe(6);
   expect(holders.every(({ replica }) => replica.isPartialView)).toBe(true);
   expect(confirm(cluster, holders[1] as SimPeer, orders, 'all')).toMatchObject({

@@ -251,6 +251,8 @@ test.each<[when: string, delayMs: number, isReissued: boolean]>([
 
     const findWriter = (bucket: BucketName): unknown => core.view.get(bucket, 'secret')[0]?.writerId;
     expect(findWriter(office.lyon)).not.toBe(writerId);
-    expect(findWriter(office.paris) !== writerId).toBe(isReissued);
+    // The member holds only `lyon`. The timing decides whether its evidence also affects `paris`.
+    const hasNewWriter = findWriter(office.paris) !== writerId;
+    expect(hasNewWriter).toBe(isReissued);
   },
 );

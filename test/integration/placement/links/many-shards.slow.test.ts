@@ -93,6 +93,7 @@ test('verify compares the holders of every shard, and reports the shards that it
   const comparisons = await a.verify({ bucket: 'events' });
   expect(comparisons).toMatchObject(Array(6).fill({ bucket: 'events', shards: 6, result: 'equal' }));
   expect(new Set(comparisons.map(({ shard }) => shard)).size).toBe(6);
+  // Peer a holds four of the six shards, so other peers compare the remaining two.
   expect(comparisons.filter(({ comparedAt }) => comparedAt !== undefined)).toHaveLength(2);
   const ofAllBuckets = await a.verify();
   expect(ofAllBuckets.filter(({ bucket }) => bucket === 'events')).toHaveLength(6);

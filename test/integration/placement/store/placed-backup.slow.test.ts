@@ -76,6 +76,7 @@ test('a rebuilt peer hands over the buckets that are not placed on it', async ()
   const { buckets } = await verifyStore(join(cluster.folder, 'new-office'), () => undefined);
   const copies = Object.entries(buckets).filter(([name]) => name.includes('@'));
   const reports = copies.sort().map(([, report]) => report);
+  // `lyon` was handed over. `nice` stays, because no peer of the new cluster matches its selector.
   expect(reports).toMatchObject([
     { keys: 0, copy: 'dropped' },
     { keys: KEYS.length, copy: 'complete' },
