@@ -154,7 +154,9 @@ describe('docs/reference', () => {
   test('gives a remedy for every error code', () => {
     const rows = parseTableRows(readPage('docs/reference/errors.md'), 6);
     expect(rows.map(([code = '']) => code.slice(1, -1))).toEqual(ERROR_CODES);
-    expect(rows.filter((cells) => (cells.at(-1) ?? '').length < 10)).toEqual([]);
+    const minRemedyLength = 10;
+    const getRemedy = (cells: readonly string[]): string => cells.at(-1) ?? '';
+    expect(rows.filter((cells) => getRemedy(cells).length < minRemedyLength)).toEqual([]);
   });
 
   test('lists every log event', () => {

@@ -154,9 +154,11 @@ describe('the layers', () => {
       const allowed = ALLOWED_IMPORTS[source.layer];
       // The entry points at the top of src/ may re-export from any layer.
       if (!allowed) return [];
+      const mayImport = (target: string): boolean =>
+        [source.layer, ...allowed].some((entry) => isWithin(target, entry));
       return source.imports
         .flatMap(({ specifier }) => resolveImport(source, specifier) ?? [])
-        .filter((target) => ![source.layer, ...allowed].some((entry) => isWithin(target, entry)))
+        .filter((target) => !mayImport(target))
         .map((target) => `${source.path} -> ${target}`);
     });
     expect(violations).toEqual([]);
@@ -270,8 +272,11 @@ function findCycles(graph: ReadonlyMap<string, readonly string[]>): string[] {
   const done = new Set<string>();
   const walk = (path: string, trail: readonly string[]): void => {
     const at = trail.indexOf(path);
-    if (at >= 0) cycles.push([...trail.slice(at), path].join(' -> '));
-    if (at >= 0 || done.has(path)) return;
+    if (at >= 0) {
+      cycles.push([...trail.slice(at), path].join(' -> '));
+      return;
+    }
+    if (done.has(path)) return;
     for (const next of graph.get(path) ?? []) walk(next, [...trail, path]);
     done.add(path);
   };

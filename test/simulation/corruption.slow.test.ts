@@ -53,6 +53,7 @@ describe('salvage of a corrupted store loses no recoverable write and restores n
     ];
     const { world, observer } = runPlan(scriptPlan(actions, { peers })(1));
     const stored = ['k0', 'k1', 'k2'].map((key) => world.peers[0]?.view.get('a' as BucketName, key).length);
+    // The corruption destroys only `k1`, the second write of the batch.
     expect(stored).toEqual([1, 0, 1]);
     expect(observer.acknowledgedWrites.all.map(({ entry }) => entry.key)).toContain('k2');
   });

@@ -175,9 +175,8 @@ describe.each([
     expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(false);
     expect(syncing.logEvents.map(({ event }) => event)).toContain('outdated-neighbour');
     for (const { peer } of [...syncing.replica.members.all()]) {
-      if (world.running.every(({ replica }) => replica.peerId !== peer)) {
-        syncing.request({ kind: 'evict', target: peer });
-      }
+      const isRunning = world.running.some(({ replica }) => replica.peerId === peer);
+      if (!isRunning) syncing.request({ kind: 'evict', target: peer });
     }
     expect(runUntil(() => getOnlyBucket(added).keys > 0)).toBe(true);
   });

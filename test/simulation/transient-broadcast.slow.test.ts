@@ -203,6 +203,7 @@ describe('write confirmation', () => {
     }
     world.run(world.now + 1_000);
     const isReached = (wait: () => RequestOutcome | undefined): boolean => wait()?.kind === 'confirmed';
+    // One of five peers is down, so only the half that waits for four peers has finished.
     expect(waits.filter(isReached)).toHaveLength(500);
     expect(requestsSent() - before.requests).toBeLessThanOrEqual(5 * 4);
     expect(responsesSent() - before.responses).toBeLessThanOrEqual(3 * 1_100);
@@ -214,6 +215,7 @@ describe('write confirmation', () => {
     const outcome = confirm(writer, wanted);
     world.run(world.now + 1_500);
     writer.request({ kind: 'evict', target: holder.replica.peerId });
+    // Three peers then have the write, but one is evicted. For 'all', a member must still lack it.
     if (wanted !== 'all') away.start();
     world.run(world.now + 4_000);
     expect(outcome()).toMatchObject({ isReached: false, members: 2 });

@@ -37,7 +37,7 @@ const takeLock = (db: Database): Promise<number> =>
 
 /** Writes rounds until `stop`. A round is a batch of ten keys, an increment, a transaction and a lock. */
 function startLoad(db: Database, name: string) {
-  const load = { name, rounds: 0, lastToken: 0, isStopped: false };
+  const load = { name, rounds: 0, lastToken: 0, isStopped: false, stop };
   const run = async (): Promise<void> => {
     while (!load.isStopped) {
       const value = load.rounds + 1;
@@ -50,12 +50,11 @@ function startLoad(db: Database, name: string) {
     }
   };
   const done = run();
-  return Object.assign(load, {
-    stop: () => {
-      load.isStopped = true;
-      return done;
-    },
-  });
+  function stop(): Promise<void> {
+    load.isStopped = true;
+    return done;
+  }
+  return load;
 }
 
 test('a cluster that is backed up under load and destroyed has every acknowledged write after a rebuild', async () => {
@@ -99,6 +98,7 @@ test('a cluster that is backed up under load and destroyed has every acknowledge
         const plainRows = await read('default');
         const leaderRows = await eventually('the leader responds', () => read('seats', 'linearizable'));
         for (const rows of [plainRows, leaderRows]) {
+          // A batch is atomic, so all ten keys are from the same round.
           expect(rows.map(({ value }) => value)).toEqual(Array(10).fill(rows[0]?.value));
           expect(rows[0]?.value).toBeGreaterThanOrEqual(acknowledged[i] as number);
         }

@@ -85,10 +85,10 @@ describe('clock skew', () => {
     // Once its clock is corrected, the peer can immediately write new keys, and the other peer accepts their
     // timestamps. Only keys that already have a future timestamp cannot be overwritten yet.
     skewMs = 0;
-    const { version: former } = await wrong.set('new', 'sound');
+    const { version } = await wrong.set('new', 'sound');
     await waitForValue(right, 'new', 'sound');
     await expect(wrong.set('both', 'again')).rejects.toMatchObject({ code: 'CLOCK_DRIFT' });
-    expect(former).toBeDefined();
+    expect(version).toBeDefined();
 
     // Advance both clocks by an hour. The postponed writes are now applied, and can be overwritten as usual.
     elapsedMs = HOUR + 1000;

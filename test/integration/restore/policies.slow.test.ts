@@ -93,10 +93,10 @@ test('replace makes a range equal to the backup, and writes only the difference'
   await sync();
 
   const expected = {
-    created: 1,
-    replaced: 2,
+    created: 1, // r:7
+    replaced: 2, // r:5 and r:6
     deleted: extra.length,
-    unchanged: 699,
+    unchanged: keys.length - 3,
     skipped: { ephemeral: 1 },
   };
   expect(await restore(a, file, '--prefix', 'r:', ...REPLACE, '--dry-run')).toMatchObject(expected);
@@ -159,6 +159,7 @@ test('a counter gets its value and its expiry, however often it is restored', as
   for (const key of ['grown', 'window', 'extra']) await a.incr(key, 1, hits);
   const read = () => sync().then(() => a.getMany(['gone', 'grown', 'window', 'extra'], hits));
   for (const peer of [b, a]) await restore(peer, file, '--bucket', 'hits');
+  // The default mode restores only `gone`, because the other keys exist.
   expect(await read()).toEqual([10, 11, 1, 1]);
   for (const peer of [b, a]) await restore(peer, file, '--bucket', 'hits', ...REPLACE);
   expect(await read()).toEqual([10, 10, 7, undefined]);

@@ -121,6 +121,7 @@ describe('a token with limited grants', () => {
       const error = await callForError(socket, 'watch', { prefix: 'k', since: 'x'.repeat(length) });
       codes.push(error.code);
     }
+    // All three cursors are invalid, but the longest exceeds the quota before it is parsed.
     expect(codes).toEqual(['ARGUMENT_INVALID', 'ARGUMENT_INVALID', 'RATE_LIMITED']);
   });
 

@@ -102,8 +102,11 @@ test('silent connections are closed at every stage of the handshake', async () =
     (await intruder.dial(a)).socket,
     await intruder.encrypt(intruder.connect(a)),
   ];
+  const isClosed = (socket: NodeJS.ReadableStream): boolean => {
+    // A socket ends only after its data has been read.
+    socket.resume();
+    return !socket.readable;
+  };
   // Allow 45 seconds, because Node.js checks for timed-out requests only every 30 seconds.
-  await eventually('all connections are closed', () => silent.every((socket) => !socket.resume().readable), {
-    withinMs: 45_000,
-  });
+  await eventually('all connections are closed', () => silent.every(isClosed), { withinMs: 45_000 });
 }, 60_000);

@@ -103,6 +103,7 @@ test('X-Forwarded-For cannot evade the failure limit or shift failures to anothe
       ),
     );
   };
+  // Only a trusted proxy may set the header, and only the address that it appended counts.
   expect(await attempts(30, hostile, (i) => `192.0.2.${i}`)).toContain(429);
   expect(await attempts(30, proxy, (i) => `${victim}, 192.0.2.${i}, 198.51.100.1`)).toContain(429);
   expect(await attempts(2, proxy, () => victim)).toEqual([101, 101]);

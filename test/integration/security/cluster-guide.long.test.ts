@@ -106,6 +106,7 @@ describeAsRoot('a new user (root only)', () => {
     const begun = performance.now();
     await follow(host1, FIRST_HOST_STEPS);
     await follow(host2, JOIN_STEPS);
+    // An invitation works only once, so repeat the last step to get another.
     await follow(host1, FIRST_HOST_STEPS.slice(-1));
     await follow(host3, JOIN_STEPS);
     for (const machine of [host2, host3]) {

@@ -306,6 +306,7 @@ test('idempotency keys are scoped to a token', async () => {
       sums.push(JSON.parse(text));
     }
   }
+  // Each token increments once, and its second request repeats the result.
   expect(sums).toMatchObject([1, 1, 2, 2].map((value) => ({ value })));
 });
 

@@ -69,6 +69,7 @@ test.each(['a', 'b'])('a join keeps failing until %s has stored the admission', 
   await eventually('the first trust record is saved', () => peers.read({ name }, 'trustStore'));
   const file = join(peers.folder, name, 'keys', 'register.ndjson');
   rmSync(file);
+  // A directory at this path makes every write to the file fail.
   mkdirSync(file);
   const { invitation } = await a.invite();
   await expect(b.join(invitation)).rejects.toThrow('cannot join');

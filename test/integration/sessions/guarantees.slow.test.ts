@@ -163,15 +163,18 @@ test('a cluster client keeps its session across peers, even for calls that it do
     return { read, copies };
   });
   expect(seen.read).toBe(2);
+  // Both writes went to the same peer, and the partition keeps them from the other.
   expect(seen.copies.sort()).toEqual([2, undefined]);
 }, 60_000);
 
 test.each(['a session', 'the peer'])(
   'a session depends on a load of %s that it has joined',
-  async (key) => {
+  async (loaderKind) => {
+    // Each case needs its own key.
+    const key = loaderKind;
     pair.network.partition();
     const joiner = pair.a.session();
-    const loader = key === 'the peer' ? pair.a : pair.a.session();
+    const loader = loaderKind === 'the peer' ? pair.a : pair.a.session();
     let joined: Promise<unknown> | undefined;
     await loader.getOrSet(key, async () => {
       joined = joiner.getOrSet(key, () => 'not shared');

@@ -103,6 +103,7 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
     proxy.heal();
     await eventually('the client has reconnected', () => db.status());
     const moved = await captureEvents(() => Promise.all([wide.get('key-0'), wide.get('key-0')]));
+    // The two reads need the same row, which the client sends only once.
     expect(moved.join().match(/wide@/g)).toHaveLength(1);
   } finally {
     await proxy.close();

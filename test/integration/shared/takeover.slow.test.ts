@@ -185,5 +185,6 @@ test('a kill fails only those writes in flight that are unsafe to repeat', async
     return 'loaded';
   });
   expect(loaded).toBe('loaded');
-  expect(await writes).toMatchObject([{ reason: { code: 'OUTCOME_UNKNOWN' } }, { value: { value: 1 } }]);
+  const keyedResult = { value: 1 };
+  expect(await writes).toMatchObject([{ reason: { code: 'OUTCOME_UNKNOWN' } }, { value: keyedResult }]);
 });

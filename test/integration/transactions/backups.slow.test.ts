@@ -133,7 +133,8 @@ test(
     jest.spyOn(PartFetcher.prototype, 'open').mockImplementation(async function (this: PartFetcher, buckets) {
       await open.call(this, buckets);
       // Commit one transfer after the first snapshot that the backup opens during its pause.
-      if (pause.mock.calls.length > 0) between ??= transfer(eu, 'key:between');
+      const hasPaused = pause.mock.calls.length > 0;
+      if (hasPaused) between ??= transfer(eu, 'key:between');
       await between;
     });
     expect(await sumBackup(eu)).toBe(0);

@@ -120,6 +120,7 @@ describe.each<[string, () => Promise<Database>]>([
       if (ending === 'throws' && sum !== 200) throw new Error('the total is wrong');
       return sum;
     });
+    // The first run read `ada` before the transfer (100), and `bob` after it (101).
     expect(totals[0]).toBe(201);
     expect(total).toBe(200);
   });

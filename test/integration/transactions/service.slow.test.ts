@@ -97,9 +97,9 @@ test('POST /txn keeps the precision of numbers, and returns a session for both b
   const item = (bucket: string): string => `{"bucket":"${bucket}","key":"big","value":12345678901234567890}`;
   const post = (): Promise<Response> =>
     fetch(`${office.url}/txn`, { method: 'POST', body: `[${item('eu')},${item('us')}]` });
-  const response = (await eventually('it commits', () =>
-    post().then((reply) => (reply.ok ? reply : undefined)),
-  )) as Response;
+  const postIfAccepted = (): Promise<Response | undefined> =>
+    post().then((reply) => (reply.ok ? reply : undefined));
+  const response = (await eventually('it commits', postIfAccepted)) as Response;
   expect(await response.json()).toMatchObject({ ok: true, results: [{}, {}] });
   const sessionToken = response.headers.get('rumeur-session');
   expect(sessionToken).toContain('!eu@');
@@ -135,11 +135,11 @@ test('the leaders abort a transaction whose coordinator has stopped before the d
 });
 
 test('if the last step is lost, recovery applies the commit before a session gets its reply', async () => {
-  let isLost = false;
+  let hasLostOne = false;
   interceptCommands((command) => {
     if (command.do !== 'finish' || !command.commit) return undefined;
-    if (isLost) return undefined;
-    isLost = true;
+    if (hasLostOne) return undefined;
+    hasLostOne = true;
     return Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost'));
   });
   expect(await commit(atOffice, transfer('lost'), { session: 'new' })).toMatchObject({ value: { ok: true } });
@@ -261,7 +261,8 @@ test('a request that a follower has forwarded does not succeed because its bucke
   await eu.deleteBucket('zone').finally(release);
   await committed;
   await settled;
-  await expect(barrier.mock.results[0]?.value).rejects.toBeInstanceOf(RumeurError);
+  const [forwardedBarrier] = barrier.mock.results;
+  await expect(forwardedBarrier?.value).rejects.toBeInstanceOf(RumeurError);
 }, 60_000);
 
 test('a client cannot send a step', async () => {

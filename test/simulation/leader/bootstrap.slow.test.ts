@@ -80,7 +80,8 @@ test('an unreachable IPv6 address of a dual-stack name does not block the bootst
 test('peers with a partial view bootstrap one group', () => {
   const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
   const seeds = Array.from({ length: 10 }, (_, index) => index);
-  for (let i = 1; i < seeds.length; i++) cluster.add(3, { ...withSeeds(...seeds), settings });
+  // The last peer starts two seconds after the others.
+  for (let i = 0; i < seeds.length - 1; i++) cluster.add(3, { ...withSeeds(...seeds), settings });
   cluster.within(2_000);
   cluster.add(3, { ...withSeeds(...seeds), settings });
   cluster.within(SETTLE_MS, () => cluster.world.peers.every(getGroupId));
@@ -129,8 +130,10 @@ describe('of two holders with disjoint voters, only one bootstraps', () => {
   const WITHOUT_BUCKET = { buckets: { other: { policy: 'lww' } } } as const;
   const addRelay = (...seeds: number[]): SimPeer =>
     cluster.add(undefined, { ...withSeeds(...seeds), discovery: false, settings: WITHOUT_BUCKET });
-  const addSoleVoter = (...seeds: number[]): SimPeer =>
-    cluster.add([cluster.world.peers.length], { ...withSeeds(...seeds), discovery: false });
+  const addSoleVoter = (...seeds: number[]): SimPeer => {
+    const ownIndex = cluster.world.peers.length;
+    return cluster.add([ownIndex], { ...withSeeds(...seeds), discovery: false });
+  };
 
   function expectOneLeader(holders: readonly SimPeer[]): void {
     cluster.within(SETTLE_MS);

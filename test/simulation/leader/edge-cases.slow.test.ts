@@ -118,6 +118,7 @@ describe('a voter', () => {
     copy.crash();
     const copiedFiles = new Map(two.disk.copy());
     for (const [name, { bytes }] of copiedFiles) copiedFiles.set(name, { inode: -1, bytes });
+    // The changed inode numbers let the peer notice that its files are copies.
     const isUnnoticed = false;
     copy.disk.restore(copiedFiles, isUnnoticed);
     copy.start();
@@ -272,6 +273,7 @@ describe('limits and invalid input', () => {
     cluster.execute(one, { do: 'unlock', name: 'jobs', id: 'holder' });
     cluster.within(100);
     expect(granted).toEqual([longestWaiter]);
+    // The queue has room for 1,000 of the 1,100 requests.
     expect(refused).toEqual(new Array(100).fill('OVERLOADED'));
   });
 
@@ -286,8 +288,9 @@ describe('limits and invalid input', () => {
       return cluster.execute(one, { do: 'locks' });
     };
     const holder = { fencingToken: expect.any(Number) };
-    expect(cancel('lost')).toMatchObject({ locks: [holder, {}] });
-    expect(cancel('held')).toMatchObject({ locks: [holder, {}] });
+    const waiter = {};
+    expect(cancel('lost')).toMatchObject({ locks: [holder, waiter] });
+    expect(cancel('held')).toMatchObject({ locks: [holder, waiter] });
     expect(cancel('retry')).toMatchObject({ locks: [holder] });
   });
 

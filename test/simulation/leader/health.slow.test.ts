@@ -60,6 +60,7 @@ test('a non-voter reports no leader when the voters cannot reach each other', ()
 test('a non-voter reports no leader when it is partitioned from the voters', () => {
   cluster.world.network.split(new Set([observer]));
   cluster.within(3_000);
+  // The observer reaches no voter, which is two fewer than a majority.
   expect(view(observer)).toMatchObject({ leader: null, failureTolerance: -2 });
 });
 

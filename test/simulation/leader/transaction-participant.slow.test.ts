@@ -159,6 +159,7 @@ test('forged aborts with future start times do not block new transactions', () =
 test.each(['writes', 'gives up'])('overlapping checks yield to a starving writer until it %s', (ending) => {
   const { cluster, run } = start();
   const check = (id: string): unknown => run(prepare(id, { checks: [{ key: 'a', version: null }] }));
+  // The write sets the key and deletes it again, so the checks for an absent key still pass.
   const ops = ['1', null].map((value) => ({ key: 'a', value }));
   const write = (): unknown => run({ do: 'write', ops, leaderOnlyAck: false });
   for (const id of ['first', 'second']) {

@@ -123,6 +123,7 @@ class PartitionModel {
     first.set(key, '1');
     world.advance(16_000);
     const readers = world.peers.filter(({ view }) => view.get(BUCKET, key).length > 0).map(getKey);
+    // Every valid member received the write, and every peer that received it is trusted.
     expect(readers).toEqual(expect.arrayContaining(valid.map(getKey)));
     expect(trusted).toEqual(expect.arrayContaining(readers));
     return valid;

@@ -97,6 +97,7 @@ const describeOutcome = (call: Promise<unknown>): Promise<string> =>
 
 const scenarios = fc.subarray(ODD_IDS, { minLength: 2, maxLength: 3 }).chain((ids) => {
   const step = fc.record({
+    // `set` and `update` are listed twice, so they are drawn more often.
     call: fc.constantFrom('set', 'update', ...(Object.keys(CALLS) as (keyof typeof CALLS)[])),
     id: fc.constantFrom(...ids),
     hours: fc.constantFrom(null, 1, 5, YEAR_HOURS, 0, -1),

@@ -80,6 +80,7 @@ test('fails if the object is replaced during a read', async () => {
 
 test('lists more objects than one page holds', async () => {
   const client = await createS3Client();
+  // 143 rounds of 7 make 1,001 objects, one more than a page.
   for (let i = 0; i < 143; i++) {
     await Promise.all(
       Array.from({ length: 7 }, (_, j) =>

@@ -278,6 +278,7 @@ describe('examples/chat', () => {
     const days = [...output.matchAll(/ran the nightly job for (\S+)/g)].map(([, day]) => day);
     // The job may repeat only after a failure, which an election can cause.
     const failures = output.split('The nightly job failed').length - 1;
-    expect(days.length - new Set(days).size).toBeLessThanOrEqual(failures);
+    const repeats = days.length - new Set(days).size;
+    expect(repeats).toBeLessThanOrEqual(failures);
   }, 120_000);
 });

@@ -104,9 +104,10 @@ async function forEachRunner(fault: (host: Host, own: RecordedTarget[]) => Promi
   while (remaining.length > 0) {
     const statuses = await Promise.all(remaining.map((target) => waitForProgress(target)));
     const runners = statuses.map(({ runner }) => runner);
-    const own = remaining.filter((_, i) => runners[i] === runners[0]);
+    const [chosenRunner] = runners;
+    const own = remaining.filter((_, i) => runners[i] === chosenRunner);
     remaining = remaining.filter((target) => !own.includes(target));
-    await fault(hosts.find(({ peer }) => peer.name === runners[0]) as Host, own);
+    await fault(hosts.find(({ peer }) => peer.name === chosenRunner) as Host, own);
     await waitForVoters();
   }
 }
@@ -116,6 +117,7 @@ async function waitForVoters(): Promise<void> {
   for (const { db } of hosts) {
     const options = { bucket: 'connectors', consistency: 'linearizable' } as const;
     const isReady = async (): Promise<boolean> => {
+      // The key never exists. This linearizable read throws until the bucket has a leader.
       if (await db.has('absent', options)) return false;
       const { voters } = await db.voters({ bucket: 'connectors' });
       return voters.length === 3;

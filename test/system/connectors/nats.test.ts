@@ -36,7 +36,9 @@ async function readState(): Promise<Map<string, unknown>> {
     if (event === 'set') state.set(name, message.json());
     if (event === 'delete') state.delete(name);
     stale.delete(name);
-    const keys = [...state.keys()].filter((key) => key.split(':')[0] === name.split(':')[0]);
+    const [bucket] = name.split(':');
+    const keys = [...state.keys()].filter((key) => key.split(':')[0] === bucket);
+    // A full copy removes the keys of its bucket that it has not written.
     if (event === 'copyStarted') {
       for (const key of keys) stale.add(key);
     }

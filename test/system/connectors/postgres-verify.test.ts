@@ -23,6 +23,7 @@ async function openTable(type: string) {
   return { sink, table };
 }
 
+/** Each record has the field `c` twice. The second one, whose name is escaped, must win. */
 const toRecords = (fields: readonly string[]) =>
   fields.map((field, i) => createTextRecord(`k${i}`, `{"c": 0, "other": "\\ud800", "\\u0063": ${field}}`));
 

@@ -81,6 +81,7 @@ describe('the default table', () => {
     ]);
     expect(await sink.compare(records)).toEqual([]);
     const changed = [record('a', '"1"', 1235), record('b', 'a\0'), record('c'), record('\0', 1)];
+    // A record without a value is a delete. That of `c` differs from the table, and that of `d` does not.
     expect(await sink.compare([...changed, record('d')])).toEqual(
       changed.map((change) => ({ record: change, isMissing: change.key === '\0' })),
     );

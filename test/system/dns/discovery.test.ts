@@ -59,11 +59,8 @@ test('peers follow a name through its creation, a DNS outage and a change of all
   let pods = await startAt(before);
   await waitForStatus(pods, 'the name is missing', (status) => hasDnsError(status, 'not exist'));
   await publish(before);
-  await waitForStatus(
-    pods,
-    'all are linked',
-    (status) => hasLinks(status, 2) && status.dns?.[0]?.addresses[2],
-  );
+  const hasThreeAddresses = (status: Status): boolean => Boolean(status.dns?.[0]?.addresses[2]);
+  await waitForStatus(pods, 'all are linked', (status) => hasLinks(status, 2) && hasThreeAddresses(status));
   await pods[0]?.set('city', 'Paris');
 
   await dns.stop();

@@ -108,7 +108,8 @@ describe('the /docs page', () => {
       if (example.includes('"revokeToken"')) await peer.createToken('backup', { grants: ['read *:*'] });
       if (/Bucket"|\/buckets\//.test(example)) {
         if ('orders' in (await peer.buckets())) await peer.deleteBucket('orders');
-        if (!/createBucket|POST/.test(example)) await peer.createBucket('orders');
+        const createsBucket = /createBucket|POST/.test(example);
+        if (!createsBucket) await peer.createBucket('orders');
       }
       const event = /emitWithAck\((.*)\)$/.exec(example)?.[1];
       if (UNRUNNABLE_EXAMPLES.some((pattern) => pattern.test(example))) continue;
@@ -126,7 +127,8 @@ describe('the /docs page', () => {
       }
     }
     socket.disconnect();
-    expect(tried.size).toBe(OPERATIONS.length - 6);
+    const skippedEvents = ['recoverQuorum', 'fault', 'join', 'decommission', 'unwatch', 'unsubscribe'];
+    expect(tried.size).toBe(OPERATIONS.length - skippedEvents.length);
   });
 });
 

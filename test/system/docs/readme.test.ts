@@ -76,10 +76,11 @@ beforeAll(async () => {
   requireProgram('psql');
   await postgres.start();
   for (const port of PORTS) await assertFree(port);
-  const isLeftOut = (path: string): boolean =>
-    /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/.test(
-      relative(ROOT, path),
-    ) && !path.endsWith(join('src', 'api'));
+  const localName = /(^|[/\\])(\.git|\.rumeur|rumeur\.json|web\.token|node_modules|coverage|api)$/;
+  const isLeftOut = (path: string): boolean => {
+    if (path.endsWith(join('src', 'api'))) return false;
+    return localName.test(relative(ROOT, path));
+  };
   cpSync(ROOT, clone, { recursive: true, preserveTimestamps: true, filter: (path) => !isLeftOut(path) });
   symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'), 'junction');
   pristine = readdirSync(clone);
@@ -93,9 +94,9 @@ afterAll(async () => {
 
 async function assertFree(port: number): Promise<void> {
   const server = createServer();
-  const [event] = await Promise.race([
-    once(server.listen(port, '127.0.0.1'), 'listening').then(() => ['listening']),
-    once(server, 'error').then(() => ['error']),
+  const event = await Promise.race([
+    once(server.listen(port, '127.0.0.1'), 'listening').then(() => 'listening'),
+    once(server, 'error').then(() => 'error'),
   ]);
   if (event === 'error') {
     throw new Error(
@@ -158,7 +159,8 @@ async function begin(command: string, ready: string): Promise<void> {
  */
 async function expectOutput(command: string, expected: string): Promise<void> {
   await eventually(`the command prints '${expected}'`, async () => {
-    const printed = await finish(command, expected.startsWith('rumeur: '));
+    const shouldFail = expected.startsWith('rumeur: ');
+    const printed = await finish(command, shouldFail);
     if (!matchesDocumentedOutput(printed, expected)) {
       throw new Error(`the command printed ${JSON.stringify(printed)}`);
     }
@@ -208,8 +210,8 @@ async function perform({ kind, text, line, prints }: DocStep): Promise<void> {
     expect((await finish(`node ${file}`)).trimEnd()).toBe(prints);
     return;
   }
-  const endless = LONG_RUNNING.find(([pattern]) => pattern.test(text));
-  if (endless !== undefined) await begin(text, prints ?? endless[1]);
+  const [, readyOutput] = LONG_RUNNING.find(([pattern]) => pattern.test(text)) ?? [];
+  if (readyOutput !== undefined) await begin(text, prints ?? readyOutput);
   else if (prints !== undefined) await expectOutput(text, prints);
   else await finish(text);
 }
@@ -229,17 +231,19 @@ describe.each(PAGES)('$path', (page) => {
 
   test('has no untested code block', () => {
     const blocks = parseCodeBlocks(page);
-    const untested = blocks.filter(({ language, text }, i) => {
-      if (language === 'sh' && runsCommands) return false;
-      if (language === 'js' && runsPrograms) return false;
+    const isTested = (language: string, text: string, index: number): boolean => {
+      if (language === 'sh' && runsCommands) return true;
+      if (language === 'js' && runsPrograms) return true;
       if (language === 'text') {
-        return blocks[i - 1]?.language !== 'sh' || !steps.some(({ prints }) => prints === text);
+        const followsCommands = blocks[index - 1]?.language === 'sh';
+        return followsCommands && steps.some(({ prints }) => prints === text);
       }
       // Config examples are checked by test/repository/docs.test.ts instead.
-      if (language === 'json') return !text.includes('"port"');
+      if (language === 'json') return text.includes('"port"');
       const file = RUN_ELSEWHERE[`${page.path} ${language}`];
-      return file === undefined || !readFileSync(join(ROOT, file), 'utf8').includes(page.path);
-    });
+      return file !== undefined && readFileSync(join(ROOT, file), 'utf8').includes(page.path);
+    };
+    const untested = blocks.filter(({ language, text }, index) => !isTested(language, text, index));
     expect(untested).toEqual([]);
     expect(page.text).not.toMatch(/^([ >]+```|~~~)/m);
   });

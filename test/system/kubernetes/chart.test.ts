@@ -49,12 +49,13 @@ const readBudget = async (name: string): Promise<number> =>
 /** Parses the config file and the variables as the first pod would. */
 async function readConfig(name: string) {
   const [container] = (await readTemplate(`statefulsets/${name}`)).spec.containers;
-  const variables = Object.fromEntries(
-    (container?.env ?? []).map(({ name: key, value = '$(RUMEUR_NAME)' }) => [
-      key,
-      value.replace('$(RUMEUR_NAME)', `${name}-0`),
-    ]),
-  );
+  const resolveValue = (value: string | undefined): string => {
+    const podName = `${name}-0`;
+    if (value === undefined) return podName;
+    return value.replace('$(RUMEUR_NAME)', podName);
+  };
+  const entries = container?.env ?? [];
+  const variables = Object.fromEntries(entries.map((entry) => [entry.name, resolveValue(entry.value)]));
   const configMap = await readData(`configmaps/${name}`);
   const file: unknown = JSON.parse(configMap['rumeur.json'] ?? '');
   const environment = new EnvironmentOverrides(variables, { isOnlySource: false });

@@ -101,7 +101,9 @@ function startContainer(hostname: string, variables: readonly string[]) {
   const child = spawn(script, [...image.Entrypoint, ...image.Cmd], { stdio: 'ignore' });
   processes.push(child);
   const exec = (...command: string[]): Promise<string> => run(script, ...command);
-  const isHealthy = async (): Promise<boolean> => (await exec(...image.Healthcheck.Test.slice(1))) === '';
+  // The first word only names the kind of check, such as CMD.
+  const healthCommand = image.Healthcheck.Test.slice(1);
+  const isHealthy = async (): Promise<boolean> => (await exec(...healthCommand)) === '';
   const whenHealthy = () =>
     eventually(`${hostname} is healthy`, isHealthy, { withinMs: 60_000, everyMs: 500 });
   return { hostname, address: place.address, child, exec, whenHealthy };

@@ -93,7 +93,8 @@ async function follow(fix: string): Promise<void> {
     const host = step.startsWith('at that peer') ? there : here;
     // Matches `set host to "..."` and `set security.mode to "..."`.
     for (const [, name = '', field, value] of step.matchAll(/set (\w+)(?:\.(\w+))? to "(.*?)"/g)) {
-      host.configure({ [name]: field === undefined ? value : { [field]: value } });
+      if (field === undefined) host.configure({ [name]: value });
+      else host.configure({ [name]: { [field]: value } });
     }
     if (step.endsWith('restart it')) await host.start();
     for (const [, command = ''] of step.matchAll(/`(.*?)`/g)) {

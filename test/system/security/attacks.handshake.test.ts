@@ -117,6 +117,7 @@ describe('a man in the middle', () => {
     const words = [a.name, b.name, a.id, b.id, 'Metropolis', 'Lugdunum', 'default', 'signature', SECRET];
     expect(words.filter((word) => tape.includes(word))).toEqual([]);
     const again = await intruder.upgrade(a);
+    // Skip the first chunk, the upgrade request, which the line above has already sent.
     again.write(Buffer.concat(sent.slice(1)));
     await once(again, 'end');
     expect((await a.getPeers()).filter(({ state }) => state === 'connected')).toEqual([]);

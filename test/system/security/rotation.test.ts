@@ -97,6 +97,7 @@ test('rotating certificates, CA and secret on five peers under load fails no wri
   }
   await waitUntilLinked(...five);
   const count = await underLoad(five, 5, async () => {
+    // Overwrite the files of each running peer.
     for (const { name } of five) files(name, next, secret);
     for (const peer of five) {
       await eventually('the peer serves the new certificate', () => isCertifiedBy(next.cert, peer), {
@@ -117,7 +118,8 @@ test('rotating certificates, CA and secret on five peers under load fails no wri
   expect(await dialWithNewKey(a, withTls('x', next.issue(), next.cert))).toBe('config');
   // A member that was offline during the rotation can still connect.
   await five.pop()?.close();
-  await waitUntilLinked(...five, await peers.open('e', { ...files('e', old, former), peers: [a.url] }));
+  const returned = await peers.open('e', { ...files('e', old, former), peers: [a.url] });
+  await waitUntilLinked(...five, returned);
 }, 60_000);
 
 test('a peer renews its own certificate while it runs, with the same key', async () => {
@@ -157,10 +159,9 @@ test('security can be enabled peer by peer, while each write reaches all running
       const others = three.filter((other) => other !== peer);
       count += await underLoad(others, 2, async () => {
         await peer.close();
-        three = [
-          ...others,
-          await peers.open(peer.name, { ...secret, security: { mode }, port: peer.port, peers: urls }),
-        ];
+        const config = { ...secret, security: { mode }, port: peer.port, peers: urls };
+        const restarted = await peers.open(peer.name, config);
+        three = [...others, restarted];
       });
       await waitUntilLinked(...three);
     }

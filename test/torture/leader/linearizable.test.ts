@@ -71,12 +71,13 @@ function generateHistory(random: Random, length: number, highest: number): Regis
   });
 }
 
+/** Tries each call as the next to take effect, and then checks the remaining calls in the same way. */
 const checkByBruteForce = (calls: readonly RegisterCall[], held: Value): boolean =>
   calls.length === 0 ||
   calls.some((call, i) => {
     const [next, result] = apply(held, call.op);
-    const isEarly = calls.some((other) => other.result !== undefined && other.end < call.begin);
-    if (isEarly) return false;
+    const hasPredecessor = calls.some((other) => other.result !== undefined && other.end < call.begin);
+    if (hasPredecessor) return false;
     if (call.result !== undefined && call.result !== result) return false;
     return checkByBruteForce(calls.toSpliced(i, 1), next);
   });

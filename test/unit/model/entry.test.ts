@@ -41,7 +41,8 @@ describe('the order of writes', () => {
         const forward = Math.sign(compareEntries(a, b));
         const backward = Math.sign(compareEntries(b, a));
         expect(forward + backward).toBe(0);
-        expect(compareEntries(a, b) === 0).toBe(same(a, b));
+        const isTie = compareEntries(a, b) === 0;
+        expect(isTie).toBe(same(a, b));
       }),
     );
   });

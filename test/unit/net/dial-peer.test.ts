@@ -193,6 +193,7 @@ describe('hostile servers', () => {
     const url = await serveWebSocket((ws) => {
       ws.send(HANDSHAKE);
       ws.once('message', () => {
+        // Accept the Socket.IO connect. The next message shows that the link is open.
         ws.send('40{"sid":"a"}');
         ws.once('message', () => {
           for (const packet of packets) ws.send(packet);

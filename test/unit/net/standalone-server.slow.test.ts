@@ -211,7 +211,8 @@ describe('StandaloneHttpServer', () => {
     const second = await open(smallPort);
     second.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
     await once(second, 'data');
-    expect((await request(smallPort, '/', local)).status).toBe(0);
+    const noResponse = 0;
+    expect((await request(smallPort, '/', local)).status).toBe(noResponse);
     const gone = closing(first);
     first.end();
     await gone;

@@ -93,13 +93,13 @@ test('ignores responses to an abandoned session, and closes the link if they rep
   subject.receive(link, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('a:1-5')]] });
   subject.advance(100);
   const deltaRequest = subject.sent('deltaRequest')[0];
-  const late: PeerMessage[] = [{ type: 'repairRequired', request: deltaRequest?.request ?? 0 }];
-  subject.receive(link, ...late);
+  const repairRequired: PeerMessage = { type: 'repairRequired', request: deltaRequest?.request ?? 0 };
+  subject.receive(link, repairRequired);
   subject.advance(20_000);
   const request = subject.sent('compare')[0]?.request ?? 0;
   expect(subject.logEvents).toContain('reconciled');
   const start = { vector: vector('a:1-5'), gcWatermark: vector('') };
-  late.push({ type: 'differ', request, n: 0, blocks: [], start });
+  const late: PeerMessage[] = [repairRequired, { type: 'differ', request, n: 0, blocks: [], start }];
   expect(hasViolation()).toBe(false);
   subject.receive(link, ...late);
   expect(hasViolation()).toBe(true);

@@ -103,6 +103,7 @@ test(
     const countSetMembers = async (): Promise<number> =>
       (await admin.bucket('sets').smembers('all').toArray()).length;
     await eventually('the set has every member', async () => (await countSetMembers()) === total);
+    // Each round deletes the key from two rounds earlier, so the last two keys of each client remain.
     const kept = [...workload.rounds].flatMap(([name, last]) => [`${name}/${last}`, `${name}/${last - 1}`]);
     const listOwned = (owner: string): string[] => peers.map((_, i) => `${owner}/${i}`);
     for (const stream of streams) {

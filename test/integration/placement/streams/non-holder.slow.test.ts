@@ -45,9 +45,9 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       expect(Buffer.from(firstChunk?.value as Uint8Array).toString()).toContain('"key":"old"');
       await body?.cancel();
 
-      const watchesAtA = await readTableSize(a, 'watches');
-      const used = watchesAtA === 0 ? b : a;
-      const spare = used === a ? b : a;
+      const isAUsed = (await readTableSize(a, 'watches')) !== 0;
+      const used = isAUsed ? a : b;
+      const spare = isAUsed ? b : a;
       await used.close();
       await spare.bucket('orders').set('later', 2);
       for (const watch of watches) await watch.waitForKeys('later', 'new');
@@ -125,6 +125,7 @@ describe('streams and ephemeral keys of a placed bucket', () => {
       await eventually('the host forwards writes', () => db.bucket('orders').set('first', 1));
       const spy = jest.spyOn(OriginChannel.prototype, 'call');
       spy.mockImplementationOnce(async function (this: OriginChannel, ...call) {
+        // Make the real call, so that the write takes effect although it reports an error.
         spy.mockRestore();
         await this.call(...call);
         throw new RumeurError('OUTCOME_UNKNOWN', 'the bucket moved while the write waited for its acks');

@@ -129,8 +129,11 @@ beforeAll(async () => {
 }, TIMEOUT_MS);
 
 afterAll(async () => {
-  if (db) await load.stop();
-  await db?.close();
+  // If the setup failed before it connected, there is neither a client nor a load.
+  if (db) {
+    await load.stop();
+    await db.close();
+  }
   await cluster.stop();
 }, TIMEOUT_MS);
 

@@ -112,6 +112,7 @@ inBrowser('the data page', (visit) => {
         '890,\n  "price": 1.10,\n  "note": "a, \\"b\\": [c]",',
       );
       const [write] = (await here.explain('price')).writes;
+      // A precision of -5 digits allows a difference of 50 seconds.
       expect(write).toMatchObject({ tags: 1, ttlMs: expect.closeTo(600_000, -5) });
       expect(await link(page, 'Trace').first().getAttribute('href')).toBe(
         `#/network?write=default.${write?.version}`,

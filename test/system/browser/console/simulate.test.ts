@@ -23,6 +23,7 @@ inBrowser('the simulate page', (visit) => {
     await waitForResult(page, 7);
     await enter(page, 'Partition (s)', '2.2');
     await page.waitForURL(/#\/simulate\?peers=7&links=3&loss=20&cut=2&seed=1$/);
+    // Expose the worker's latest message as the global `reported`.
     await page.addInitScript(`Worker = class extends Worker {
       listener = this.addEventListener('message', ({ data }) => (window.reported = data));
     }`);

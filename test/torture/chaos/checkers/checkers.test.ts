@@ -72,11 +72,17 @@ async function exercise(
   return { checker, snapshot: model.snapshot, model };
 }
 
-function change(snapshot: PeerDump, bucket: ChaosBucket, changed: (row: DumpRow) => unknown): PeerDump {
+function findNonEmptyRow(snapshot: PeerDump, bucket: ChaosBucket): DumpRow {
   const [row] = [...snapshot.rows[bucket].values()].filter(
     ({ value }) => value !== 0 && String(value) !== '',
   );
   if (!row) throw new Error('the bucket has no value to change');
+  return row;
+}
+
+/** Returns a copy in which the first non-empty row has a new value, or is deleted if that is `undefined`. */
+function change(snapshot: PeerDump, bucket: ChaosBucket, changed: (row: DumpRow) => unknown): PeerDump {
+  const row = findNonEmptyRow(snapshot, bucket);
   const rows = structuredClone(snapshot.rows) as Record<ChaosBucket, Map<string, DumpRow>>;
   const value = changed(row);
   if (value === undefined) rows[bucket].delete(row.key);
@@ -96,11 +102,10 @@ describe('chaos test checkers', () => {
     const { checker, snapshot } = await exercise(make());
     expect(snapshot.rows[bucket].size).toBeGreaterThan(3);
     expect(checker.check(snapshot)).toEqual([]);
-    let lost = 1;
-    const without = change(snapshot, bucket, ({ value }) => {
-      if (Array.isArray(value)) lost = value.length;
-      return undefined;
-    });
+    const { value } = findNonEmptyRow(snapshot, bucket);
+    // Each member of a set is reported separately.
+    const lost = Array.isArray(value) ? value.length : 1;
+    const without = change(snapshot, bucket, () => undefined);
     expect(checker.check(without)).toHaveLength(lost);
   });
 
@@ -190,7 +195,8 @@ describe('chaos test checkers', () => {
       const { key, contents } = getFirstCart();
       const [old = ''] = contents;
       const now = (): unknown => siblings.model.rows.carts.get(key)?.value;
-      for (let i = 0; now() === old || now() === undefined; i++) {
+      const hasNewValue = (): boolean => now() !== old && now() !== undefined;
+      for (let i = 0; !hasNewValue(); i++) {
         await siblings.checker.act(siblings.model, Random.fromNumber(i));
       }
       const { rows, siblings: values } = siblings.model.snapshot;

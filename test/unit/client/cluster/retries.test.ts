@@ -69,12 +69,13 @@ describe('the retry rules', () => {
 
   test('replay an unknown write only with an idempotency key, in a leader bucket, while its record exists', () => {
     const keyed = route('incr', WRITE, { idempotencyKey: 'a' });
-    const mayMeetCondition = true;
+    const isReplayed = (call: typeof keyed, { mayMeetCondition = true, ageMs = 0 } = {}): boolean =>
+      canReplay(call, mayMeetCondition, ageMs);
     const expiredAgeMs = 600_000;
-    expect(canReplay(keyed, mayMeetCondition, 0)).toBe(true);
-    expect(canReplay(keyed, !mayMeetCondition, 0)).toBe(false);
-    expect(canReplay(route('incr'), mayMeetCondition, 0)).toBe(false);
-    expect(canReplay(keyed, mayMeetCondition, expiredAgeMs)).toBe(false);
+    expect(isReplayed(keyed)).toBe(true);
+    expect(isReplayed(keyed, { mayMeetCondition: false })).toBe(false);
+    expect(isReplayed(route('incr'))).toBe(false);
+    expect(isReplayed(keyed, { ageMs: expiredAgeMs })).toBe(false);
   });
 
   test('keep an outcome unknown unless the replay returns the recorded one', () => {
@@ -116,6 +117,7 @@ test('a transaction goes to the leader of its first bucket, and is ordered with 
 describe('the order of calls', () => {
   test('lets reads and increments of one key overlap, but no other calls', () => {
     const order = new CallOrder();
+    // Each check enters a call that never leaves, so it affects the later checks of its key.
     const isFree = (key: string, access: 'read' | 'increment' | 'write'): boolean =>
       order.whenFree(order.enter([key], access)) === undefined;
     expect(isFree('a', 'read')).toBe(true);

@@ -36,6 +36,7 @@ describe('balancing', () => {
   });
 
   test('by latency never chooses the busiest endpoint', () => {
+    // The less busy of two random endpoints wins. Of the three pairs, the idle endpoint wins two.
     expect(countChoices('latency', [{ inFlight: 0 }, { inFlight: 1 }, { inFlight: 9 }], 12)).toEqual([
       8, 4, 0,
     ]);

@@ -148,6 +148,7 @@ describe('concurrent replies', () => {
           const lost = findUnseen(last, row);
           expect(subtract(lost, mayBeLost)).toEqual([]);
         }
+        // The session also contains nothing that no reply has added.
         const allowed = addRows(all, [PRUNED]);
         for (const row of last.rows.values()) expect(findUnseen(allowed, row)).toEqual([]);
       }),

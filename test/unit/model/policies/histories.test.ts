@@ -33,7 +33,7 @@ describe.each(['siblings', 'counter', 'set'] as const)('histories under %s', (na
           const expected = world.unseen(unique(delivered));
           // For counters, ignore tombstones. Delete A may supersede delete B without having seen it. This
           // happens if the causal context of A includes the whole causal context of B.
-          const isCompared = name === 'counter' ? isLive : (): boolean => true;
+          const isCompared = (entry: Entry): boolean => name !== 'counter' || isLive(entry);
           expect(listDots(cell.filter(isCompared))).toEqual(ascending(expected.filter(isCompared)));
         }
       }),

@@ -33,7 +33,8 @@ describe('siblings', () => {
     const second = world.write(a, put('2'), nothing);
     if (first && second) world.receive(b, second);
     world.read(b, 'k');
-    world.write(a, put('3'), world.readings[1]);
+    const [, onlySecond] = world.readings;
+    world.write(a, put('3'), onlySecond);
     expect(readValues(world, a).sort()).toEqual(['1', '3']);
   });
 

@@ -43,6 +43,7 @@ function reopen(
   for (const { key, by } of writes) world.write(replica, buildOp(world.policy.name, key, by, deletes));
   const retired = world.log.splice(first);
   const { writerId, firstSeq, vector, droppedUpTo, written } = replica;
+  const formerWriter = { writerId, firstSeq, vector, droppedUpTo };
   // Also reset the clock, which may have been ahead.
   Object.assign(replica, { writerId: world.newWriterId(), firstSeq: 1, written: 0, clock: 0n });
   for (const entry of retired) {
@@ -52,14 +53,11 @@ function reopen(
       entry.key,
       cell.filter((other) => other !== entry),
     );
-    const rewritten = world.issue(
-      replica,
-      entry.key,
-      world.policy.rewrite(entry, { writerId, firstSeq, vector, droppedUpTo }),
-    );
+    const rewritten = world.issue(replica, entry.key, world.policy.rewrite(entry, formerWriter));
     const seen = [...world.getSeenBy(entry)].filter((other) => !retired.includes(other));
     world.known.set(rewritten, new Set(seen));
   }
+  // Forget the sequence numbers that the former writer id has reused.
   if (written >= firstSeq) vector.removeAll(writerId, [firstSeq, written]);
 }
 

@@ -70,5 +70,6 @@ test('a batch that exceeds the size limit is split across messages', () => {
   const cutter = new BatchCutter();
   const isFull = true;
   const cuts = Array.from({ length: 3 }, () => cutter.endsBefore(entry, entry, isFull));
+  // Each entry is just over a third of the limit, so the third one no longer fits.
   expect(cuts).toEqual([false, false, true]);
 });

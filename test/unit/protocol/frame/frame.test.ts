@@ -164,6 +164,7 @@ describe('buildFrames', () => {
       { ...tombstone(seq), writerId: P },
     ]);
     const frames = buildFrames(DEFAULT_BUCKET, writes.map(sealEntry));
+    // Each row is a frame's writer, first sequence number and last sequence number.
     expect(frames.map(({ writerId, seqs }) => [writerId[0], ...seqs])).toEqual([
       ['o', 1, 1],
       ['o', 2, 2],

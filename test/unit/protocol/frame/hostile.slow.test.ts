@@ -195,7 +195,8 @@ describe.each(Object.entries(RECEIVERS))('a frame in the message %s', (_, receiv
   });
 
   test('is rejected before the decoder allocates many times the size of the frame', () => {
-    const objectCount = (MAX_MESSAGE_BYTES - 200) / 3;
+    const roomForHeaders = 200;
+    const objectCount = (MAX_MESSAGE_BYTES - roomForHeaders) / '{},'.length;
     const bytes = forge({ keys: `[${'{},'.repeat(objectCount)}1]` });
     const before = process.memoryUsage().heapUsed;
     expect(() => receive(bytes)).toThrow('keys that are too long');

@@ -54,7 +54,8 @@ describe('pulling a delta', () => {
     triggerDeltaRequest(subject, link, 'a:1-3 b:2-2', (request) => {
       expect(formatVector(request.vector)).toBe('b:2-2');
       expect(request.gcWatermark.size).toBe(0);
-      expect(request.horizon).toBe(EPOCH + 7 + 60_000);
+      const maxClockDriftMs = 60_000;
+      expect(request.horizon).toBe(EPOCH + subject.skew + maxClockDriftMs);
     });
   });
 

@@ -26,11 +26,11 @@ describe('eager push', () => {
   });
 
   test('relays new writes to all neighbours except the sender, changing only the hop count', () => {
-    const { subject, a } = createHub();
+    const { subject, a, b, c } = createHub();
     const message = push(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
     const bytes = encodeMessage(message);
     const step = subject.handle({ kind: 'received', messages: [{ link: a, bytes }] });
-    expect(step.sends.map(({ link }) => link).sort()).toEqual([2, 3]);
+    expect(step.sends.map(({ link }) => link).sort()).toEqual([b, c]);
     const relayed = encodeMessage({ ...message, hops: 2 });
     for (const sent of step.sends) expect(sent.bytes).toEqual(relayed);
     expect(step.sends[0]?.bytes).toBe(step.sends[1]?.bytes);

@@ -75,6 +75,7 @@ describe('announcing writes on lazy links', () => {
     subject.receive(links.get('D') as LinkId, push(op('x', 1, 1, 'k')));
     subject.advance(2000);
     const notified = [...links].filter(([, link]) => subject.sent('have', link).length > 0);
+    // The replica's own id is M. The next four ids, wrapping around, are N, O, P and A.
     expect(notified.map(([letter]) => letter).join('')).toBe('ANOP');
   });
 
@@ -177,6 +178,7 @@ describe('after receiving a missed write', () => {
     };
     expect(getLossTimeout(1)).toBe(20);
     for (let i = 0; i < 4; i++) subject.receive(b, buildGraftResponse(1));
+    // Each of the four resends multiplies the 20 ms by 1.5.
     expect(getLossTimeout(2)).toBe(101);
     for (let i = 0; i < 20; i++) subject.receive(b, buildGraftResponse(1));
     expect(getLossTimeout(3)).toBe(1000);

@@ -42,6 +42,7 @@ const applyPuts = ({ puts }: StoreBatch, before: ReadonlyMap<string, string>): M
 
 describe('the store batch of a turn', () => {
   test('includes frames only when they are equivalent to its puts', () => {
+    // Counts the batches with frames, to prove that the check has examined some.
     let framed = 0;
     const check = (policy: 'lww' | 'siblings', turns: readonly TurnAction[][]): void => {
       const subject = new TestReplica({ buckets: { default: { policy } } });

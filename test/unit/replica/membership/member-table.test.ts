@@ -156,6 +156,7 @@ describe('a flood of fake members', () => {
     const subject = new TestReplica({ evictAfterMs: 1000 });
     fillTable(subject, (n) => n - 5000, evicted);
     const link = subject.connect('A');
+    // Neither is active: B is evicted, and C has been silent for longer than `evictAfterMs`.
     receiveMembers(subject, link, evicted(member('B', 0)), member('C', -2000));
     expect(subject.replica.members.get(peerId('B'))).toBeUndefined();
     expect(subject.replica.members.get(peerId('C'))).toBeUndefined();

@@ -162,6 +162,7 @@ describe('rosters', () => {
     const other = subject.connect('B');
     receiveMembers(subject, link, ...MANY);
     const queried = (): string[] => {
+      // An empty response ends any query that is still open.
       for (const neighbour of [link, other]) receiveMembers(subject, neighbour);
       subject.advance(500);
       subject.clear();

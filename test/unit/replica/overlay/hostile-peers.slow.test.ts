@@ -40,6 +40,7 @@ describe('switching to a partial view', () => {
       }
       return subject.replica.core.isPartialView;
     };
+    // Both calls start at the same letter, so the second adds only one neighbour: 1 of 2, then 2 of 3.
     expect(isPartialViewAfter(0, 100)).toBe(false);
     expect(isPartialViewAfter(0, 100, 100)).toBe(true);
   });

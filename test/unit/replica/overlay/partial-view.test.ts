@@ -51,6 +51,7 @@ describe('partial-view mode', () => {
       }
       return subject.replica.core.isPartialView;
     };
+    // The losses add up: 8 of the 11 neighbours remain, and then 7.
     expect(isPartialViewAfter(3)).toBe(true);
     expect(isPartialViewAfter(1)).toBe(false);
   });

@@ -274,6 +274,7 @@ describe('RepairInitiator', () => {
   });
 
   test('drops an entry only if the other side covered it at the start of the session', () => {
+    // The vector in `start` ends at x9, so it does not cover x10.
     const { a, query } = runUntilListing(op('x', 10, 1, 'k'));
     a.receive(answer(query, { drop: [0] }));
     expect(a.live).toBe('k=x10');
@@ -297,6 +298,7 @@ test('truncates an oversized response, and lists the remaining entries again', (
   });
   expect(a.live).toBe(b.live);
   expect(a.lastReport).toMatchObject({ outcome: 'done', repaired: 20 });
+  // A response is full after four large values, so 20 entries need five listings.
   expect(largest).toBe(4);
   expect(listings).toBe(5);
 });

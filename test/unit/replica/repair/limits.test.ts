@@ -180,7 +180,9 @@ test.each<[string, Partial<AnswerMessage>]>([
 ])('rejects a response %s', (_, change) => {
   const a = new RepairPeer('A');
   a.applyWrites(op('x', 1, 1, 'k'));
-  if (change.drop) a.applyWrites(op('x', 2, 2, 'l'));
+  // Dropping an unhandled entry needs a listing with a second entry.
+  const hasSecondEntry = change.drop !== undefined;
+  if (hasSecondEntry) a.applyWrites(op('x', 2, 2, 'l'));
   a.start('repair');
   a.wake();
   let query: PeerMessage | undefined = a.takeSent()[0];
@@ -193,7 +195,7 @@ test.each<[string, Partial<AnswerMessage>]>([
   if (query?.type !== 'listing') throw new Error('nothing was listed');
   const { request, n } = query;
   expect(() => a.receive(answer({ request, n, ...change }))).toThrow(/^repair response/);
-  expect(a.live).toBe(change.drop ? 'k=x1 l=x2' : 'k=x1');
+  expect(a.live).toBe(hasSecondEntry ? 'k=x1 l=x2' : 'k=x1');
 });
 
 test('shrinks listings after partial responses, and grows them after complete ones', () => {

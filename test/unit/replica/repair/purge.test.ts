@@ -109,6 +109,7 @@ describe('a peer below the GC watermark of another peer', () => {
     a.start('purge');
     runUntilIdle(a, b, (from, message) => {
       if (from !== b || !startsPass(message)) return;
+      // The write in transit arrives at peer a, and peer b already has the next one.
       a.applyWrites(createWrite());
       seq++;
       b.applyWrites(createWrite());

@@ -107,6 +107,7 @@ describe('a receiver', () => {
     const receiver = createLinked();
     const sender = createLinked();
     receiver.subject.write(['x', 'm'], ['y', 'm']);
+    // The timestamps are equal, so the greater writer id wins.
     sender.subject.replica.core.writerId = op('z', 1, 0, 'x').writerId;
     sender.subject.write(['y', 'z'], ['x', 'z']);
     receiver.subject.receive(receiver.a, ...sender.subject.sent('push', sender.a));
