@@ -69,7 +69,8 @@ const carts = (target: number, change: Partial<BucketSummary>): Change =>
 /** Removes the links between these peers and the others. */
 const cut = (...side: number[]): Change =>
   changeSummaries(({ links }, n) => {
-    const isOnSameSide = (peer: string) => side.includes(Number(peer)) === side.includes(n);
+    const getSide = (peer: number) => (side.includes(peer) ? 'cut off' : 'others');
+    const isOnSameSide = (peer: string) => getSide(Number(peer)) === getSide(n);
     return { links: links.filter(({ peer }) => isOnSameSide(peer)) };
   });
 /** Keeps only the links between peers with consecutive numbers. */

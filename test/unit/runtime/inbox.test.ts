@@ -55,6 +55,7 @@ describe('Inbox', () => {
     for (let i = 0; i < 20; i++) write(1, MB / 10);
     for (let i = 0; i < 20; i++) write(500, 2);
     const turns = drain(inbox).map((input) => (input.kind === 'writes' ? input.writes.length : 0));
+    // Five large writes reach the byte limit, and four writes of 500 ops reach the op limit.
     expect(turns).toEqual([5, 5, 5, 5, 4, 4, 4, 4, 4]);
   });
 

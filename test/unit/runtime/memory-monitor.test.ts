@@ -59,6 +59,7 @@ function openMonitor(): { heap: SmallHeap; monitor: MemoryMonitor; events: strin
 
 test('derives the state from the index size, ignores garbage, and applies hysteresis', () => {
   const { heap, monitor, events } = openMonitor();
+  // The usage is the index plus 10 other bytes. The sizes 68 and 54 are just below a threshold.
   const states = [39, 40, 55, 70, 68, 54, 52, 0].map((bytes) => {
     Object.assign(heap, { indexBytes: bytes, garbageBytes: 20 });
     monitor.update();

@@ -103,6 +103,7 @@ describe('replaySalvage', () => {
     const { store } = await startIncarnation(copyWithDamage(disk, 'damage this'));
     const salvage = await store.salvage();
     const batches = [...(salvage?.listParts() ?? [])];
+    // The overwrite and the batches c and b come first (1 + 700 + 700), and then the rest of batch a.
     expect(batches.map(({ entries }) => entries.length)).toEqual([1401, 699]);
     expect(batches[0]?.entries[0]).toMatchObject({ key: '0a', value: '2' });
   });

@@ -257,6 +257,7 @@ describe('limits', () => {
       }
     } while (after !== undefined);
     expect(seen).toEqual([...names, 'z']);
+    // Seven rows fit in a page. The row `z` exceeds the limit, so it gets a page of its own.
     expect(sizes).toEqual([7, 7, 6, 1]);
     expect(await call(socket, 'keys')).toEqual({ ok: true, value: [...names, 'z'] });
   });

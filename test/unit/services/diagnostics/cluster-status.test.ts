@@ -167,6 +167,7 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
     );
   }
   const { points, convergenceLatency } = recorder.read();
+  // Ten minutes are 300 intervals of two seconds: numbers 1,501 to 1,800.
   expect(points).toHaveLength(300);
   expect(points[0]).toMatchObject({
     at: 1_501,

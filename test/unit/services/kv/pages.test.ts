@@ -59,6 +59,7 @@ function open(policy: PolicyName, content: Content) {
         const key = getKey(cell);
         if (key <= after) continue;
         if (!key.startsWith(prefix)) return;
+        // The first visit of a turn schedules the reset of the count.
         if (visited.inThisTurn === 0) setImmediate(endTurn);
         visited.inThisTurn++;
         visited.max = Math.max(visited.max, visited.inThisTurn);

@@ -72,6 +72,7 @@ describe('LatencyTracker', () => {
     });
     expect(await tracker.track(Promise.resolve('done'))).toBe('done');
     await expect(tracker.track(fail('DISK_FAILED'))).rejects.toMatchObject({ code: 'DISK_FAILED' });
+    // Only the two disk errors count as failures.
     expect(tracker.read().writes).toMatchObject({ count: 4, successRate: 0.5, p99Ms: expect.any(Number) });
   });
 

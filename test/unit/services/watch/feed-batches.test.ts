@@ -35,6 +35,7 @@ test('neither a page of the feed nor a cursor ever ends in the middle of a batch
   for (const name of ['a', 'b', 'c']) subject.write(...buildBatch(name, 900));
   subject.write(['b0', 'overwritten']);
   const pages = readPages(subject, 'start', { isResumed: true });
+  // Newest first: the overwrite with batch c, then the rest of batch b, then batch a.
   expect(pages.map((keys) => keys.length)).toEqual([901, 899, 900]);
   expect(pages[0]).toContain('b0');
 });

@@ -51,6 +51,7 @@ describe('a cursor', () => {
     });
     const read = cursorFromText(SCOPE, text);
     expect(read?.covered.toText()).toBe(covered.toText());
+    // The other two vectors keep only the writes that `covered` lacks.
     expect(read?.gcWatermark.toText()).toBe(`${B}:1-2;`);
     expect(read?.initial.toText()).toBe(`${A}:6-7;`);
     expect(text.length).toBeLessThan(150);
