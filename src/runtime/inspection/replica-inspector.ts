@@ -436,7 +436,7 @@ export class ReplicaInspector {
         if (among === 'linked' && !findLink(core, peer)) continue;
         // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.
         // `copies` lists only such copies.
-      if (copies?.some(([bucket]) => bucket === name)) continue;
+        if (copies?.some(([bucket]) => bucket === name)) continue;
         const madeByMember = new VersionVector(writerIds.map((id) => [id, vector.get(id)]));
         dots = dots.minus(announced).minus(madeByMember);
       }
