@@ -125,10 +125,16 @@ export const TTL_FLAG = ['--ttl <time>', 'time to live: 30s, 10m, 2h, 7d (defaul
 
 /** Parses `--ttl`, or another duration option, into `ttlMs`. @throws RumeurError `ARGUMENT_INVALID` */
 export function parseTtlOption(context: CommandContext, name = 'ttl'): { ttlMs?: number } {
+  const ttlMs = parseDurationOption(context, name);
+  return ttlMs === undefined ? {} : { ttlMs };
+}
+
+/** Returns the option's duration in milliseconds, or `undefined` if the option is absent. */
+export function parseDurationOption(context: CommandContext, name: string): number | undefined {
   const text = getTextOption(context, name);
-  if (text === undefined) return {};
-  const ttlMs = parseDuration(text);
-  if (ttlMs) return { ttlMs };
+  if (text === undefined) return undefined;
+  const durationMs = parseDuration(text);
+  if (durationMs) return durationMs;
   throw new RumeurError('ARGUMENT_INVALID', `--${name} must be a duration, got ${JSON.stringify(text)}`, {
     hint: 'use a value such as 30s, 10m, 2h or 7d',
   });

@@ -1,7 +1,7 @@
 import { LockAcquisition } from '../../src/client/locks/lock-acquisition.js';
 import type { LockClient } from '../../src/client/locks/lock-client.js';
 import { LOCK_TTL_MS, lockedError } from '../../src/contract/lock-retry.js';
-import { type CommandModule, getArgument, getRestArguments, parseTtlOption } from '../command.js';
+import { type CommandModule, getArgument, getRestArguments, parseDurationOption } from '../command.js';
 import { getSignalExitCode, FORWARDED_SIGNALS, runWithLock } from '../lock/run-with-lock.js';
 import { MAX_GRACE_MS } from '../lock/process-tree.js';
 
@@ -41,8 +41,8 @@ export const command: CommandModule = {
     const { cliSession, options } = context;
     const name = getArgument(context, 0);
     const waiting = new AbortController();
-    const { ttlMs = LOCK_TTL_MS } = parseTtlOption(context);
-    const { ttlMs: timeoutMs } = parseTtlOption(context, 'wait');
+    const ttlMs = parseDurationOption(context, 'ttl') ?? LOCK_TTL_MS;
+    const timeoutMs = parseDurationOption(context, 'wait');
     let client = await cliSession.connect();
     const replyMs = cliSession.options.timeoutMs;
     const locks: LockClient = {

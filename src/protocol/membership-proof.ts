@@ -64,20 +64,30 @@ export function verifyMembershipProof(
   const admissions = new TrustStore(verifier);
   const chain = [anchor];
   for (const record of proof.path) {
-    const isNext = admissions.add(record, (by, statement) => {
-      // A peer with the role `member` must not receive tokens, because it could use them at an admin.
-      const admitsAdmin = statement.kind === 'admit' && !statement.role;
-      return admitsAdmin && by === chain.at(-1);
-    });
-    // `add` also returns true for a repeated record, but stores nothing. `subject` is then undefined.
-    const newRecordIndex = chain.length - 1;
-    const subject = admissions.records[newRecordIndex]?.statement.subject;
-    if (!isNext || typeof subject !== 'string') return undefined;
-    chain.push(subject);
+    const admitted = addAdminAdmission(admissions, record, chain.at(-1));
+    if (admitted === undefined) return undefined;
+    chain.push(admitted);
   }
   // The chain must end at the key that has signed the channel binding.
   if (chain.at(-1) !== computeFingerprint(proof.key)) return undefined;
   return { chain, evictions: proof.evictions };
+}
+
+/** Stores a new record in which `inviter` admits an admin, and returns that admin. Ignores any other record. */
+function addAdminAdmission(
+  store: TrustStore,
+  record: string,
+  inviter: string | undefined,
+): string | undefined {
+  const countBefore = store.records.length;
+  store.add(record, (by, statement) => {
+    // A peer with the role `member` must not receive tokens, because it could use them at an admin.
+    const admitsAdmin = statement.kind === 'admit' && !statement.role;
+    return admitsAdmin && by === inviter;
+  });
+  if (store.records.length === countBefore) return undefined;
+  const subject = store.records.at(-1)?.statement.subject;
+  return typeof subject === 'string' ? subject : undefined;
 }
 
 /**

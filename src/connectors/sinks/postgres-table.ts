@@ -129,15 +129,10 @@ function buildWrite(
   // PostgreSQL would parse one `json` array three times, and it limits one `jsonb` array to 256 MiB.
   const rows = `(SELECT line::jsonb FROM unnest(string_to_array($1, chr(10))) AS line) AS source (fields)
     ${joinWideRow(columns)}`;
-  const checks = fields
-    .filter(canChangeValue)
-    .map((column) => `WHEN NOT (${buildFitCheck(column)}) THEN '${column.name}'`);
-  // Selects the name of one field that its column would change, or NULL if all of them fit.
-  const changed = checks.length > 0 ? `min(CASE ${checks.join(' ')} END) FROM ${rows}` : 'NULL::text';
   // The insert reads `deleted`, so that the deletes run first and release their unique values.
-  return `WITH changed (field) AS (SELECT ${changed}), fence AS (
+  return `WITH misfit (field) AS (${selectMisfitField(fields, rows)}), fence AS (
       UPDATE ${checkpoints} SET checkpoint = $4 WHERE target = $5::regclass AND session = $6
-      AND ${selectShape('$5')} = $7 AND (SELECT field FROM changed) IS NULL RETURNING 1
+      AND ${selectShape('$5')} = $7 AND (SELECT field FROM misfit) IS NULL RETURNING 1
     ), deleted AS (
       DELETE FROM ${target} WHERE (bucket, key) IN (SELECT * FROM unnest($2::text[], $3::text[]))
       AND EXISTS (SELECT FROM fence) RETURNING 1
@@ -145,7 +140,16 @@ function buildWrite(
       INSERT INTO ${target} (${names.join()}) SELECT wide.* FROM ${rows}
       WHERE EXISTS (SELECT FROM fence) AND (SELECT count(*) FROM deleted) >= 0
       ON CONFLICT (bucket, key) DO UPDATE SET ${updates.join()}
-    ) SELECT EXISTS (SELECT FROM fence) AS "isWritten", field AS "changedField" FROM changed`;
+    ) SELECT EXISTS (SELECT FROM fence) AS "isWritten", field AS "changedField" FROM misfit`;
+}
+
+/** Selects the name of one field whose value does not fit its column exactly, or NULL if all of them fit. */
+function selectMisfitField(fields: readonly PostgresColumn[], rows: string): string {
+  const cases = fields
+    .filter(canChangeValue)
+    .map((column) => `WHEN NOT (${buildFitCheck(column)}) THEN '${column.name}'`);
+  if (cases.length === 0) return 'SELECT NULL::text';
+  return `SELECT min(CASE ${cases.join(' ')} END) FROM ${rows}`;
 }
 
 /** Returns the rows of the records that have a value, as JSON Lines. @throws `RECORD_REJECTED` */

@@ -112,18 +112,22 @@ function prepareRenewal([current]: Cell, { expiresAt }: TouchOp): WriteContent |
   return { value: current.value, meta: renewsBatch ? { ...meta, renewsBatch } : meta };
 }
 
+function needsInvalidation(cell: Cell, version: InvalidateOp['invalidates']): boolean {
+  let isSuperseded = false;
+  for (const entry of cell) {
+    const order = compareWrites(getVersion(entry), version);
+    const isSameVersion = order === 0;
+    // A stored renewal of the version must be removed, even if the version is superseded.
+    if (isSameVersion && isRenewal(entry)) return true;
+    const isNewer = order > 0;
+    const isAlreadyInvalidated = isSameVersion && !hasValue(entry);
+    if (isNewer || isAlreadyInvalidated) isSuperseded = true;
+  }
+  return !isSuperseded;
+}
+
 function prepareInvalidation(cell: Cell, { invalidates, owner }: InvalidateOp): WriteContent | undefined {
-  const supersedesVersion = (entry: Entry): boolean => {
-    const order = compareWrites(getVersion(entry), invalidates);
-    // A tombstone for the same version has already invalidated it.
-    if (order === 0) return !hasValue(entry);
-    return order > 0;
-  };
-  const renewsVersion = (entry: Entry): boolean =>
-    isRenewal(entry) && compareWrites(getVersion(entry), invalidates) === 0;
-  // Normally, the invalidation is skipped if a newer version exists. However, it is still written if the key
-  // has a stored renewal of the invalidated version, so that the renewal is removed.
-  if (cell.some(supersedesVersion) && !cell.some(renewsVersion)) return undefined;
+  if (!needsInvalidation(cell, invalidates)) return undefined;
   const amends = toVersionRef(invalidates);
   if (!owner) return { value: null, meta: { amends } };
   // A release keeps the tags, so that an invalidation by tag still prevents the restore.

@@ -258,8 +258,11 @@ export class FailureDetector implements Liveness {
    */
   #getNextProbeAt(suspicion: Suspicion, awake: number): number {
     const { roundAt, pauseMs, deadline } = suspicion;
-    if (this.#isExpired(suspicion, awake)) return roundAt + FIRST_PAUSE_MS;
-    return deadline > awake ? Math.min(roundAt + pauseMs, deadline) : roundAt + pauseMs;
+    const afterPause = roundAt + pauseMs;
+    if (awake < deadline) return Math.min(afterPause, deadline);
+    // If the next round can declare the suspect down, it follows after the shortest pause.
+    const canDeclareDown = this.#isExpired(suspicion, awake);
+    return canDeclareDown ? roundAt + FIRST_PAUSE_MS : afterPause;
   }
 
   #finishProbeRound(turn: Turn, suspicion: Suspicion, round: ProbeRound, awake: number): void {

@@ -153,9 +153,11 @@ export class Log {
 
   #write(frames: readonly Frame[], metadata: ChangeMetadata): void {
     const bytes = this.#append(frames, metadata);
-    // Compaction cannot free the removal histories. Like current writes, they may use twice their size.
-    const used = this.bytes + this.waitingBytes - 2 * this.state.removals.bytes;
-    this.#compactor.recordWrite(bytes, this.#segments.length, used);
+    const logBytes = this.bytes + this.waitingBytes;
+    // Compaction starts when the log exceeds twice the size of its live writes. It cannot free the removal
+    // histories either, so they get the same allowance.
+    const removalAllowance = 2 * this.state.removals.bytes;
+    this.#compactor.recordWrite(bytes, this.#segments.length, logBytes - removalAllowance);
     if (this.#compactor.isDue) this.#compactSoon();
   }
 

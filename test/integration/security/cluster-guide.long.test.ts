@@ -8,8 +8,8 @@ import { Clipboard, matchesDocumentedOutput, type DocStep, parseSteps } from '..
 import { NamespaceNetwork } from '../../torture/chaos/namespace-network.js';
 import { Machine } from './machine.js';
 
-// The section runs up to the next heading of the same level.
-const [SECTION = ''] = /^## Start and join$.*?^## /ms.exec(readPage('docs/guides/cluster.md').text) ?? [];
+const GUIDE_SECTIONS = readPage('docs/guides/cluster.md').text.split('\n## ');
+const SECTION = GUIDE_SECTIONS.find((section) => section.startsWith('Start and join\n')) ?? '';
 const SHELL_BLOCKS = SECTION.match(/^```sh$.*?^```$/gms) ?? [];
 const [FIRST_HOST_STEPS = [], JOIN_STEPS = [], CLIENT_STEPS = []] = SHELL_BLOCKS.map(parseSteps);
 const PROXY_BLOCKS = parseCodeBlocks(readPage('docs/guides/proxies.md'));

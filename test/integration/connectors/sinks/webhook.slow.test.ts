@@ -105,18 +105,19 @@ describe('the requests of the webhook sink', () => {
       requests++;
       return requests % 3 === 0 ? 429 : 200;
     };
-    // Each attempt delivers two requests. With a new fencing token, the sink repeats the first two records.
-    const attempts = [
-      { token: 1, accepted: 2 },
-      { token: 1, accepted: 4 },
-      { token: 3, accepted: 4 },
-    ];
-    for (const { token, accepted } of attempts) {
-      await sink.open?.(createSession(token));
+    const writeUntilRateLimit = async (fencingToken: number): Promise<void> => {
+      await sink.open?.(createSession(fencingToken));
       const error = await getError(sink.write(batch));
       expect(error.code).toBe('TARGET_FAILED');
-      expect(receiver.events.size).toBe(accepted);
-    }
+    };
+    await writeUntilRateLimit(1);
+    expect(receiver.events.size).toBe(2);
+    // With the same token, the sink continues with c and d.
+    await writeUntilRateLimit(1);
+    expect(receiver.events.size).toBe(4);
+    // With a new token, it repeats a and b, which the receiver already has.
+    await writeUntilRateLimit(3);
+    expect(receiver.events.size).toBe(4);
   });
 
   test('are not repeated when the runner retries a batch that it has split', async () => {
