@@ -165,14 +165,16 @@ export class FeedReader {
       ...storedExpiries,
     ]);
     const hiddenOrShown = this.#takeVisibilityChanges(state);
-    const deletes = [...this.#deferredDeletes, ...collected].filter((removal) => {
+    const needsOwnRow = (removal: Removal): boolean => {
       // The reader has received the delete, or has never seen the value.
       if (covered.covers(removal) || initial.covers(removal)) return false;
       if (removed.has(removal.key)) return false;
       // The scan reports a key that has a new write.
       const cell = state.view.get(bucket.name, removal.key);
-      return !this.#findNewestUnreported(cell);
-    });
+      const hasNewWrite = this.#findNewestUnreported(cell) !== undefined;
+      return !hasNewWrite;
+    };
+    const deletes = [...this.#deferredDeletes, ...collected].filter(needsOwnRow);
     const { rows, end } = this.#scanWrites(state, buffered.keys);
     const deleted = this.#toRemovalRows(state, this.#takeDueDeletes(deletes, end));
     const hasOtherChanges = expiry.hasMore || this.#visibility?.hasMore;
@@ -284,8 +286,8 @@ export class FeedReader {
         rows.set(removal.key, row);
         continue;
       }
-      // The scan skips the deletes in `initial`, but a compact cursor can omit a value that was received.
       const isOmittedByScan = isDelete(row) && this.#position.initial.covers(unreported);
+      // A resumed reader may still need the delete: a compact cursor can omit a value that was received.
       if (isOmittedByScan && this.#isResumed) rows.set(removal.key, row);
     }
     return rows;
@@ -300,7 +302,9 @@ export class FeedReader {
     const isDue = (removal: Removal): boolean => {
       if (end === undefined) return true;
       if (this.#position.covered.covers(removal)) return true;
-      return compareWrites(removal, end) > 0;
+      // A scan that runs newest first has already passed everything that is newer than `end`.
+      const isNewerThanEnd = compareWrites(removal, end) > 0;
+      return isNewerThanEnd;
     };
     this.#deferredDeletes = deletes.filter((removal) => !isDue(removal));
     return deletes.filter(isDue);

@@ -78,18 +78,20 @@ function generateOptions(
     .map(([bucket]) => ({ bucket }));
   const bucket = 'bucket' in options ? fc.constantFrom({}, ...buckets) : fc.constant({});
   const otherOptions = fc.oneof(fc.constant({}), validRecords(otherSchemas));
+  const operationHas = (option: string): boolean => option in options;
+  const transportAccepts = (option: string): boolean => option in schemas;
   // Keep timeouts short, because there are no other peers to wait for.
   const chooseTimeouts = (generated: object, bucketOption: { bucket?: string }): object => {
     const isLeaderBucket = bucketOption.bucket === 'locks';
     // Locks get a long TTL, because an expiring lock would cause a write that the test does not expect.
-    const isLockRequest = 'mode' in options;
+    const isLockRequest = operationHas('mode');
     if (isLockRequest) {
-      const lifetime = 'ttl' in schemas ? { ttl: 3600 } : { ttlMs: 3_600_000 };
+      const lifetime = transportAccepts('ttl') ? { ttl: 3600 } : { ttlMs: 3_600_000 };
       return { timeoutMs: 1, ...lifetime };
     }
     // Writes to the leader bucket get a longer timeout, because the leader needs time to commit.
-    if (isLeaderBucket && 'acks' in schemas) return { timeoutMs: 5000, acks: 'majority' };
-    const isWriteWithTimeout = 'timeoutMs' in schemas && 'idempotencyKey' in options;
+    if (isLeaderBucket && transportAccepts('acks')) return { timeoutMs: 5000, acks: 'majority' };
+    const isWriteWithTimeout = transportAccepts('timeoutMs') && operationHas('idempotencyKey');
     if (isLeaderBucket && isWriteWithTimeout) return { timeoutMs: 5000 };
     return 'acks' in generated ? { timeoutMs: 1 } : {};
   };

@@ -18,6 +18,8 @@ afterAll(() => redis.stop());
 /** Contains the special characters of a SCAN pattern. */
 const keyPrefix = '[app]*:';
 
+const buildUrlForUser = (user: string): string => redis.url.replace('redis://:', `redis://${user}:`);
+
 const harness: SinkHarness = {
   storesCheckpoint: true,
   canScan: true,
@@ -79,7 +81,7 @@ describe('in Redis', () => {
     const [line = ''] = /The Redis user needs.*/.exec(readPage('docs/guides/sinks.md').text) ?? [];
     const commands = [...line.matchAll(/`(\w+)`/g)].map(([, name = '']) => `+${name}`);
     await redis.command('ACL', 'SETUSER', 'narrow', 'on', `>${redis.password}`, '~*', ...commands);
-    const to = { type: 'redis', url: redis.url.replace('//', '//narrow'), keyPrefix } as const;
+    const to = { type: 'redis', url: buildUrlForUser('narrow'), keyPrefix } as const;
     const definition: ConnectorDefinition = { from: { bucket: 'suite-a' }, to };
     const stop = new AbortController();
     const running = runConnector(fixture.source, fixture.connector, definition, { signal: stop.signal });
@@ -108,7 +110,7 @@ describe('in Redis', () => {
 
   test('a key that the ACL excludes is rejected alone', async () => {
     await redis.command('ACL', 'SETUSER', 'some', 'on', `>${redis.password}`, '~*#*', '~*:open', '+@all');
-    const { sink } = await fixture.open({}, { type: 'redis', url: redis.url.replace('//', '//some') });
+    const { sink } = await fixture.open({}, { type: 'redis', url: buildUrlForUser('some') });
     const records = [createRecord('closed', 1), createRecord('open', 1)];
     expect(await sink.write({ checkpoint: '1', records })).toMatchObject([{ record: { key: 'closed' } }]);
   });

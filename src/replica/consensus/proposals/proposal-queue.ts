@@ -89,16 +89,16 @@ export class ProposalQueue {
   #enqueue(
     turn: Turn,
     proposal: { command: LeaderCommand; withinMs: number; request?: number; from?: Link },
-    respond: PendingProposal['respond'],
+    sendOutcome: PendingProposal['respond'],
   ): void {
     const { command, request, from, withinMs } = proposal;
     const bytes = measureCommand(command);
     if (bytes > MAX_TRANSACTION_BYTES) {
-      respond(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
+      sendOutcome(turn, createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES));
       return;
     }
     if (!this.#hasRoom(command, bytes, from)) {
-      respond(turn, createOverloadedError());
+      sendOutcome(turn, createOverloadedError());
       return;
     }
     const pending: QueuedProposal = {
@@ -113,7 +113,7 @@ export class ProposalQueue {
         if (!wasUnanswered) return;
         if (request !== undefined) this.#forwarded.delete(request);
         this.#bytes -= bytes;
-        respond(later, outcome);
+        sendOutcome(later, outcome);
       },
     };
     this.#bytes += bytes;
