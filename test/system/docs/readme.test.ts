@@ -23,7 +23,7 @@ const PAGES = readPages().filter(({ path }) =>
  * file.
  */
 const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
-  'docs/guides/client.md js': 'test/integration/library/remote-client.test.ts',
+  'docs/guides/client.md js': 'test/integration/library/remote-client.slow.test.ts',
   'docs/guides/backup.md bash': 'test/system/backup/s3.test.ts',
   'docs/guides/changes.md html': 'test/system/browser/feed.test.ts',
   'docs/guides/sinks.md javascript': 'test/system/connectors/nats.test.ts',
