@@ -167,7 +167,7 @@ export class GraftRequester {
 
   wake(turn: Turn): void {
     if (turn.now < this.#dueAt) return;
-    this.#expireRequests(turn.now);
+    this.#expireRequests(turn);
     const links = activeLinks(this.#core);
     // Drop the links that have closed or were replaced.
     for (const link of this.#missing.keys()) {
@@ -176,6 +176,7 @@ export class GraftRequester {
     links.sort((a, b) => this.#compareLinks(a, b));
     for (const link of links) this.#requestDue(turn, link);
     this.#dueAt = Infinity;
+    for (const { until } of this.#pending) this.#dueAt = Math.min(this.#dueAt, until);
     for (const tracked of this.#missing.values()) {
       for (const { dueAt } of tracked) this.#dueAt = Math.min(this.#dueAt, dueAt);
     }
@@ -203,11 +204,15 @@ export class GraftRequester {
     this.#sendGraft(turn, link, large, 'once');
   }
 
-  #expireRequests(now: number): void {
+  #expireRequests(turn: Turn): void {
+    const { now } = turn;
     for (const { bucket, writerId, set, link, until } of this.#pending) {
       if (until > now) continue;
       const stillMissing = subtract(set, bucket.vector.get(writerId));
-      if (stillMissing.length > 0) this.#unanswered.set(link, this.#countUnanswered(link) + 1);
+      if (stillMissing.length === 0) continue;
+      this.#unanswered.set(link, this.#countUnanswered(link) + 1);
+      // No graft can deliver a write that has been overwritten. Sessions wait until a delta closes that gap.
+      turn.emit({ kind: 'mayFetch' });
     }
     this.#pending = this.#pending.filter(({ until }) => until > now);
   }

@@ -81,6 +81,24 @@ describe('requesting announced writes', () => {
     expect(formatGrafts(subject.sent('graft'))).toEqual(['a:2-2']);
   });
 
+  test('pulls a delta if the response lacks a write that was overwritten', () => {
+    const { subject, a } = createHub();
+    subject.receive(a, have('a:1-2'));
+    subject.advance(200);
+    subject.receive(a, push(op('a', 2, 2, 'x')));
+    subject.advance(400);
+    expect(subject.sent('deltaRequest', a)).toHaveLength(1);
+  });
+
+  test('pulls no delta if the response is complete', () => {
+    const { subject, a } = createHub();
+    subject.receive(a, have('a:1-1'));
+    subject.advance(200);
+    subject.receive(a, push(op('a', 1, 1, 'x')));
+    subject.advance(1000);
+    expect(subject.sent('deltaRequest')).toEqual([]);
+  });
+
   test('also resumes pushing writes to the neighbour from which it requests a write', () => {
     const { subject, a, b } = createHub();
     subject.receive(b, { type: 'prune', writerIds: [writerId('a')] });
