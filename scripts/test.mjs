@@ -9,6 +9,9 @@ const [name, ...words] = process.argv.slice(2);
 const group = name === 'e2e' && words.includes('--no-system') ? 'e2e-no-system' : name;
 const args = group === name ? words : words.filter((word) => word !== '--no-system');
 const JEST = [
+  // Each test file loads all modules again. A larger young generation saves a tenth of the CPU time.
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',
   'node_modules/jest/bin/jest.js',
