@@ -8,10 +8,11 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const [name, ...words] = process.argv.slice(2);
 const group = name === 'e2e' && words.includes('--no-system') ? 'e2e-no-system' : name;
 const args = group === name ? words : words.filter((word) => word !== '--no-system');
+// Each test file loads all modules again, so a larger young generation saves a tenth of the CPU time.
+// The other groups keep the default, because their allocation tests also count garbage.
+const HEAP_OPTIONS = name === 'e2e' ? ['--min-semi-space-size=64', '--max-semi-space-size=64'] : [];
 const JEST = [
-  // Each test file loads all modules again. A larger young generation saves a tenth of the CPU time.
-  '--min-semi-space-size=64',
-  '--max-semi-space-size=64',
+  ...HEAP_OPTIONS,
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',
   'node_modules/jest/bin/jest.js',
