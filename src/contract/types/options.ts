@@ -20,6 +20,7 @@ type AlteredByJson = OmittedByJson | ArrayBufferView | ArrayBuffer | Iterable<un
 /**
  * Resolves to `T` if JSON can represent it. That includes interfaces, class instances and objects with
  * `toJSON`. An unsupported type or member resolves to `never`, which causes a compile error.
+ * Nested bytes and `bigint` are unsupported. Properties that JSON omits are allowed.
  */
 export type AsJson<T> = T extends ArrayBufferView ? never : AsNonBinaryJson<T>;
 

@@ -440,7 +440,7 @@ function buildHealthyFinding(cluster: CheckInput): HealthFinding {
   const all = up.length === 2 ? 'Both peers' : `All ${up.length} peers`;
   return {
     state: 'sync',
-    // Check the write rate in addition to `hasWritesInTransit`. Under load, the peers occasionally have identical data
+    // Check the write rate too. Under load, the peers occasionally have identical data
     // for a moment. Without the rate check, the headline would flicker between the two sentences below.
     sentence:
       hasWritesInTransit || clusterStatus.writesPerSecond >= 2

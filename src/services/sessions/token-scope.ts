@@ -8,7 +8,7 @@ const REFRESH_MS = 100;
 
 interface MembershipSnapshot {
   readonly until: number;
-  /** The hash of the smallest id of a member, or an empty text if there is no member. */
+  /** The hash of the smallest id of a member, or an empty text if there is not a member. */
   readonly clusterId: string;
   /** The hashed ids of all past and present members. */
   readonly knownIds: ReadonlySet<string>;

@@ -182,7 +182,7 @@ const estimateSize = (entry: Entry): number =>
 
 function isReadable(entry: Entry): boolean {
   try {
-    // This is true of every value. Its purpose is the access, which loads the value and throws if it is corrupt.
+    // Reading the value loads it, and throws if it is corrupt. The comparison always succeeds.
     return entry.value === null || entry.value.length > 0;
   } catch (error) {
     if (error instanceof CorruptionError) return false;

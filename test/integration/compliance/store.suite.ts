@@ -242,7 +242,7 @@ export function storeCompliance(
 
     test('GC watermarks and members survive a reopen, but removed vector rows and removed members stay removed', async () => {
       if (!fixture.isPersistent) return;
-      // Each two numbers are the bounds of an interval: 1 to 6, 11 to 16, and so on.
+      // Each pair of numbers bounds an interval: 1 to 6, 11 to 16, and so on.
       const createIntervals = (): number[] => Array.from({ length: 2_000 }, (_, i) => 5 * i + 1);
       const vector = new VersionVector(WRITER_IDS.map((writerId) => [writerId, createIntervals()] as const));
       vector.add(WRITER_ID, 2 ** 52, 2 ** 53 - 1);
