@@ -161,8 +161,10 @@ describeAsRoot('a new user (root only)', () => {
   });
 
   test('falls back to polling when a proxy does not forward WebSockets', async () => {
-    const remote = `--url ${host1.address}:8443 --fingerprint <fingerprint> --token-file web.token`;
-    expect(await runCommand(host4, clipboard.pasteInto(`node cli.js ${remote} get city`))).toBe('London\n');
+    // This proxy terminates TLS with the peer's key. A cluster fingerprint needs TLS from end to end.
+    const { stdout } = await host1.type('node cli.js host1 fingerprint').ended;
+    const remote = `--url ${host1.address}:8443 --fingerprint=${stdout.trim()} --token-file web.token`;
+    expect(await runCommand(host4, `node cli.js ${remote} get city`)).toBe('London\n');
   });
 
   test('can lose the first machine, and the other peers keep working even after a restart', async () => {
