@@ -34,7 +34,12 @@ export default {
   transform: {
     '^.+\\.ts$': [
       '<rootDir>/test/tools/jest-transform.mjs',
-      { jsc: { target: 'es2023', parser: { syntax: 'typescript' } }, module: { type: 'es6' } },
+      {
+        jsc: { target: 'es2023', parser: { syntax: 'typescript' } },
+        module: { type: 'es6' },
+        // The default is an inline map, which Node.js would scan again for every test file.
+        sourceMaps: true,
+      },
     ],
   },
   // These numbers keep two cores busy, because many tests mostly wait for other processes.
