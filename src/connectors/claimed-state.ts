@@ -54,9 +54,10 @@ export class ClaimedState {
     }
   }
 
-  saveCheckpoint(checkpoint: string): Promise<void> {
+  async saveCheckpoint(checkpoint: string): Promise<void> {
+    if (checkpoint === this.record.checkpoint) return;
     this.record = { ...this.record, checkpoint };
-    return this.#commit([]);
+    await this.#commit([]);
   }
 
   /** Stores as many dead letters as fit. @throws `DEAD_LETTERS_FULL` if any does not */

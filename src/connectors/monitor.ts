@@ -13,6 +13,11 @@ export class ConnectorMonitor {
   readonly log: ConnectorLog;
   /** The source buckets that cannot be read, with the time of the first failure. */
   readonly waiting = new Map<string, TimedError>();
+  /**
+   * When each bucket was first found behind its cursor. Unlike `waiting`, an entry lasts until the feed is up
+   * to date, because the other shards of the bucket still respond.
+   */
+  readonly missingWritesSince = new Map<string, number>();
   readonly counts = { delivered: 0, copies: 0, deadLetters: 0, successes: 0, failures: 0 };
   state: 'starting' | 'copying' | 'streaming' | 'paused' | 'stopped' = 'starting';
   /** The error of the last attempt, until a later attempt makes progress. */
@@ -58,13 +63,20 @@ export class ConnectorMonitor {
     this.failure = undefined;
   }
 
-  /** Returns for how many milliseconds the bucket has been unreadable. */
-  recordWait(bucket: string, error: Error): number {
+  recordWait(bucket: string, error: Error): void {
     const previous = this.waiting.get(bucket);
     const current = this.report(`waits for bucket '${bucket}'`, error, previous);
     const firstFailedAt = previous?.at ?? current.at;
     this.waiting.set(bucket, { ...current, at: firstFailedAt });
-    return current.at - firstFailedAt;
+  }
+
+  /** Returns for how many milliseconds the bucket has been behind its cursor. */
+  recordMissingWrites(bucket: string, error: Error): number {
+    this.recordWait(bucket, error);
+    const now = performance.now();
+    const since = this.missingWritesSince.get(bucket) ?? now;
+    this.missingWritesSince.set(bucket, since);
+    return now - since;
   }
 
   #describeState(): Pick<ConnectorStatus, 'state' | 'lastError'> {

@@ -1,7 +1,8 @@
 import { waitAtMost } from '../contract/abort.js';
+import { raiseFloor } from '../contract/cursor-floor.js';
 import { formatWriteError } from '../contract/types/health.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { type ConnectorCheckpoint, formatCheckpoint } from './checkpoint.js';
+import { type ConnectorCheckpoint, formatCheckpoint, type SourcePosition } from './checkpoint.js';
 import type { ClaimedState } from './claimed-state.js';
 import { HeldRecords } from './record-retries.js';
 import {
@@ -56,6 +57,8 @@ export class SinkDelivery {
   readonly #retainedAt = new Map<string, number>();
   readonly #held = new HeldRecords();
   #committed: string;
+  /** Where the next attempt resumes if this one fails now. Only the buckets with uncommitted pages are listed. */
+  readonly #resumePositions = new Map<string, SourcePosition>();
 
   constructor(context: DeliveryContext, checkpoint: ConnectorCheckpoint, committed: string | undefined) {
     this.#context = context;
@@ -253,6 +256,7 @@ export class SinkDelivery {
         const uniqueKey = isPattern ? toKeyText(record) : record.key;
         latest.set(uniqueKey, record);
       }
+      this.#updateResumePosition(bucket, position);
       if (position) this.#checkpoint.positions.set(bucket, position);
       else this.#checkpoint.positions.delete(bucket);
     }
@@ -266,6 +270,26 @@ export class SinkDelivery {
     }
     if (latest.size > 0) monitor.recordRecovery();
     for (const { bucket } of pages) this.#renewRetention(bucket);
+  }
+
+  /** Call it before the checkpoint moves to `next`. */
+  #updateResumePosition(bucket: string, next: SourcePosition | undefined): void {
+    // A new copy has no records yet, and does not continue the earlier cursor.
+    if (next?.isNew) {
+      this.#resumePositions.set(bucket, next);
+      return;
+    }
+    const start = this.#resumePositions.get(bucket) ?? this.#checkpoint.positions.get(bucket);
+    if (start?.cursor === undefined) return;
+    // A deleted bucket has no further cursor.
+    const cursor = next?.cursor === undefined ? start.cursor : raiseFloor(start.cursor, next.cursor);
+    this.#resumePositions.set(bucket, { ...start, cursor });
+  }
+
+  /** Ensures that a runner which repeats the next write reads no older states than that write has. */
+  #saveFloors(): Promise<void> {
+    const positions = new Map([...this.#checkpoint.positions, ...this.#resumePositions]);
+    return this.#context.state.saveCheckpoint(formatCheckpoint({ ...this.#checkpoint, positions }));
   }
 
   /** Writes records with distinct keys, and the current checkpoint. */
@@ -287,6 +311,7 @@ export class SinkDelivery {
     if (sink.storesCheckpoint === true) {
       await this.#write(valid, checkpoint);
     } else {
+      if (valid.length > 0) await this.#saveFloors();
       const maxBatchRecords = sink.maxBatchRecords ?? Infinity;
       const size = Math.max(1, Math.min(connector.batch.maxRecords, maxBatchRecords));
       for (let i = 0; i < valid.length; i += size) {
@@ -298,9 +323,10 @@ export class SinkDelivery {
         if (mayBeTargetFault && this.#held.size > connector.maxDeadLetters) throw this.#held.toTargetError();
       }
       if (this.#held.size > 0) return;
-      if (checkpoint !== this.#committed) await state.saveCheckpoint(checkpoint);
+      await state.saveCheckpoint(checkpoint);
     }
     this.#committed = checkpoint;
+    this.#resumePositions.clear();
     monitor.counts.deadLetters = state.deadLetters.size;
   }
 

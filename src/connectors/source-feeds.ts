@@ -219,10 +219,11 @@ export class SourceFeeds {
       return false;
     }
     if (cause === 'behind') {
-      const waitedMs = monitor.recordWait(bucket, error);
+      const waitedMs = monitor.recordMissingWrites(bucket, error);
       // The peer may still catch up while the deletes are retained.
       if (waitedMs < connector.retentionMs) return false;
     }
+    monitor.missingWritesSince.delete(bucket);
     if (error.code.startsWith('SESSION_')) source.resetSession();
     const canSweep = sink.scan !== undefined || sink.mark !== undefined;
     const limit = canSweep ? '' : ', but its sink cannot sweep deleted keys';
@@ -292,7 +293,7 @@ export class SourceFeeds {
   }
 
   async #read(bucket: string, initial: SourcePosition): Promise<void> {
-    const { source, connector, sink, records: builder } = this.#context;
+    const { source, connector, sink, monitor, records: builder } = this.#context;
     const start = await this.#startCopy(bucket, initial);
     const { copy, bucketId, cursor: since } = start;
     let { phase } = start;
@@ -303,7 +304,8 @@ export class SourceFeeds {
     try {
       this.signal.throwIfAborted();
       for await (const item of feed) {
-        if (!item.upToDate) changes.push(item);
+        if (item.upToDate) monitor.missingWritesSince.delete(bucket);
+        else changes.push(item);
         // Waiting for the end of an atomic batch could take as much memory as the bucket.
         const cursor = item.cursor ?? item.partialCursor;
         if (cursor === undefined) continue;

@@ -1,3 +1,4 @@
+import { raiseFloor, splitFloor } from '../../contract/cursor-floor.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import { atLeast, atMost, highest } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -60,6 +61,8 @@ export class FeedProgress {
    * `covered`. The `scans` field is present only until `resume` merges the scans into `covered`.
    */
   position: WritePosition = this.#compact;
+  /** The writes that a peer must have to serve this reader. See `cursor-floor.ts`. */
+  floor: WritePosition | undefined;
   expiry: ExpiryProgress;
   reader: ReaderKind = { kind: 'feed' };
   batches = new OpenBatches();
@@ -95,8 +98,14 @@ export class FeedProgress {
   resolve(): boolean {
     if (this.#unresolved === undefined) return true;
     const findTable = (name: string) => this.#tables?.resolve(this.#scope.bucket, name);
-    const cursor = cursorFromText(this.#scope, this.#unresolved, findTable, this.#tablesByVector);
+    const decode = (text: string) => cursorFromText(this.#scope, text, findTable, this.#tablesByVector);
+    const { floor, position } = splitFloor(this.#unresolved);
+    const cursor = decode(position);
     if (!cursor) return false;
+    if (floor !== undefined) {
+      this.floor = decode(floor);
+      if (!this.floor) return false;
+    }
     this.#unresolved = undefined;
     this.expiry = new ExpiryProgress(cursor.expiry);
     this.reader = cursor.reader;
@@ -131,10 +140,16 @@ export class FeedProgress {
   advance(bucket: BucketState, last: Entry | undefined): void {
     const { scans = [], gcWatermark } = this.#compact;
     const vector = this.#snapshot(bucket);
+    const present = { covered: vector, gcWatermark, initial: EMPTY_VECTOR };
     if (!last) {
-      this.#compact = { covered: vector, gcWatermark, initial: EMPTY_VECTOR };
+      this.#compact = present;
+      // The position now covers the floor.
+      this.floor = undefined;
       return;
     }
+    // This peer's vector includes the former floor and the new position. A durable consumer always needs it,
+    // because the value of a counter can include writes that the scan has not reached.
+    if (this.floor || this.reader.kind === 'consumer') this.floor = present;
     const further = scans.filter((scan) => isFurther(bucket, scan.last, last)).slice(0, MAX_SCANS - 1);
     const { writerId, seq, stamp } = last;
     const currentScan = { vector, last: { writerId, seq, stamp } };
@@ -148,6 +163,13 @@ export class FeedProgress {
 
   toText(): string {
     if (this.#unresolved !== undefined) return this.#unresolved;
+    const position = this.#formatPosition();
+    if (!this.floor) return position;
+    const floor = { ...this.floor, expiry: this.expiry.position, reader: this.reader };
+    return raiseFloor(position, cursorToText(this.#scope, floor, this.#tablesByVector));
+  }
+
+  #formatPosition(): string {
     const { covered, initial, gcWatermark, scans = [] } = this.position;
     const writers = Math.max(covered.size, initial.size, gcWatermark.size);
     const rest = { expiry: this.expiry.position, reader: this.reader, open: this.open };

@@ -117,9 +117,9 @@ export class FeedReader {
    */
   isAheadOf({ vector }: BucketState): boolean {
     if (!this.#progress.resolve()) return true;
-    const { covered, initial, scans = [] } = this.#position;
-    const seenVectors = [covered, initial, ...scans.map((scan) => scan.vector)];
-    return seenVectors.some((seen) => !seen.within(vector));
+    const { floor, position } = this.#progress;
+    if (floor && !isWithin(floor, vector)) return true;
+    return !isWithin(position, vector);
   }
 
   /** @throws `CURSOR_EXPIRED` */
@@ -328,6 +328,11 @@ export class FeedReader {
   #findNewestUnreported(cell: Cell): Entry | undefined {
     return cell.findLast((entry) => !this.#position.covered.covers(entry));
   }
+}
+
+function isWithin({ covered, initial, scans = [] }: WritePosition, vector: VersionVector): boolean {
+  const seenVectors = [covered, initial, ...scans.map((scan) => scan.vector)];
+  return seenVectors.every((seen) => seen.within(vector));
 }
 
 /** Returns the new writes of the given keys, in the order in which `scanMissing` would find them. */

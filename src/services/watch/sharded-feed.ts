@@ -5,6 +5,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
+import { raiseFloor, splitFloor } from '../../contract/cursor-floor.js';
 import {
   type FeedBatch,
   isPartialCursor,
@@ -31,7 +32,15 @@ export function joinCursors(bucket: string, cursors: readonly string[]): string 
 /** Returns the position in each shard. @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED` */
 export function splitCursor(bucket: string, shards: number, since: string): string[] {
   if (since === 'now' || since === 'start') return Array.from({ length: shards }, () => since);
-  const [name = '', data] = since.split('~');
+  const { floor, position } = splitFloor(since);
+  const positions = parseJoined(bucket, shards, position);
+  if (floor === undefined) return positions;
+  const floors = parseJoined(bucket, shards, floor);
+  return positions.map((cursor, i) => raiseFloor(cursor, floors[i] as string));
+}
+
+function parseJoined(bucket: string, shards: number, joined: string): string[] {
+  const [name = '', data] = joined.split('~');
   if (data === undefined) throw createInvalidCursorError('it is malformed');
   checkCursorBucket(name, bucket);
   const cursors = inflate(data)?.split('\n');

@@ -1,8 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
+import { raiseFloor, splitFloor } from '../../../../src/contract/cursor-floor.js';
 import { streamChanges } from '../../../../src/services/watch/stream-changes.js';
 import { cursorFromText, cursorToText } from '../../../../src/services/watch/cursor-codec.js';
 import { ChangeBuffer, type StartWatch } from '../../../../src/services/watch/change-buffer.js';
 import type { Watcher } from '../../../../src/services/watch/watchers.js';
+import { FeedProgress } from '../../../../src/services/watch/feed-progress.js';
 import { type FeedState, FeedReader } from '../../../../src/services/watch/feed-reader.js';
 import type { RowChange } from '../../../../src/contract/types/watch-and-topic-events.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
@@ -61,6 +63,42 @@ describe('a cursor', () => {
     }
     expect(() => cursorFromText({ ...SCOPE, bucket: 'c' }, text)).toThrow('belongs to the bucket "b"');
     expect(() => cursorFromText({ ...SCOPE, prefix: '' }, text)).toThrow('belongs to another prefix');
+  });
+});
+
+describe('a cursor with a floor', () => {
+  const toCursor = (seq: number): string => resumeFrom(upTo(seq)).cursor;
+  const open = (cursor: string): FeedReader =>
+    new FeedReader(buildFeedState(NONE).bucket, SCOPE.prefix, cursor);
+
+  test('is ahead of a peer that has its position, but not its floor', () => {
+    const reader = open(raiseFloor(toCursor(2), toCursor(5)));
+    expect(reader.isAheadOf(buildFeedState(upTo(4)).bucket)).toBe(true);
+    expect(reader.isAheadOf(buildFeedState(upTo(5)).bucket)).toBe(false);
+  });
+
+  test('is what a durable consumer receives during a scan', () => {
+    const { bucket } = buildFeedState(upTo(9));
+    const progress = new FeedProgress(SCOPE, bucket, toCursor(2), {});
+    progress.reader = { kind: 'consumer', caughtUpAt: 0 };
+    progress.advance(bucket, { key: 'p', writerId: A, seq: 9, stamp: STAMP_ZERO, value: null, check: 0 });
+    const resumed = open(progress.toText());
+    expect(resumed.isAheadOf(buildFeedState(upTo(8)).bucket)).toBe(true);
+  });
+
+  test('keeps only the latest floor', () => {
+    const first = raiseFloor(toCursor(2), toCursor(5));
+    const later = raiseFloor(toCursor(3), toCursor(6));
+    expect(splitFloor(raiseFloor(first, later))).toEqual({ floor: toCursor(6), position: toCursor(2) });
+  });
+
+  test('has a floor that includes each page, until the scan has finished', () => {
+    const { bucket } = buildFeedState(upTo(9));
+    const progress = new FeedProgress(SCOPE, bucket, raiseFloor(toCursor(2), toCursor(5)), {});
+    progress.advance(bucket, { key: 'p', writerId: A, seq: 9, stamp: STAMP_ZERO, value: null, check: 0 });
+    expect(splitFloor(progress.toText()).floor).toBe(toCursor(9));
+    progress.advance(bucket, undefined);
+    expect(splitFloor(progress.toText()).floor).toBeUndefined();
   });
 });
 
