@@ -8,6 +8,7 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { bytesFromJson, bytesToJson, isByteArray, isStoredBytes } from '../../contract/bytes-value.js';
 import type { Database } from '../../contract/database.js';
+import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';
 import { assert, type ErrorCode, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
@@ -82,8 +83,11 @@ export class RumeurSink implements Sink {
     const targetDb = client ?? sinkSession.source;
     const db = targetDb.session();
     const holders = await listHolders(db, this.#options.bucket).catch(throwTargetError);
-    const { name, policy } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
+    const { name, policy, placement } = await db.showBucket(this.#options.bucket).catch(throwTargetError);
     const { usesConsensus } = getPolicy(policy);
+    // Without a fence, the caller only reads. A leader's reply needs no further acks, except for `all`.
+    const needsDisk = usesConsensus ? this.#options.acks === 'all' : this.#options.acks !== 0;
+    if (sinkSession.fence && needsDisk) checkDurableHolder(name, placement);
     const consistency = usesConsensus ? 'linearizable' : undefined;
     const barrier = usesConsensus ? undefined : new TargetBarrier(name);
     sinkSession.signal.throwIfAborted();
@@ -101,7 +105,8 @@ export class RumeurSink implements Sink {
       const [holder] = await listHolders(source, bucket);
       sourceHolders.set(bucket, holder);
     }
-    const { bucket: targetBucket, acks } = this.#options;
+    const targetBucket = this.#options.bucket;
+    const acks = this.#options.acks === 0 ? undefined : this.#options.acks;
     const apply = async (part: readonly SinkRecord[]): Promise<RejectedRecord[]> => {
       try {
         const conversions = part.map((record) => this.#toChange(record, sourceHolders.get(record.bucket)));
@@ -244,6 +249,19 @@ async function connectTarget(
   const tls = fingerprint === undefined ? ca : await loadFingerprintTrust(fingerprint);
   // The runner retries by itself, and must be able to stop between two attempts.
   return connect({ endpoints, token, tls, waitForReady: false });
+}
+
+/** Only a peer with a disk sends acks, and only such a peer is assigned a bucket. @throws `TARGET_INVALID` */
+function checkDurableHolder(bucket: string, placement: BucketDetails['placement']): void {
+  const holders = placement.flatMap((shard) => shard.holders);
+  if (holders.some(({ assigned }) => assigned)) return;
+  throw new RumeurError(
+    'TARGET_INVALID',
+    `no peer of the target is assigned to store bucket '${bucket}' on disk`,
+    {
+      hint: 'add a peer with a data directory that holds the bucket, or set "to.acks" to 0 for an in-memory target',
+    },
+  );
 }
 
 function mayBeCausedByRecord(thrown: unknown): boolean {

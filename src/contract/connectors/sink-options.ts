@@ -95,9 +95,11 @@ const rumeurOptions = z
     bucket: z.string().min(1).describe('The target bucket, with the policy lww or leader.'),
     keyPrefix: z.string().default('').describe('Text to put before each key.'),
     acks: z
-      .literal([1, 'majority', 'all'])
+      .literal([0, 1, 'majority', 'all'])
       .default('majority')
-      .describe('How many holders of the target bucket must store a batch.'),
+      .describe(
+        'How many holders of the target bucket must have a batch on disk. Use 0 for in-memory peers.',
+      ),
     tokenFile: z.string().min(1).optional().describe('A file with a client token for a secure target.'),
     fingerprint: z
       .string()

@@ -78,6 +78,11 @@ describe('clusters that are linked by connectors', () => {
     return peers.open(`peer${count}`, { security: { mode: 'off' } });
   }
 
+  function openInMemory(): Promise<Peer> {
+    count++;
+    return peers.open(`peer${count}`, { security: { mode: 'off' }, storage: 'memory' });
+  }
+
   /** All connectors have the same name too. */
   function link(source: Peer, target: Peer, extra: Partial<ConnectorDefinition> = {}): ConnectorDefinition {
     const definition: ConnectorDefinition = {
@@ -179,6 +184,26 @@ describe('clusters that are linked by connectors', () => {
     await waitForError(shop, 'TARGET_INVALID');
     const status = await getConnector(shop, 'up');
     expect(status.lastError?.hint).toContain('to.fingerprint');
+  }, 60_000);
+
+  test('refuse to wait for the disks of an in-memory target', async () => {
+    const shop = await openCluster();
+    link(shop, await openInMemory());
+    expect(await waitForError(shop, 'TARGET_INVALID')).toContain('on disk');
+    const status = await getConnector(shop, 'up');
+    expect(status.lastError?.hint).toContain('to.acks');
+  }, 60_000);
+
+  test('write to an in-memory target without acks', async () => {
+    const shop = await openCluster();
+    const cache = await openInMemory();
+    link(shop, cache, { to: { type: 'rumeur', endpoints: [cache.url], bucket: 'default', acks: 0 } });
+    await shop.set('key', 1);
+    await waitForValue(cache, 'key', 1);
+    await shop.delete('key');
+    await waitForValue(cache, 'key', undefined);
+    const status = await getConnector(shop, 'up');
+    expect(status.lastError).toBeNull();
   }, 60_000);
 
   test('refuse a target bucket without tags', async () => {
