@@ -30,6 +30,7 @@ export const command: CommandModule = {
       ['--dry-run', 'print what would change, and write nothing'],
       ['--allow-other-cluster', 'accept a backup of a cluster with another name'],
       ['--allow-unsynced', 'do not wait until the peer has caught up with the other peers'],
+      ['--origin-lost', 'confirm that the peers with the original writes will never join this cluster'],
     ],
     details: `Restores every bucket of the backup except the state of connectors,
       unless --bucket selects one. The values become new writes, which
@@ -117,5 +118,19 @@ async function prepare(context: CommandContext): Promise<RestorePlan> {
   }
   const replace = mode === 'replace';
   const dryRun = options['dryRun'] === true;
-  return { client, source, header, peer, targets, buckets, prefix, replace, dryRun, timeoutMs };
+  // Clusters with different names never link.
+  const mayMeetOrigin = header.cluster === peer.cluster && options['originLost'] !== true;
+  return {
+    client,
+    source,
+    header,
+    peer,
+    targets,
+    buckets,
+    prefix,
+    replace,
+    dryRun,
+    mayMeetOrigin,
+    timeoutMs,
+  };
 }

@@ -97,8 +97,9 @@ export class RestoreJob {
     try {
       parseKeyEntries(policy, limits, entries);
       const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
-      if (entries.length > 1 && Buffer.byteLength(JSON.stringify(entries)) > max) {
-        throw new RumeurError('VALUE_TOO_LARGE', `its siblings exceed ${max} bytes in total`);
+      if (!isPlainValue && Buffer.byteLength(JSON.stringify(entries)) > max) {
+        const parts = policy.aggregate ? 'increments' : 'siblings';
+        throw new RumeurError('VALUE_TOO_LARGE', `its ${parts} exceed ${max} bytes in total`);
       }
     } catch (cause) {
       const { code, message } = toRumeurError(cause);
@@ -215,10 +216,16 @@ export class RestoreJob {
       const visible = filterVisible(cell, now);
       const ephemeralOwner = visible[0]?.meta?.owner;
       if (ephemeralOwner) skipped.push({ key, reason: 'ephemeral' });
-      else if (visible.length > 0) records.push({ key, entries: toRestoreEntries(policy, visible) });
+      else if (visible.length > 0) records.push({ key, entries: this.#toEntries(policy, visible) });
       else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
     }
     return { source: source.name, bucket, policy, records, skipped };
+  }
+
+  #toEntries(policy: Policy, visible: Cell): RestoreEntry[] {
+    const entries = toRestoreEntries(policy, visible);
+    if (this.#plan.mayMeetOrigin || !policy.aggregate) return entries;
+    return entries.map((entry) => ({ ...entry, totals: [] }));
   }
 
   close(): void {

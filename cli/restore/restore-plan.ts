@@ -15,5 +15,7 @@ export interface RestorePlan {
   readonly prefix: string | undefined;
   readonly replace: boolean;
   readonly dryRun: boolean;
+  /** Whether writes of the backup that the peer lacks may still reach it from other peers. */
+  readonly mayMeetOrigin: boolean;
   readonly timeoutMs: number;
 }

@@ -10,8 +10,8 @@ import {
 } from '../../contract/parameter-builders.js';
 import { getBucket, OPTIONS, pickOptions } from '../../contract/shared-options.js';
 import { isId, MAX_KEY_BYTES, type WriterId } from '../../model/base/ids.js';
-import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import { MAX_SHARDS } from '../../model/placement/stored-names.js';
+import { MAX_WRITER_IDS } from '../../protocol/limits.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { checkSelectors } from '../kv/writes/bulk-delete-checks.js';
 import { routeCheck, routeEntries, routePrune } from './restore-routes.js';
@@ -41,7 +41,7 @@ const ENTRIES = defineArgument<readonly RestoreEntry[]>({
           value: z.string(),
           expiresAt: OPTIONS.expiresAt.schema().optional(),
           tags: OPTIONS.tags.schema().optional(),
-          totals: z.array(buildTotalSchema()).max(MAX_RESET_TOTALS).optional(),
+          totals: z.array(buildTotalSchema()).max(MAX_WRITER_IDS).optional(),
         }),
       )
       .max(MAX_LIST),

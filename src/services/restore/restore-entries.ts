@@ -4,7 +4,7 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import { STORED_CODEC } from '../../contract/value-codec.js';
 import type { Cell } from '../../model/cell.js';
 import type { Policy } from '../../model/policies/policy.js';
-import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
+import { listTotals } from '../../model/policies/counter.js';
 import { withoutRestoredCopies } from '../../model/policies/without-restored-copies.js';
 import { findLastExpiry } from '../../model/ttl.js';
 import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
@@ -16,7 +16,7 @@ export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: 
   if (aggregate) {
     const expiry = findLastExpiry(visible);
     const expiresAt = expiry < Infinity ? expiry : undefined;
-    const totals = listTotals(visible).slice(-MAX_RESET_TOTALS);
+    const totals = listTotals(visible);
     return [{ key: first.key, value: aggregate.combine(visible), expiresAt, totals }];
   }
   // A member of a set has one write for each peer that has added it concurrently. One of them is enough.

@@ -4,11 +4,13 @@ import { invalidArgument } from '../../contract/parameter-builders.js';
 import { getBucket } from '../../contract/shared-options.js';
 import { compareUtf8 } from '../../model/base/bytes.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { getCellKey } from '../../model/cell.js';
 import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
+import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -102,7 +104,8 @@ export class RestoreService {
   /**
    * Writes the entries that differ from the store, and resolves when the writes are durable.
    * @throws RumeurError `ARGUMENT_INVALID` for a key without the prefix; `PRECONDITION_FAILED` if another
-   *   client has written a key since the comparison, in which case the caller should repeat the call
+   *   client has written a key since the comparison, in which case the caller should repeat the call;
+   *   `INVALID_STATE` if this peer lacks too many of the totals of a counter
    */
   restore(entries: readonly RestoreEntry[], options: RestoreOptions): Promise<RestoreResult> {
     const bucket = this.#getTarget(getBucket(options));
@@ -169,7 +172,9 @@ export class RestoreService {
         const visible = filterVisible(view.get(name, key), ephemeral.clock);
         const plan = planKey(policy, visible, entries, replace);
         if (plan) addOutcome(outcomes, plan.outcome, [key]);
-        if (plan?.ops) groups.push(plan.ops);
+        if (!plan?.ops) continue;
+        for (const entry of entries) checkMissingTotals(bucket, entry);
+        groups.push(plan.ops);
       }
       const written = dryRun ? undefined : writeInParts(groups, (part) => this.#commit(bucket, part.flat()));
       return { result: { outcomes, ...cursor }, written };
@@ -195,4 +200,17 @@ export class RestoreService {
     if (ops.length > 0) await consensus.bucket(name).propose(command);
     return [];
   }
+}
+
+/** A total that arrives after the restore would count twice, unless the restoring write lists it as an offset. */
+function checkMissingTotals({ vector }: BucketState, { key, totals = [] }: RestoreEntry): void {
+  const missing = totals.filter((total) => !vector.covers(total));
+  if (missing.length <= MAX_RESET_TOTALS) return;
+  throw new RumeurError(
+    'INVALID_STATE',
+    `cannot restore the counter '${key}': this peer lacks the increments of ${missing.length} of its writers, and the limit is ${MAX_RESET_TOTALS}`,
+    {
+      hint: 'let this peer sync first. If the peers with those increments will never join this cluster, pass --origin-lost',
+    },
+  );
 }

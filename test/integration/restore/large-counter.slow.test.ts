@@ -1,0 +1,39 @@
+import { join } from 'node:path';
+import { afterEach, expect, test } from '@jest/globals';
+import { addPastWrites } from '../../tools/add-past-writes.js';
+import { waitUntilLinked } from '../../tools/secure-peers.js';
+import { BackupCluster } from '../placement/store/cluster.js';
+import { restore, runRestore } from './fixture.js';
+
+const WRITERS = 150;
+const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;
+const HITS = { bucket: 'hits' };
+
+const cluster = new BackupCluster();
+afterEach(() => cluster.close());
+
+test('a peer that lacks more totals than it can offset refuses the counter, unless they are lost', async () => {
+  await cluster.open('origin', CONFIG);
+  await cluster.stopAll();
+  const total = { key: 'k', value: '[1,0]' };
+  await addPastWrites(join(cluster.folder, 'origin'), WRITERS, (bucket) =>
+    bucket === 'hits' ? total : undefined,
+  );
+  const origin = await cluster.open('origin', CONFIG);
+  const file = await cluster.backUp(origin);
+
+  const unsynced = await cluster.open('unsynced', CONFIG);
+  const { stderr } = await runRestore(unsynced, file);
+  await unsynced.addPeer(origin.url);
+  await waitUntilLinked(unsynced, origin);
+  expect(await unsynced.get('k', HITS)).toBe(WRITERS);
+  expect(stderr).toContain('--origin-lost');
+
+  await unsynced.incr('k', 1, HITS);
+  await restore(unsynced, file, '--mode', 'replace');
+  expect(await unsynced.get('k', HITS)).toBe(WRITERS);
+
+  const successor = await cluster.open('successor', CONFIG);
+  await restore(successor, file, '--origin-lost');
+  expect(await successor.get('k', HITS)).toBe(WRITERS);
+}, 90_000);
