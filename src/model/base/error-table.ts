@@ -52,6 +52,7 @@ const TRAITS_BY_CODE = {
   DISK_FAILED: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true, mayHaveWritten: true },
   MEMORY_FULL: { httpStatus: 507, exitCode: EXIT_REFUSED, retryable: true },
   OVERLOADED: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
+  LIMIT_REACHED: { httpStatus: 409, exitCode: EXIT_REFUSED },
   RATE_LIMITED: { httpStatus: 429, exitCode: EXIT_REFUSED, retryable: true },
   IDEMPOTENCY_LIMIT: { httpStatus: 429, exitCode: EXIT_REFUSED, retryable: true },
   WATCH_OVERFLOW: { httpStatus: 503, exitCode: EXIT_REFUSED },
