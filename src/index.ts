@@ -65,7 +65,12 @@ export type {
 } from './contract/schemas/buckets.js';
 export type { BucketPolicy } from './contract/types/bucket-policy.js';
 export type { ConnectorStatus } from './contract/schemas/connectors.js';
-export type { BackupStatus, ReplacedMember, WriteError } from './contract/schemas/shared-reply-fields.js';
+export type {
+  BackupStatus,
+  LimitWarning,
+  ReplacedMember,
+  WriteError,
+} from './contract/schemas/shared-reply-fields.js';
 export type {
   LeaderInfo,
   Leadership,

@@ -110,17 +110,25 @@ export function formatStatus(status: Status, now = Date.now(), members: readonly
 }
 
 /**
- * Returns one line for each write error and bucket warning. Also returns one line for each replaced cluster
+ * Returns one line for each write error and each warning. Also returns one line for each replaced cluster
  * member whose old identity still counts towards write quorums. Disk and heap errors are left out, because
  * they are reported separately.
  */
 function formatProblems(status: Status): string[] {
-  const { buckets, readOnly, replacedMembers = [], refusedPeers = [], bucketWarnings = [] } = status;
+  const {
+    buckets,
+    readOnly,
+    replacedMembers = [],
+    refusedPeers = [],
+    bucketWarnings = [],
+    limitWarnings = [],
+  } = status;
   const writeErrors = Object.values(buckets).flatMap(({ writeError }) => writeError ?? []);
   const isReportedSeparately = (code: string): boolean => readOnly || code === 'MEMORY_FULL';
   const errors = writeErrors.filter(({ code }) => !isReportedSeparately(code)).map(formatFailure);
   return [
     ...new Set([...errors, ...bucketWarnings.map(formatWarning)]),
+    ...limitWarnings.map(({ message, hint }) => pc.yellow(formatName(`${message}; ${hint}`))),
     ...refusedPeers.map(({ code, reason }) => pc.red(formatName(`${code}: ${reason}`))),
     ...replacedMembers.map((member) => pc.yellow(formatName(describeReplacedMember(member)))),
   ];

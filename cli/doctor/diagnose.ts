@@ -3,6 +3,7 @@ import { formatList } from '../../src/reporting/format.js';
 import { listBucketWarnings } from '../../src/reporting/health/bucket-checks.js';
 import { listConnectorProblems } from '../../src/reporting/health/connector-checks.js';
 import { runHealthCheck } from '../../src/reporting/health/health-checks.js';
+import { listNearLimits } from '../../src/reporting/health/limit-checks.js';
 import { listNames, listRespondingPeers } from '../../src/reporting/health/peer-conditions.js';
 import { allowsUnauthenticated } from '../../src/config/security-mode.js';
 import type { BucketWarning } from '../../src/contract/schemas/buckets.js';
@@ -144,6 +145,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   yield* checkAddresses(cluster);
   yield* checkDns(own.dns ?? []);
   yield* checkVersions(cluster);
+  yield* checkLimits(cluster);
   for (const { name, status } of listRespondingPeers(cluster)) {
     yield* checkDisk(name, status.checkup ?? {});
     yield* checkExpiry(
@@ -159,6 +161,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     clocks: silent,
     versions: silent,
     replication: silent,
+    limits: silent,
     disk: unmeasured,
     certificates: unmeasured,
   };
@@ -182,6 +185,13 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
     }
   }
   yield* checkBackups(own);
+}
+
+function* checkLimits(cluster: ClusterStatus): Iterable<Finding> {
+  for (const { usage, peers, message, hint } of listNearLimits(cluster)) {
+    const code = usage >= 1 ? 'LIMIT_REACHED' : 'LIMIT_NEAR';
+    yield report(code, `${formatList(peers)}: ${message}`, hint);
+  }
 }
 
 function* checkBackups({ backup, uptimeMs }: Status): Iterable<Finding> {

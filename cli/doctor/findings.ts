@@ -11,6 +11,7 @@ export const CHECKS = [
   'buckets',
   'voters',
   'replication',
+  'limits',
   'backups',
   'connectors',
 ] as const;
@@ -56,6 +57,8 @@ export const CODES = {
   DATA_DIFFERS: ['replication', 'error'],
   PEER_BEHIND: ['replication', 'warning'],
   MEMBER_REPLACED: ['replication', 'warning'],
+  LIMIT_NEAR: ['limits', 'warning'],
+  LIMIT_REACHED: ['limits', 'error'],
   BACKUP_FAILED: ['backups', 'error'],
   BACKUP_OVERDUE: ['backups', 'error'],
   CONNECTOR_FAILING: ['connectors', 'error'],

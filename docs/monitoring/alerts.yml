@@ -190,6 +190,33 @@ groups:
           action: Delete keys, or restart the peers one by one with a larger --max-old-space-size.
           runbook: docs/reference/limits.md#when-the-heap-is-full
 
+      - alert: RumeurLimitNear
+        expr: rumeur_table_usage_ratio{kind="capacity"} >= 0.7
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.table }}'
+          action: Run `rumeur <config> doctor`, which prints the remedy.
+          runbook: docs/reference/limits.md#warnings
+
+      - alert: RumeurLimitReached
+        expr: rumeur_table_usage_ratio{kind="capacity"} >= 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has reached its limit on {{ $labels.table }}'
+          action: Run `rumeur <config> doctor`, which prints the remedy.
+          runbook: docs/reference/limits.md#warnings
+
+      - alert: RumeurQueueFilling
+        expr: rumeur_table_usage_ratio{kind="queue"} >= 0.7
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The queue {{ $labels.table }} of {{ $labels.instance }} stays {{ $value | humanizePercentage }} full'
+          action: Work arrives faster than it ends. Run `rumeur <config> doctor` to find a slow disk or a missing peer, or reduce the load.
+          runbook: docs/reference/limits.md#tables
+
       - alert: RumeurConnectorFailing
         expr: min by (job, connector) (sum by (job, instance, connector) (rumeur_connector_state{state=~"retrying|waiting|stopped"})) == 1
         for: 5m

@@ -255,7 +255,7 @@ const limits = section(
     siblings: integerField(
       1,
       1000,
-      'Maximum number of concurrent values per key in a siblings bucket. A write that would exceed it fails with OVERLOADED.',
+      'Maximum number of concurrent values per key in a siblings bucket. A write that would exceed it fails with LIMIT_REACHED.',
     ).default(64),
     idempotencyBytes: integerField(
       65_536,

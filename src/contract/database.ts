@@ -398,7 +398,7 @@ export interface Admin {
    * on the peer's disk, and reports the expiries that the consumer has missed. Call this method regularly
    * with the last processed cursor, to move the hold forward. See docs/guides/changes.md.
    * @param consumer a name of 1 to 128 characters. Each consumer has one hold for each bucket.
-   * @throws the errors of `changes`; `OVERLOADED` if the bucket has 64 other consumers
+   * @throws the errors of `changes`; `LIMIT_REACHED` if the bucket has 64 other consumers
    */
   retainChanges(consumer: string, options?: RetainOptions): Promise<RetainResult>;
   /** Lists the other known peers, whether or not they are currently connected, sorted by URL. */

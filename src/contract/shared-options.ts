@@ -14,6 +14,9 @@ import {
 /** The maximum length of a lease, a grant, an idempotency key or a tag. */
 const MAX_TEXT_LENGTH = 255;
 const MAX_GRANTS = 64;
+const MAX_TAGS = 16;
+/** The largest number in the option `acks`. */
+const MAX_ACKS = 1024;
 
 export const OPTIONS = {
   bucket: textOption('the bucket to use; default: `default`, or a leader bucket for locks and voters'),
@@ -90,14 +93,14 @@ export const OPTIONS = {
     'how many peers, including this one, must have the write on disk before the reply. `zones:2` asks for holders in two zones. The call waits up to `timeoutMs` (default: 5 s). In a leader bucket, the default is a majority of the voters; `acks: 1` is faster, but the write may be lost',
     () =>
       z.union([
-        z.int().min(1).max(1024),
+        z.int().min(1).max(MAX_ACKS),
         z.enum(['majority', 'all']),
         z.string().regex(/^zones:[1-9]\d?$/) as unknown as z.ZodType<`zones:${number}`>,
       ]),
   ),
   tags: defineOption<readonly string[]>(
     'tags for invalidating several values together; over HTTP, separate them with commas',
-    () => z.array(boundedString(MAX_TEXT_LENGTH)).max(16),
+    () => z.array(boundedString(MAX_TEXT_LENGTH)).max(MAX_TAGS),
     { commaSeparated: true },
   ),
   tag: defineOption('only values that were written with this tag', () => boundedString(MAX_TEXT_LENGTH), {

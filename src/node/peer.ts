@@ -52,8 +52,8 @@ export interface Peer extends Database {
   /**
    * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an
    * open snapshot slows every commit and keeps replaced values in memory.
-   * @throws `DISK_FAILED`; `OVERLOADED` if 1,024 snapshots are open. Reads from a snapshot fail with
-   *   `OVERLOADED` once more than 64 MiB of its values have been replaced.
+   * @throws `DISK_FAILED`; `LIMIT_REACHED` if 1,024 snapshots are open. Reads from a snapshot fail with
+   *   `LIMIT_REACHED` once more than 64 MiB of its values have been replaced.
    */
   snapshot(options?: AbortOption): Promise<Snapshot>;
   /**

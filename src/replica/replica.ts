@@ -10,7 +10,8 @@ import { Random } from '../model/base/random.js';
 import { findLargest, TableRegistry } from '../model/base/table-registry.js';
 import type { ConfigBucket } from '../model/placement/config-buckets.js';
 import { AddressBook } from '../protocol/address-book.js';
-import { MAX_WRITER_IDS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
+import { countDefinedBuckets, MAX_DEFINED_BUCKETS } from './placement/bucket-changes.js';
+import { MAX_BUCKETS, MAX_WRITER_IDS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState, StoreView } from './state/store-interface.js';
 import { type BucketState, openBucket } from './core/bucket-state.js';
 import { HybridClock } from './core/hybrid-clock.js';
@@ -215,13 +216,16 @@ export class Replica {
   }
 }
 
-function registerCoreTables({ tables, buckets, addresses }: ReplicaCore, settings: ReplicaSettings): void {
+function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void {
+  const { tables, buckets, addresses } = core;
   const findLargestBucket = (readSize: (bucket: BucketState) => number): number =>
     findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_WRITER_IDS, () => findLargestBucket(({ vector }) => vector.size));
   tables.register('collected_tombstones', MAX_REMOVALS, () =>
     findLargestBucket(({ removals }) => removals.size),
   );
+  tables.register('runtime_buckets', MAX_DEFINED_BUCKETS, () => countDefinedBuckets(core));
+  tables.register('held_buckets', MAX_BUCKETS, () => buckets.size);
   tables.register('addresses', settings.addresses, () => addresses.size);
   const { trustStore } = settings;
   if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);

@@ -202,7 +202,7 @@ export async function settleHeap(heap: JsHeap, heapPercent: number): Promise<voi
 /**
  * Returns a function that checks whether a store fits in the heap. Call that function repeatedly while the
  * store is loading, and pass it the current size of the index. If the store does not fit, the function
- * rejects with `MEMORY_FULL` before V8 aborts the process.
+ * rejects with `LIMIT_REACHED` before V8 aborts the process.
  */
 export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes: number) => Promise<void> {
   const toBytes = (threshold: number): number => ((heapPercent + threshold) * heap.maxBytes) / 100;
@@ -217,7 +217,7 @@ export function createLoadCheck(heap: JsHeap, heapPercent: number): (indexBytes:
     otherBytes = liveBytes - indexBytes;
     if (liveBytes < toBytes(OPEN_THRESHOLD)) return;
     throw new RumeurError(
-      'MEMORY_FULL',
+      'LIMIT_REACHED',
       `the keys of the store do not fit in a heap of ${toMib(heap.maxBytes)} MB`,
       {
         hint: 'start the peer with a larger heap (NODE_OPTIONS=--max-old-space-size=<MB>); the data is unchanged',

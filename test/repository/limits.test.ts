@@ -1,8 +1,14 @@
 import { expect, test } from '@jest/globals';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { WARNING_USAGE } from '../../src/model/base/table-definitions.js';
+import { listExpressions, renderFigures } from '../tools/limits/limit-figures.js';
+import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
 import { SecurePeers } from '../tools/secure-peers.js';
 import { readPage, ROOT } from '../tools/markdown.js';
+
+const page = readPage('docs/reference/limits.md').text;
+const sources = readSources();
 
 /**
  * The rows of the "Tables" section in docs/reference/limits.md. Each row describes one size-limited data
@@ -11,20 +17,57 @@ import { readPage, ROOT } from '../tools/markdown.js';
 const rows = readRows();
 
 function readRows(): Map<string, string> {
-  const [, section = ''] = readPage('docs/reference/limits.md').text.split('\n## Tables');
+  const [, section = ''] = page.replace(/<!--.*?-->/g, '').split('\n## Tables');
   // Captures the name in the first cell, and the remaining cells.
   const matches = [...section.matchAll(/^\| `(\w+)` \|(.*)$/gm)];
   return new Map(matches.map(([, name = '', text = '']) => [name, text]));
 }
 
 test('docs/reference/limits.md lists exactly the tables that the code registers', () => {
-  const files = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' });
-  const sources = files
-    .filter((file) => file.endsWith('.ts'))
-    .map((file) => readFileSync(join(ROOT, 'src', file), 'utf8'));
-  const registrations = sources.flatMap((source) => [...source.matchAll(/tables\??\.register\(\s*'(\w+)'/g)]);
+  const registrations = [...sources.values()].flatMap((source) => [
+    ...source.matchAll(/tables\??\.register\(\s*'(\w+)'/g),
+  ]);
   const names = registrations.map(([, name]) => name);
   expect(names.sort()).toEqual([...rows.keys()].sort());
+});
+
+/** Returns `<module>:<name>` for each constant in internal-bounds.txt. */
+function readInternalBounds(): string[] {
+  const text = readFileSync(join(ROOT, 'test/repository/internal-bounds.txt'), 'utf8');
+  const lines = text.split('\n').filter((line) => !line.startsWith('#'));
+  return lines.flatMap((line) => {
+    const [module = '', ...names] = line.trim().split(' ');
+    return names.map((name) => `${module}:${name}`);
+  });
+}
+
+test('each MAX_* constant is on the limits page, or else in test/repository/internal-bounds.txt', () => {
+  const constants = new SourceConstants(sources);
+  const documented = listExpressions(page).flatMap((expression) => constants.listReferenced(expression));
+  const others = constants.all
+    .filter((constant) => constant.name.startsWith('MAX_') && !documented.includes(constant))
+    .map(({ module, name }) => `${module}:${name}`);
+  expect(others.sort()).toEqual(readInternalBounds().sort());
+});
+
+test('a figure follows its constant', () => {
+  const source = 'const BLOCK = 2 ** 20;\nconst MAX_BYTES = 3 * BLOCK;';
+  const constants = new SourceConstants(new Map([['queue', source]]));
+  expect(renderFigures('<!--=MAX_BYTES-->1,000 KiB, each', constants)).toBe('<!--=MAX_BYTES-->3 MiB, each');
+  expect(() => renderFigures('<!--=MAX_GONE-->1', constants)).toThrow('MAX_GONE');
+});
+
+test('each refusal at a limit names its remedy', () => {
+  // Matches from the error code to the end of the statement.
+  const refusal = /new RumeurError\(\s*'(?:LIMIT_REACHED|OVERLOADED|RATE_LIMITED)'[^]*?\);$/gm;
+  const refusals = [...sources.values()].flatMap((source) => source.match(refusal) ?? []);
+  expect(refusals).not.toEqual([]);
+  expect(refusals.filter((text) => !text.includes('hint'))).toEqual([]);
+});
+
+test('the alert fires at the same usage as the warnings', () => {
+  const alerts = readFileSync(join(ROOT, 'docs/monitoring/alerts.yml'), 'utf8');
+  expect(alerts).toContain(`rumeur_table_usage_ratio{kind="capacity"} >= ${WARNING_USAGE}\n`);
 });
 
 test('a peer reports each table with the documented limit', async () => {

@@ -1,15 +1,19 @@
 import { expect, test } from '@jest/globals';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { renderFigures } from '../tools/limits/limit-figures.js';
+import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
 import { readPage, ROOT } from '../tools/markdown.js';
 import { SECTIONS } from '../tools/reference-sections.js';
+
+const constants = new SourceConstants(readSources());
 
 // With RUMEUR_WRITE_FIGURES=1, this test updates the pages instead of checking them.
 test.each(Object.entries(SECTIONS))(
   'docs/%s.md is up to date (to update it: npm run generate -- reference)',
   async (name, sections) => {
     const page = readPage(`docs/${name}.md`);
-    let expected = page.text;
+    let expected = renderFigures(page.text, constants);
     for (const [section, render] of Object.entries(sections)) {
       // Matches the text between the section's two markers.
       const body = new RegExp(`(?<=<!-- generated: ${section} -->\\n)[^]*?(?=<!-- end -->)`);

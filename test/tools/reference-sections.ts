@@ -10,6 +10,7 @@ import { PROGRAM_NAME } from '../../cli/program-name.js';
 import { configJsonSchema } from '../../src/config/config.js';
 import type { Resource } from '../../src/contract/operation.js';
 import { ERROR_CODES } from '../../src/model/base/errors.js';
+import { CAPACITIES } from '../../src/model/base/table-definitions.js';
 import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
@@ -161,6 +162,16 @@ function renderErrors(page: MarkdownPage): string {
     ]),
   );
 }
+
+const renderCapacities = (): string =>
+  table(
+    ['Capacity', 'The limit on', 'Remedy'],
+    Object.entries(CAPACITIES).map(([name, { subject, remedy }]) => [
+      code(name),
+      subject,
+      toSentence(remedy),
+    ]),
+  );
 
 const renderGauges = (): string =>
   table(
@@ -333,6 +344,7 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Renderer>
   'reference/http': { routes: () => renderCalls('HTTP'), parameters: () => renderParameters('HTTP') },
   'reference/events': { events: () => renderCalls('event'), parameters: () => renderParameters('event') },
   'reference/errors': { codes: renderErrors },
+  'reference/limits': { capacities: renderCapacities },
   'reference/metrics': { gauges: renderGauges, counters: renderCounters },
   'reference/permissions': { operations: renderPermissions },
 };

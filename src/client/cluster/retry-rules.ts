@@ -21,6 +21,7 @@ const NOT_EXECUTED: Partial<Record<ErrorCode, RetryVerdict>> = {
   BUCKET_UNAVAILABLE: 'elsewhere',
   CATCHING_UP: 'elsewhere',
   OVERLOADED: 'elsewhere',
+  LIMIT_REACHED: 'elsewhere',
   MEMORY_FULL: 'elsewhere',
   CLOCK_DRIFT: 'elsewhere',
   READ_ONLY: 'elsewhere',

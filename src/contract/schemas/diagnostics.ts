@@ -19,6 +19,7 @@ import {
   count,
   type Infer,
   leadership,
+  limitWarning,
   policy,
   replacedMember,
   writeError,
@@ -121,6 +122,8 @@ const peerSummary = z.object({
   buckets: z.record(bucket, bucketSummary),
   /** The problems with the definition or the placement of any bucket; absent if there are none. */
   bucketWarnings: z.array(namedBucketWarning).exactOptional(),
+  /** The capacities that are close to their limits. Absent if there are none. */
+  limitWarnings: z.array(limitWarning).exactOptional(),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are
    * none.

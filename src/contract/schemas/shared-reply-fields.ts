@@ -53,6 +53,18 @@ export const replacedMember = z.object({ id: peerId, name: z.string() });
  */
 export type ReplacedMember = Infer<typeof replacedMember>;
 
+export const limitWarning = z.object({
+  /** The name of the table in docs/reference/limits.md. */
+  table: z.string(),
+  /** The used part of the limit. The peer begins to refuse at 1. */
+  usage: z.number(),
+  message: z.string(),
+  /** The remedy. */
+  hint: z.string(),
+});
+/** A capacity of which at least 70% is in use. @interface */
+export type LimitWarning = Infer<typeof limitWarning>;
+
 export const role = z.enum(['leader', 'follower', 'candidate']);
 export const nodeRole = role.exactOptional().describe('the role of this peer, in a leader bucket');
 

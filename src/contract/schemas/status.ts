@@ -10,6 +10,7 @@ import {
   count,
   type Infer,
   leadership,
+  limitWarning,
   peerId,
   policy,
   replacedMember,
@@ -334,6 +335,8 @@ export const status = z.strictObject({
   placement: z.record(text, placementSummary).exactOptional(),
   /** The problems with the definition or the placement of any bucket. Absent if there are none. */
   bucketWarnings: z.array(namedBucketWarning).exactOptional(),
+  /** The capacities that are close to their limits. Absent if there are none. */
+  limitWarnings: z.array(limitWarning).exactOptional(),
   peers: z.array(peerSync),
   /**
    * The former identities of peers. These identities should be evicted from the cluster. Absent if there are

@@ -1,3 +1,5 @@
+import { findLargest } from './table-registry.js';
+
 /**
  * Shares a limited resource between callers, using a dynamic threshold (Choudhury and Hahne, 1998). A caller
  * may take more only while its usage is below the amount that is still free. A single caller can therefore
@@ -31,6 +33,11 @@ export class FairShare {
   /** The usage of all callers together. */
   get total(): number {
     return this.#total;
+  }
+
+  /** The usage of the caller that uses the most. */
+  get largestUsage(): number {
+    return findLargest(this.#usedByCaller.values(), (used) => used);
   }
 
   /** Returns the usage of one caller. */

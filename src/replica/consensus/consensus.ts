@@ -150,7 +150,12 @@ export class Consensus implements Component {
     tables.register('leader_reads', MAX_PENDING_REQUESTS, () =>
       largest(({ readBarrier }) => readBarrier.waitingCount),
     );
-    tables.register('locks', MAX_LOCKS, () => largest(({ lockCount }) => lockCount));
+    tables.register(
+      'locks',
+      MAX_LOCKS,
+      () => largest(({ lockUsage }) => lockUsage.size),
+      () => largest(({ lockUsage }) => lockUsage.largestShare),
+    );
     tables.register('transactions', MAX_PENDING_TRANSACTIONS, () =>
       largest(({ transactionUsage }) => transactionUsage.count),
     );

@@ -13,6 +13,7 @@ import { Bootstrapper } from './bootstrapper.js';
 import type { GroupContext } from './group-context.js';
 import { Leader } from './leader.js';
 import { type VoterSets, listVoters } from './raft-log.js';
+import type { LockUsage } from './proposals/lock-table.js';
 import { ProposalHandler } from './proposals/proposal-handler.js';
 import { ReadBarrier } from './read-barrier.js';
 import type { LeaderRecord } from './system-keys.js';
@@ -85,8 +86,8 @@ export class RaftGroup {
   }
 
   /** The number of held locks. Always 0 if this peer is not the leader. */
-  get lockCount(): number {
-    return this.#handler?.lockCount ?? 0;
+  get lockUsage(): LockUsage {
+    return this.#handler?.lockUsage ?? { size: 0, largestShare: 0 };
   }
 
   /** The number and total size of the transaction records. Both are 0 if this peer is not the leader. */

@@ -462,11 +462,11 @@ function getUsableUrl(link: Link, hello: Hello): string | null {
 /** Returns the best identifier of the remote peer: its id, the dialled URL or its host. */
 const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? getRemoteHost(link);
 
-/** @throws RumeurError `OVERLOADED` if the address book is full */
+/** @throws RumeurError `LIMIT_REACHED` if the address book is full */
 function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
   if (addresses.isFull && !addresses.get(url)) {
     const hint = 'remove peers that are gone, or raise limits.addresses';
-    throw new RumeurError('OVERLOADED', 'the address book is full', { hint });
+    throw new RumeurError('LIMIT_REACHED', 'the address book is full', { hint });
   }
   addresses.add(url);
   turn.log('info', 'peer-added', `added ${url}`);

@@ -22,7 +22,14 @@ import { actsAsMember, findLink, type ReplicaCore } from '../core/replica-core.j
  * The maximum number of unsharded buckets and shards in the catalog. The rest of `MAX_BUCKETS` is left for
  * config buckets, and for definitions that other peers create at the same time.
  */
-const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
+export const MAX_DEFINED_BUCKETS = (MAX_BUCKETS * 3) / 4;
+
+/** Counts the unsharded buckets and the shards in the catalog. */
+export function countDefinedBuckets({ placement }: ReplicaCore): number {
+  let count = 0;
+  for (const { shards } of placement.catalog.list()) count += shards ?? 1;
+  return count;
+}
 
 type Change<K extends BucketChange['do']> = Extract<BucketChange, { do: K }>;
 
@@ -66,11 +73,10 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
       hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
     });
   }
-  let count = shards ?? 1;
-  for (const existing of placement.catalog.list()) count += existing.shards ?? 1;
+  const count = countDefinedBuckets(core) + (shards ?? 1);
   if (count > MAX_DEFINED_BUCKETS) {
     throw new RumeurError(
-      'INVALID_STATE',
+      'LIMIT_REACHED',
       `a cluster can have at most ${MAX_DEFINED_BUCKETS} buckets and shards, but it would have ${count}`,
       { hint: 'delete a bucket, or use fewer shards' },
     );

@@ -46,6 +46,11 @@ export class IdempotencyTable {
     return this.#shares.total;
   }
 
+  /** The part of `bytes` that the largest caller uses. */
+  get largestShare(): number {
+    return this.#shares.largestUsage;
+  }
+
   /** When the next record is due for deletion, on the monotonic clock. */
   get nextDeleteAt(): number {
     return this.#deadlines.peek()?.deleteAt ?? Infinity;

@@ -52,7 +52,7 @@ export interface StoreView {
 export interface StoreSnapshot {
   /**
    * Yields the entries of each key, in short steps and in no particular order. A bucket can be read only
-   * once, and only while the store is open. @throws RumeurError `OVERLOADED`
+   * once, and only while the store is open. @throws RumeurError `LIMIT_REACHED`
    */
   read(bucket: BucketName): Iterable<readonly Cell[]>;
   close(): void;

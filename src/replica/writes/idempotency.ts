@@ -168,7 +168,12 @@ export class RecordRetention {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
-    core.tables.register('idempotency_bytes', core.options.idempotencyBytes, () => core.idempotency.bytes);
+    core.tables.register(
+      'idempotency_bytes',
+      core.options.idempotencyBytes,
+      () => core.idempotency.bytes,
+      () => core.idempotency.largestShare,
+    );
   }
 
   /** Indexes the records that the store held when it was opened. Only the first call has an effect. */

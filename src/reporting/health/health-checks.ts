@@ -6,6 +6,7 @@ import type { HealthState } from './health-state.js';
 import { formatDuration, formatNumber, formatElapsed, formatList, pluralize, sum } from '../format.js';
 import { listBucketWarnings, listOwnBuckets } from './bucket-checks.js';
 import { listConnectorProblems } from './connector-checks.js';
+import { listNearLimits } from './limit-checks.js';
 import {
   type RespondingPeer,
   listRespondingPeers,
@@ -249,6 +250,18 @@ const checkBucketWarnings =
     };
   };
 
+const checkLimits: Check = ({ clusterStatus }) => {
+  const [fullest, ...others] = listNearLimits(clusterStatus);
+  if (!fullest) return undefined;
+  const more = others.length > 0 ? ` Run doctor to list ${pluralize(others.length, 'other limit')}.` : '';
+  return {
+    state: fullest.usage >= 1 ? 'fault' : 'behind',
+    sentence: fullest.message,
+    detail: `Reported by ${formatList(fullest.peers)}.${more}`,
+    hint: fullest.hint,
+  };
+};
+
 const checkReplacedMembers: Check = ({ up }) => {
   const [member] = up.flatMap(({ status }) => status.replacedMembers ?? []);
   if (!member) return undefined;
@@ -473,6 +486,7 @@ const CHECKS = {
   BUCKET_PLACEMENT: checkBucketWarnings({ isBlocking: false }),
   BACKUP_FAILING: checkBackups,
   CONNECTOR_FAILING: checkConnectors,
+  LIMIT_NEAR: checkLimits,
   MEMBER_REPLACED: checkReplacedMembers,
   KEY_CONFLICTS: checkConflicts,
 } satisfies Record<string, Check>;

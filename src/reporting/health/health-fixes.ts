@@ -3,7 +3,7 @@ import type { HealthCode } from './health-checks.js';
 
 /**
  * The fix for each health check, unless its finding has a hint. `doctor` runs exactly these checks. It has
- * more detailed checks of its own for links, placement, backups and connectors.
+ * more detailed checks of its own for links, placement, limits, backups and connectors.
  */
 export const HEALTH_FIXES = {
   PARTITION: 'open the ports of the peers in both directions; `link-refused` in a log gives other reasons',

@@ -10,6 +10,7 @@ import {
   TRUST_BUCKET,
   isSystemBucket,
 } from '../../model/base/ids.js';
+import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
@@ -134,8 +135,8 @@ export class ReplicaInspector {
     return this.#links.length;
   }
 
-  tables(): TableUsage[] {
-    return this.#replica.core.tables.read();
+  tables(onlyKind?: TableKind): TableUsage[] {
+    return this.#replica.core.tables.read(onlyKind);
   }
 
   /** Returns the state of the disk and the heap, and why the peer is read-only, if it is. */

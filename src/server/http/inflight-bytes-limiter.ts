@@ -31,7 +31,12 @@ export class InflightBytesLimiter {
    */
   constructor(tables: TableRegistry, findCaller: (response: ServerResponse) => string | undefined) {
     this.#findCaller = findCaller;
-    tables.register('http_body_bytes', MAX_BYTES, () => this.#shares.total);
+    tables.register(
+      'http_body_bytes',
+      MAX_BYTES,
+      () => this.#shares.total,
+      () => this.#shares.largestUsage,
+    );
   }
 
   /**

@@ -133,6 +133,11 @@ export class CallerQuota {
    * reservation would exceed the limit.
    */
   acquire(resource: QuotaResource, count: number): RumeurError | undefined {
+    // Such a request would not fit even if the caller held nothing.
+    if (count > this.#limits[resource]) {
+      const message = `this request counts as ${count} ${resource}, but the limit is ${this.#limits[resource]}`;
+      return new RumeurError('LIMIT_REACHED', message, { hint: `raise limits.${this.#section}.${resource}` });
+    }
     if (this.#held[resource] + count > this.#limits[resource]) return this.#limitError(resource);
     this.#held[resource] += count;
     return undefined;

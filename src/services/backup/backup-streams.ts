@@ -36,7 +36,7 @@ export class BackupStreams {
   /**
    * Yields the bytes of a new backup. The first read catches up with the other peers and takes the snapshot.
    * The caller must finish or end the iteration, because the snapshot keeps log files on disk.
-   * @throws RumeurError `CATCHING_UP`, `BUCKET_UNAVAILABLE`, `DISK_FAILED`, `OVERLOADED`,
+   * @throws RumeurError `CATCHING_UP`, `BUCKET_UNAVAILABLE`, `DISK_FAILED`, `LIMIT_REACHED`,
    *   `SECURITY_DISABLED`, `CLOSED`
    */
   async *create(options: CreateOptions = {}): AsyncGenerator<Uint8Array, void> {

@@ -117,6 +117,7 @@ export class DiagnosticsService implements EngineListener {
       ownStatus: status.describeSelf(),
       clock: Math.floor(wallClock()),
       provenance: this.#provenance,
+      describeLimits: () => status.describeLimits(),
       describePlacement: () => status.describePlacement(),
       buckets: () => this.#describeBuckets(),
     };

@@ -32,6 +32,7 @@ export interface LocalState {
   /** Milliseconds since 1970. */
   readonly clock: number;
   readonly provenance: ProvenanceLog;
+  describeLimits(): Pick<PeerSummary, 'limitWarnings'>;
   describePlacement(): PlacementReport;
   /** By stored name. */
   buckets(): Record<string, Omit<BucketSummary, 'hash'>>;
@@ -69,6 +70,7 @@ export function buildNodeSummary(
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
       buckets: summarizeBuckets(local, isRedacted),
       ...(bucketWarnings && { bucketWarnings }),
+      ...local.describeLimits(),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
       writes: isRedacted ? [] : listRecentWrites(local),

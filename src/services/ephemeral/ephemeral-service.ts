@@ -101,7 +101,12 @@ export class EphemeralService implements EngineListener {
     this.embeddedOwner = this.openOwner(undefined);
     ttl.addListener((bucket, { key }) => this.#update(bucket, key, undefined));
     ttl.setLoadListener((bucket, key, [entry]) => this.#load(bucket, key, entry));
-    tables.register('ephemeral_keys', MAX_HOSTED_KEYS, () => this.#hostedCount);
+    tables.register(
+      'ephemeral_keys',
+      MAX_HOSTED_KEYS,
+      () => this.#hostedCount,
+      () => this.#share.largestUsage,
+    );
     tables.register('ephemeral_hosts', MAX_HOSTS, () => this.#hosts.size);
   }
 
@@ -157,7 +162,7 @@ export class EphemeralService implements EngineListener {
    * Runs an ephemeral write within the owner's limit.
    * @param restores the original write, if the owner is restoring it
    * @param write receives the fields to add to the op
-   * @throws RumeurError `OVERLOADED`
+   * @throws RumeurError `LIMIT_REACHED`, `OVERLOADED`
    */
   async write<T>(
     owner: LocalOwner,
@@ -239,12 +244,18 @@ export class EphemeralService implements EngineListener {
   #checkRoom(owner: LocalOwner): void {
     const { keys, pending, isEmbedded, callerId } = owner;
     const held = keys.size + pending.size + this.remoteKeys.count(owner);
-    const hasConnectionRoom = isEmbedded || held < MAX_KEYS_PER_CLIENT;
+    const ownLimit = isEmbedded ? MAX_HOSTED_KEYS : MAX_KEYS_PER_CLIENT;
+    if (held >= ownLimit) {
+      throw new RumeurError('LIMIT_REACHED', `this writer has ${held} ephemeral keys, which is its limit`, {
+        hint: 'delete the ephemeral keys that are no longer needed, or store several items in one value',
+      });
+    }
     const hasTokenRoom = this.#share.hasRoom(callerId, pending.size + 1);
     const hasPeerRoom = this.#hostedCount < MAX_HOSTED_KEYS;
-    if (hasConnectionRoom && hasTokenRoom && hasPeerRoom) return;
-    throw new RumeurError('OVERLOADED', `this writer has ${held} ephemeral keys, its current limit`, {
-      hint: 'delete the ephemeral keys that are no longer needed, or store several items in one value',
+    if (hasTokenRoom && hasPeerRoom) return;
+    // The keys of other clients fill the table, and they end when those clients disconnect.
+    throw new RumeurError('OVERLOADED', 'this peer hosts too many ephemeral keys', {
+      hint: 'use another peer, or delete the ephemeral keys that are no longer needed',
     });
   }
 

@@ -180,7 +180,7 @@ export class KvService implements Reads, EngineListener {
     return this.#consensus.bucket(bucket).readBarrier(keys);
   }
 
-  /** Takes a snapshot of all buckets. The caller must end it. @throws `OVERLOADED` */
+  /** Takes a snapshot of all buckets. The caller must end it. @throws `LIMIT_REACHED` */
   async snapshot(): Promise<SnapshotHandle> {
     await this.#whenApplied();
     if (this.#consensus.buckets.size > 0) await this.#consensus.waitUntilReadable();

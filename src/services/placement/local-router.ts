@@ -15,7 +15,7 @@ export const createLocalRouter = (engine: Engine): Router => ({
       return operation.execute(caller, args, options);
     }
     const { name, shard = null } = parseStoredName(stored);
-    throw new RumeurError('BUCKET_UNAVAILABLE', `this peer does not serve ${formatShard(name, shard)}`, {
+    throw new RumeurError('INVALID_STATE', `this peer does not serve ${formatShard(name, shard)}`, {
       hint: 'a snapshot covers only the copies of its own peer; read without a snapshot',
       details: { bucket: name, shard },
     });

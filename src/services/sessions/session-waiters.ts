@@ -48,7 +48,12 @@ export class SessionWaiters {
   #isCheckQueued = false;
 
   constructor(tables: TableRegistry) {
-    tables.register('session_waits', MAX_SESSION_WAITS, () => this.#share.total);
+    tables.register(
+      'session_waits',
+      MAX_SESSION_WAITS,
+      () => this.#share.total,
+      () => this.#share.largestUsage,
+    );
   }
 
   get isEmpty(): boolean {

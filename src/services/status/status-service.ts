@@ -5,6 +5,7 @@ import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { BucketStatus, DnsStatus, Status } from '../../contract/schemas/status.js';
 import type { BackupStatus } from '../../contract/schemas/shared-reply-fields.js';
 import type { BucketName } from '../../model/base/ids.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../../net/advertised-address.js';
 import type { Engine, ReplicationStatus } from '../../runtime/engine.js';
 import { VERSION } from '../../model/base/package-version.js';
@@ -15,6 +16,7 @@ import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './display-names.js';
 import { HealthChecker, type Readiness, ReadinessWaiter } from './health-checker.js';
 import { type PlacementReport, reportPlacement } from './placement-report.js';
+import { listLimitWarnings } from './list-limit-warnings.js';
 import { PeerReporter } from './peer-reporter.js';
 import { summarizeTransactions } from './summarize-transactions.js';
 import { filterByBucket } from './filter-by-bucket.js';
@@ -28,6 +30,7 @@ export interface StatusDependencies {
   /** Milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly ephemeral: EphemeralService;
+  readonly tables: TableRegistry;
   readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
   readonly placement: BucketNames & { show(name: string): BucketDetails };
@@ -40,7 +43,7 @@ export interface StatusDependencies {
 /** The fields of the status that describe the peer itself, and not its buckets or links. */
 export type OwnStatus = Omit<
   Status,
-  keyof ReplicationStatus | keyof PlacementReport | 'latency' | 'counters'
+  keyof ReplicationStatus | keyof PlacementReport | 'limitWarnings' | 'latency' | 'counters'
 >;
 
 /** Reports the status and the health of this peer. It computes each report on demand. */
@@ -75,6 +78,7 @@ export class StatusService {
     const status: Status = {
       ...this.describeSelf(),
       ...this.#describeBuckets(),
+      ...this.describeLimits(),
       latency: latency.read(),
       counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
     };
@@ -125,6 +129,14 @@ export class StatusService {
       if (!bucket.writeError) Object.assign(bucket, { writeError });
     }
     return { ...replication, ...report };
+  }
+
+  /** Reports the capacities that are close to their limits. */
+  describeLimits(): Pick<Status, 'limitWarnings'> {
+    const { engine, tables } = this.#dependencies;
+    const capacities = [...tables.read('capacity'), ...engine.inspector.tables('capacity')];
+    const limitWarnings = listLimitWarnings(capacities);
+    return limitWarnings.length > 0 ? { limitWarnings } : {};
   }
 
   /** Describes the buckets that are not plain, including those that this peer does not hold. */

@@ -45,7 +45,9 @@ async function relay(caller: Caller<StepService>, step: TransactionStep): Promis
   const callers = getOrCreate(RELAYING, caller.services, (): string[] => []);
   const relayedSteps = callers.filter((id) => id === callerId).length;
   if (relayedSteps >= MAX_RELAYED_STEPS) {
-    throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer');
+    throw new RumeurError('OVERLOADED', 'the admin peer is relaying too many steps for this peer', {
+      hint: 'wait for pending transactions to finish, then try again',
+    });
   }
   callers.push(callerId);
   const { reply } = await sendStep(caller, step, {});

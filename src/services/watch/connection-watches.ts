@@ -63,7 +63,7 @@ export class ConnectionWatches {
     this.#listener = listener;
   }
 
-  /** @throws `BUCKET_UNKNOWN`, `OVERLOADED` */
+  /** @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED` */
   start(bucket: string, prefix: string, raw: boolean, since?: string): string {
     const watch = new RoutedWatch(this.#client, { bucket, prefix }, since);
     if (this.#client.isClusterClient) return this.#add((id) => this.#startResumable(id, watch, raw));
@@ -125,7 +125,7 @@ export class ConnectionWatches {
 
   /**
    * Like `start`, but resumes from a cursor. No change is lost, however slowly the client reads.
-   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`, `ARGUMENT_INVALID`
+   * @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED`, `ARGUMENT_INVALID`
    */
   follow(bucket: string, prefix: string, since: string, raw: boolean): string {
     return this.#add((id) => {
@@ -189,16 +189,16 @@ export class ConnectionWatches {
 
   /**
    * @param startWatch starts the watch with the given id, and returns a function that stops it
-   * @throws `OVERLOADED`
+   * @throws `LIMIT_REACHED`
    */
   #add(startWatch: (id: string) => () => void, since?: string): string {
     const { watchesPerClient } = this.#client.limits;
     if (this.#stops.size >= watchesPerClient) {
       throw new RumeurError(
-        'OVERLOADED',
+        'LIMIT_REACHED',
         `this client has reached the limit of ${watchesPerClient} watches`,
         {
-          hint: 'first stop an existing watch with "unwatch"',
+          hint: 'first stop an existing watch with "unwatch", or raise limits.watchesPerClient',
         },
       );
     }

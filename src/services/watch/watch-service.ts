@@ -30,6 +30,8 @@ import { findRepairError } from '../kv/reads/partial-batches.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import { findLargest } from '../../model/base/table-registry.js';
+import { filterVisible } from '../../model/ttl.js';
 import { FairShare } from '../../model/base/fair-share.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */
@@ -72,7 +74,15 @@ export class WatchService implements EngineListener {
     this.#consensus = consensus;
     this.#watchers = new Watchers(tables);
     this.#starting = new StartingWatches(tables);
-    tables.register('pulled_feeds', MAX_PULLED_FEEDS, () => this.#pulls.total);
+    tables.register(
+      'pulled_feeds',
+      MAX_PULLED_FEEDS,
+      () => this.#pulls.total,
+      () => this.#pulls.largestUsage,
+    );
+    tables.register('durable_consumers', MAX_HOLDS_PER_BUCKET, () =>
+      findLargest(engine.buckets(), ({ name }) => this.#countHolds(name)),
+    );
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
       write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
@@ -81,6 +91,14 @@ export class WatchService implements EngineListener {
     });
     ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
     ephemeral.addListener((bucket, key) => this.#emitCurrentState(bucket, key));
+  }
+
+  /** Counts without `parseHolds`, because a hold contains a version vector, which may be large. */
+  #countHolds(bucket: BucketName): number {
+    const { view, error } = this.#engine.state;
+    if (error) return 0;
+    const cells = [...view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket) })];
+    return cells.filter((cell) => filterVisible(cell, this.#now).length > 0).length;
   }
 
   #hasHolderWithMemberRole(bucket: BucketName): boolean {
@@ -199,7 +217,7 @@ export class WatchService implements EngineListener {
 
   /**
    * Replaces the hold of a durable consumer on one stored bucket. See `Admin.retainChanges`.
-   * @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED`, `OVERLOADED`, and the errors of a write
+   * @throws `ARGUMENT_INVALID`, `CURSOR_EXPIRED`, `LIMIT_REACHED`, and the errors of a write
    */
   async retain(consumer: string, scope: FeedScope, since: string, ttlMs: number): Promise<RetainResult> {
     const { view, error } = this.#engine.state;
@@ -216,7 +234,7 @@ export class WatchService implements EngineListener {
     const holds = parseHolds(holdCells, now);
     const others = holds.filter((hold) => hold.key !== key);
     if (expiresAt > now && others.length >= MAX_HOLDS_PER_BUCKET) {
-      throw new RumeurError('OVERLOADED', `the bucket already has ${others.length} durable consumers`, {
+      throw new RumeurError('LIMIT_REACHED', `the bucket already has ${others.length} durable consumers`, {
         hint: 'release an unused one: call retainChanges with its name and "ttlMs" set to 0',
       });
     }

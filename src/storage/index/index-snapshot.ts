@@ -79,7 +79,7 @@ export class IndexSnapshot implements StoreSnapshot {
   #readFrame(bucket: BucketName, { frame, base, hasSiblings }: FrameLocation): Cell[] {
     if (this.#hasOverflowed) {
       throw new RumeurError(
-        'OVERLOADED',
+        'LIMIT_REACHED',
         `more than ${MAX_SAVED_CELLS} keys with several versions have changed since the snapshot was taken`,
         { hint: 'take a new backup, to a faster destination or at a time with fewer writes' },
       );

@@ -62,7 +62,9 @@ describe('commands in buckets of each policy', () => {
     const { context } = await siblings();
     expect(await run('set', 'c', '1.10', '--json-value', '--context', context, ...carts)).toEqual(ok);
     expect(await run('set', 'c', 'eggs', '--context', context, ...carts)).toEqual(ok);
-    expect(await run('set', 'c', 'ham', '--context', context, ...carts)).toMatchObject(refused('OVERLOADED'));
+    expect(await run('set', 'c', 'ham', '--context', context, ...carts)).toMatchObject(
+      refused('LIMIT_REACHED'),
+    );
     const shown = await run('get', 'c', '--siblings', ...carts);
     expect(shown.stdout).toMatch(/^1\.10\n"eggs"\ncontext [\w-]+\n$/);
     const both = await siblings();

@@ -163,7 +163,7 @@ export function describePolicies(title: string, open: Open): void {
           Array.from({ length: 10 }, (_, i) => request('set', 'c5', i, { bucket, context })),
         );
         const codes = acks.filter((ack) => !ack.ok).map((ack) => ack.error?.code);
-        expect(new Set(codes)).toEqual(new Set(['OVERLOADED']));
+        expect(new Set(codes)).toEqual(new Set(['LIMIT_REACHED']));
         const acceptedCount = acks.length - codes.length;
         expect((await read('c5')).value).toHaveLength(acceptedCount);
         expect(acceptedCount).toBeLessThanOrEqual(4);

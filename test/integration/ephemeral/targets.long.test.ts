@@ -63,7 +63,7 @@ test(
           Array.from({ length: 1_000 }, (_, j) => db.set(`${client}/${i + j}`, 1, EPHEMERAL)),
         );
       }
-      await expect(db.set('one more', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'OVERLOADED' });
+      await expect(db.set('one more', 1, EPHEMERAL)).rejects.toMatchObject({ code: 'LIMIT_REACHED' });
       await db.close();
     }
     await eventually('the store is empty', async () => {

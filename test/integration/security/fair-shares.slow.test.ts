@@ -95,7 +95,7 @@ test('slow uploads with one token do not use up the request body memory of other
 test('the number of open snapshots is limited', async () => {
   const peer = await peers.open('a');
   const snapshots = await Promise.all(Array.from({ length: 1024 }, () => peer.snapshot()));
-  await expect(peer.snapshot()).rejects.toMatchObject({ code: 'OVERLOADED' });
+  await expect(peer.snapshot()).rejects.toMatchObject({ code: 'LIMIT_REACHED' });
   snapshots[0]?.close();
   await peer.snapshot();
 });

@@ -95,12 +95,12 @@ test('compacts small commits only near the limit', () => {
   expect(compactions).toEqual([0, 1]);
 });
 
-test('opens a store despite garbage, and fails with MEMORY_FULL if its keys do not fit', async () => {
+test('opens a store despite garbage, and fails with LIMIT_REACHED if its keys do not fit', async () => {
   const heap = Object.assign(new SmallHeap(), { indexBytes: 72, garbageBytes: 10 });
   const check = createLoadCheck(heap, 65);
   await check(72);
   heap.indexBytes = 78;
-  await expect(check(78)).rejects.toMatchObject({ code: 'MEMORY_FULL' });
+  await expect(check(78)).rejects.toMatchObject({ code: 'LIMIT_REACHED' });
 });
 
 test.each<[flags: string, heapMiB: number, workerMiB: number | undefined, limitMiB: number]>([

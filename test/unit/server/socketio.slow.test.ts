@@ -169,7 +169,7 @@ describe('limits', () => {
     const socket = await client(server);
     const { id } = (await callForValue(socket, 'watch')) as { id: string };
     await callForValue(socket, 'watch');
-    expect(await callForError(socket, 'watch')).toMatchObject({ code: 'OVERLOADED' });
+    expect(await callForError(socket, 'watch')).toMatchObject({ code: 'LIMIT_REACHED' });
     await callForValue(socket, 'unwatch', id);
     await callForValue(socket, 'watch');
     expect(server.service.watches.size).toBe(2);

@@ -1,3 +1,4 @@
+import { FairShare } from '../../../model/base/fair-share.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
@@ -96,6 +97,16 @@ export class LockTable {
     lock.waiters.push({ request, proposal, since: turn.now - waitedMs, until: turn.now + waitMs });
     lock.waiters.sort((a, b) => a.since - b.since);
     this.#grantAndExpire(turn, name, lock);
+  }
+
+  /** The number of locks of the token that holds the most. */
+  get largestShare(): number {
+    const shares = new FairShare(MAX_LOCKS);
+    for (const { holders } of this.#locks.values()) {
+      const [firstHolder] = holders.keys();
+      shares.charge(firstHolder?.caller, 1);
+    }
+    return shares.largestUsage;
   }
 
   /**
@@ -256,3 +267,5 @@ function canGrant({ holders }: Lock, { mode }: LockCommand): boolean {
   if (!first) return true;
   return mode === 'shared' && first.mode === 'shared' && holders.size < MAX_LOCK_HOLDERS;
 }
+
+export type LockUsage = Pick<LockTable, 'size' | 'largestShare'>;

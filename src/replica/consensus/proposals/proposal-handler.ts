@@ -6,7 +6,7 @@ import { getClockOffset } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
-import { LockTable } from './lock-table.js';
+import { LockTable, type LockUsage } from './lock-table.js';
 import { isMajority } from '../raft-log.js';
 import { Participant } from '../transactions/participant.js';
 import { isUpToDate, maintainVoters } from '../voter-maintenance.js';
@@ -34,8 +34,8 @@ export class ProposalHandler {
     this.participant = new Participant(context, leader.pending, turn);
   }
 
-  get lockCount(): number {
-    return this.#locks.size;
+  get lockUsage(): LockUsage {
+    return this.#locks;
   }
 
   get dueAt(): number {

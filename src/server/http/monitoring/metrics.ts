@@ -295,6 +295,13 @@ export const GAUGES: readonly GaugeDefinition[] = [
     labelNames: ['table'],
     read: ({ tables }) => tables.map(({ name, limit }) => sample(limit, name)),
   },
+  {
+    name: 'table_usage_ratio',
+    help: 'Used part of a table whose kind is capacity or queue. At 1, the table refuses its largest caller.',
+    labelNames: ['table', 'kind'],
+    read: ({ tables }) =>
+      tables.filter(({ kind }) => kind !== 'cache').map(({ name, kind, usage }) => sample(usage, name, kind)),
+  },
 ];
 
 /** The metric name and help text of each status counter. The counters start at 0 when the peer starts. */

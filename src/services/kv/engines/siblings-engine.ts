@@ -93,7 +93,7 @@ export class SiblingLimiter {
 
   /**
    * Counts the writes as pending until the returned function is called.
-   * @throws `OVERLOADED`
+   * @throws `LIMIT_REACHED`
    */
   reserve(bucket: BucketState, ops: readonly LocalOp[]): () => void {
     const reserved: string[] = [];
@@ -124,7 +124,7 @@ export class SiblingLimiter {
     if (concurrent + inFlight < this.#maxSiblings) return;
     const message = `'${key}' has too many siblings: ${concurrent} values that this write would not replace, and ${inFlight} pending writes`;
     const hint = `the limit is ${this.#maxSiblings}. To merge the siblings, read the key with its siblings, then write one value with the context from that read`;
-    throw new RumeurError('OVERLOADED', message, { hint });
+    throw new RumeurError('LIMIT_REACHED', message, { hint });
   }
 
   #count(id: string, by: number): void {

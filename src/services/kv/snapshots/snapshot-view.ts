@@ -66,7 +66,7 @@ export class SnapshotView implements StoreView {
   #getSaved(bucket: BucketName): SavedCells | undefined {
     if (!this.#isFull) return this.#saved.get(bucket);
     throw new RumeurError(
-      'OVERLOADED',
+      'LIMIT_REACHED',
       `more than ${MAX_SNAPSHOT_MIB} MiB of data has changed since the snapshot was taken`,
       {
         hint: 'take a new snapshot, and read it faster',

@@ -51,11 +51,11 @@ export class Snapshots {
 
   /**
    * @param readErrors an entry for each bucket that exists now, with an error if it cannot be read
-   * @throws RumeurError `OVERLOADED`
+   * @throws RumeurError `LIMIT_REACHED`
    */
   take(readErrors: Map<string, RumeurError | undefined>): SnapshotHandle {
     if (this.#open.size >= MAX_SNAPSHOTS) {
-      throw new RumeurError('OVERLOADED', `too many open snapshots: the limit is ${MAX_SNAPSHOTS}`, {
+      throw new RumeurError('LIMIT_REACHED', `too many open snapshots: the limit is ${MAX_SNAPSHOTS}`, {
         hint: 'close each snapshot after reading it',
       });
     }

@@ -121,6 +121,11 @@ export class InvalidationRules {
     return this.#shares.total;
   }
 
+  /** The part of `bytes` that the largest caller uses. */
+  get largestShare(): number {
+    return this.#shares.largestUsage;
+  }
+
   get historyBytes(): number {
     return this.#history.bytes;
   }

@@ -117,7 +117,12 @@ export class Invalidations {
 
   constructor(store: InvalidationStore) {
     this.#store = store;
-    store.tables.register('invalidation_rules_bytes', MAX_RULE_BYTES, () => this.#rules.bytes);
+    store.tables.register(
+      'invalidation_rules_bytes',
+      MAX_RULE_BYTES,
+      () => this.#rules.bytes,
+      () => this.#rules.largestShare,
+    );
     store.tables.register(
       'invalidation_history_bytes',
       MAX_RULE_HISTORY_BYTES,

@@ -53,6 +53,12 @@ export class Forwarder {
     const { callerId } = caller.auth;
     const payloadBytes = call.measure?.() ?? 0;
     const bytes = CALL_OVERHEAD_BYTES + payloadBytes;
+    // Such a call would not fit even if no other call were waiting.
+    if (bytes > MAX_PENDING_BYTES) {
+      throw new RumeurError('BATCH_TOO_LARGE', `a call of ${payloadBytes} bytes is too large to forward`, {
+        hint: 'split it into smaller calls',
+      });
+    }
     if (!this.#share.hasRoom(callerId, bytes)) {
       throw new RumeurError('OVERLOADED', 'this peer has too many calls that wait for a holder', {
         hint: 'wait for some replies before sending more, or send the calls to a holder',

@@ -51,8 +51,11 @@ test('a peer without a copy forwards reads and writes for the library, a client 
   const rows = await fetch(`${b.url}/entries?bucket=orders`, { headers: { accept: 'application/x-ndjson' } });
   expect(await rows.text()).toContain(`"value":${precise}`);
   expect(await a.bucket('orders').has('n')).toBe(true);
+  // No retry could find room for this call.
+  const hugeBatch = Array.from({ length: 34 }, (_, i) => ({ key: `k${i}`, value: 'x'.repeat(1e6) }));
+  await expect(b.batch(hugeBatch, { bucket: 'orders' })).rejects.toMatchObject({ code: 'BATCH_TOO_LARGE' });
   using snapshot = await b.snapshot();
-  await expect(snapshot.get('n', { bucket: 'orders' })).rejects.toMatchObject({ code: 'BUCKET_UNAVAILABLE' });
+  await expect(snapshot.get('n', { bucket: 'orders' })).rejects.toMatchObject({ code: 'INVALID_STATE' });
 });
 
 test('counters, idempotency keys and locks work through a peer without a copy', async () => {

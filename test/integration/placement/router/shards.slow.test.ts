@@ -109,7 +109,7 @@ test('a scan that cannot reach a shard fails by name, and the other shards still
   const lost = placement.filter(({ holders }) => holders[0]?.name === 'c').map(({ shard }) => shard);
   using snapshot = await a.snapshot();
   await expect(snapshot.keys({ bucket: 'events' }).toArray()).rejects.toMatchObject({
-    code: 'BUCKET_UNAVAILABLE',
+    code: 'INVALID_STATE',
   });
   await a.whenSynced();
   await c.close();

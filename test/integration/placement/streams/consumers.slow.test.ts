@@ -115,7 +115,7 @@ describe('a durable consumer', () => {
       await peer.set('k', 1);
       const names = Array.from({ length: 64 }, (_, i) => `c${i}`);
       await Promise.all(names.map((name) => peer.retainChanges(name)));
-      await expect(peer.retainChanges('more')).rejects.toMatchObject({ code: 'OVERLOADED' });
+      await expect(peer.retainChanges('more')).rejects.toMatchObject({ code: 'LIMIT_REACHED' });
       await peer.delete('k');
       await runCollection(peer);
       expect((await peer.status()).buckets['default']?.tombstones).toBe(1);

@@ -33,7 +33,8 @@ describe('the retry rules', () => {
   test('repeat a write only if it was certainly not executed', () => {
     expect(classifyAll(route('set'))).toEqual({
       retry: 'KEY_LOCKED NOT_LEADER TRANSACTION_ABORTED',
-      elsewhere: 'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+      elsewhere:
+        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: 'OUTCOME_UNKNOWN PEER_UNREACHABLE',
     });
     expect(classify(createError('TIMEOUT', { sent: true }), route('set'))).toBe('unknown');
@@ -49,7 +50,7 @@ describe('the retry rules', () => {
     expect(classifyAll(route('get', READ))).toEqual({
       retry: 'KEY_LOCKED NOT_LEADER OUTCOME_UNKNOWN PEER_UNREACHABLE TIMEOUT TRANSACTION_ABORTED',
       elsewhere:
-        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
+        'BUCKET_UNAVAILABLE CATCHING_UP CLOCK_DRIFT DISK_FAILED DISK_FULL INTERNAL IN_USE LIMIT_REACHED MEMORY_FULL OVERLOADED READ_ONLY SESSION_BEHIND',
       unknown: '',
     });
   });

@@ -24,13 +24,13 @@ const op = (dots?: VersionVector): LocalOp =>
 describe('SiblingLimiter', () => {
   const bucket = createBucket('siblings');
   const createLimiter = (max: number) => new SiblingLimiter(max, () => cell);
-  const overloaded = expect.objectContaining({
-    code: 'OVERLOADED',
+  const limitReached = expect.objectContaining({
+    code: 'LIMIT_REACHED',
     hint: expect.stringContaining('siblings'),
   });
 
   test('counts the siblings that the context of a write does not cover', () => {
-    expect(() => createLimiter(3).reserve(bucket, [op(seen())])).toThrow(overloaded);
+    expect(() => createLimiter(3).reserve(bucket, [op(seen())])).toThrow(limitReached);
     expect(() => createLimiter(4).reserve(bucket, [op(seen())])).not.toThrow();
     expect(() => createLimiter(3).reserve(bucket, [op(seen(1))])).not.toThrow();
     expect(() => createLimiter(1).reserve(bucket, [op(seen(1, 2, 3))])).not.toThrow();
@@ -40,7 +40,7 @@ describe('SiblingLimiter', () => {
     const limiter = createLimiter(5);
     const release = limiter.reserve(bucket, [op(seen())]);
     const releaseSecond = limiter.reserve(bucket, [op(seen())]);
-    expect(() => limiter.reserve(bucket, [op(seen())])).toThrow(overloaded);
+    expect(() => limiter.reserve(bucket, [op(seen())])).toThrow(limitReached);
     release();
     expect(() => limiter.reserve(bucket, [op(seen())])).not.toThrow();
     releaseSecond();
@@ -48,7 +48,7 @@ describe('SiblingLimiter', () => {
 
   test('keeps no reservation for a rejected batch', () => {
     const limiter = createLimiter(5);
-    expect(() => limiter.reserve(bucket, [op(seen()), op(seen()), op(seen())])).toThrow(overloaded);
+    expect(() => limiter.reserve(bucket, [op(seen()), op(seen()), op(seen())])).toThrow(limitReached);
     expect(() => limiter.reserve(bucket, [op(seen()), op(seen())])).not.toThrow();
   });
 

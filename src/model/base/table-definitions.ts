@@ -1,0 +1,133 @@
+/**
+ * The limited tables of a peer. The kind of a table says what it means when the table is almost full:
+ *
+ * - A `capacity` fills slowly, and the peer refuses something at its limit. The operator gets a warning.
+ * - A `queue` holds work in progress. A burst may fill it, so only an alert rule with a duration watches it.
+ * - A `cache` makes room by itself, and is often full in a healthy peer. Nothing warns.
+ */
+export type TableKind = 'capacity' | 'queue' | 'cache';
+
+/** A capacity causes a warning from this usage on. docs/monitoring/alerts.yml has the same number. */
+export const WARNING_USAGE = 0.7;
+
+interface CapacityDefinition {
+  /** Completes the phrase "the limit on". */
+  readonly subject: string;
+  readonly remedy: string;
+}
+
+const EVICT_LOST_MEMBERS = 'evict the members that will not return, with `removePeer <id> --evict`';
+
+export const CAPACITIES = {
+  addresses: {
+    subject: 'peer addresses',
+    remedy: 'remove the peers that are gone with `removePeer`, or raise `limits.addresses`',
+  },
+  catalog_statements: {
+    subject: 'catalog statements',
+    remedy: 'delete the buckets that are no longer needed',
+  },
+  clients: {
+    subject: 'connected clients',
+    remedy: 'spread the clients over more peers, or raise `limits.clients`',
+  },
+  durable_consumers: {
+    subject: 'the durable consumers of one bucket',
+    remedy: 'release each unused consumer: call `retainChanges` with its name and `ttlMs: 0`',
+  },
+  ephemeral_hosts: {
+    subject: 'peers that host ephemeral keys',
+    remedy: 'write ephemeral keys through fewer peers',
+  },
+  ephemeral_keys: {
+    subject: 'ephemeral keys',
+    remedy: 'spread the clients over more peers, or store several items in one value',
+  },
+  held_buckets: {
+    subject: 'the buckets and shards of one peer',
+    remedy: 'delete a bucket, or move one to other peers with `bucket update <name> --on <selector>`',
+  },
+  idempotency_bytes: {
+    subject: 'idempotency records',
+    remedy: 'send fewer idempotency keys, or raise `limits.idempotencyBytes` and the heap size',
+  },
+  invalidation_rules_bytes: {
+    subject: 'the invalidations of one minute',
+    remedy: 'invalidate fewer different tags, prefixes and patterns',
+  },
+  locks: {
+    subject: 'the held locks of one bucket',
+    remedy: 'release locks sooner, or spread them over more leader buckets',
+  },
+  member_intervals: { subject: 'the version vectors of all members', remedy: EVICT_LOST_MEMBERS },
+  members: { subject: 'members', remedy: EVICT_LOST_MEMBERS },
+  pulled_feeds: {
+    subject: 'watches of shards, and of buckets on other peers',
+    remedy: 'share one watch among several readers, or spread the clients over more peers',
+  },
+  runtime_buckets: {
+    subject: 'run-time buckets and shards',
+    remedy: 'delete the buckets that are no longer needed, and give new buckets fewer shards',
+  },
+  snapshots: { subject: 'open snapshots', remedy: 'close each snapshot after reading it' },
+  subscriptions: {
+    subject: 'topic subscriptions',
+    remedy: 'end the unused subscriptions, or spread the clients over more peers',
+  },
+  trust_records: {
+    subject: 'security records',
+    remedy: 'revoke the tokens that are no longer needed',
+  },
+  watches: {
+    subject: 'watches and feeds',
+    remedy: 'end the unused watches, or spread the clients over more peers',
+  },
+  writers: {
+    subject: 'the writer ids of one bucket',
+    remedy: 'export the bucket, and import it into a new one',
+  },
+} satisfies Record<string, CapacityDefinition>;
+
+const QUEUES = [
+  'backup_downloads',
+  'client_backlog_bytes',
+  'http_body_bytes',
+  'leader_reads',
+  'leader_request_bytes',
+  'leader_requests',
+  'link_backlog_bytes',
+  'link_inbox_bytes',
+  'pending_write_bytes',
+  'pending_writes',
+  'quorum_questions',
+  'quorum_waits',
+  'session_waits',
+  'transaction_bytes',
+  'transactions',
+  'verifications',
+] as const;
+
+type CacheName =
+  | 'client_addresses'
+  | 'collected_tombstones'
+  | 'connections'
+  | 'history_arrivals'
+  | 'history_keys'
+  | 'invalidation_history_bytes'
+  // A full mesh may use most links. A peer that runs out of them changes to a partial view.
+  | 'links'
+  | 'logins'
+  | 'message_senders'
+  | 'starting_watches'
+  | 'suspicions'
+  | 'tag_index_bytes';
+
+type CapacityName = keyof typeof CAPACITIES;
+export type TableName = CapacityName | (typeof QUEUES)[number] | CacheName;
+
+export const isCapacity = (name: string): name is CapacityName => Object.hasOwn(CAPACITIES, name);
+
+export function getTableKind(name: string): TableKind {
+  if (isCapacity(name)) return 'capacity';
+  return QUEUES.some((queue) => queue === name) ? 'queue' : 'cache';
+}
