@@ -72,7 +72,8 @@ export function createServices(environment: ServiceEnvironment): Services {
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();
   const cluster = createClusterService(environment, queryPeers);
-  const sessions = new SessionService({ ...shared, status, queryPeers, clusterName: config.cluster.name });
+  const queryVectors = () => diagnostics.monitor.queryVectors();
+  const sessions = new SessionService({ ...shared, status, queryVectors, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const backupStreams = new BackupStreams({
     ...shared,

@@ -91,6 +91,12 @@ export const DELTA_WINDOW_CHUNKS = 8;
 export const MAX_EXACT_INTERVALS = 4096;
 /** The maximum number of writer ids in a version vector. A store gets a new writer id after each crash. */
 export const MAX_WRITER_IDS = 2 ** 16;
+/** The maximum number of intervals that an honest peer's version vector can have. */
+export const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
+/** The maximum number of intervals in the vectors of all buckets, in one member record or `vectors` message. */
+export const MAX_SENT_INTERVALS = 10 * 2 ** 16;
+/** Vectors are packed into messages of at most this many intervals. A single large vector can exceed it. */
+export const TARGET_PART_INTERVALS = 2 ** 14;
 
 /** The maximum number of voters in a leader bucket, and the maximum number of its quorum recoveries. */
 export const MAX_VOTERS = 15;
@@ -102,4 +108,4 @@ export const MAX_LOCK_ROWS = 2000;
  * The maximum number of writes that a status request can trace, and the maximum size of a status response.
  */
 export const MAX_TRACED_WRITES = 64;
-export const MAX_SUMMARY_BYTES = 2 ** 20;
+export const MAX_SUMMARY_BYTES = 4 * 2 ** 20;

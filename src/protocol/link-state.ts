@@ -6,6 +6,7 @@ import { MAX_ADDRESSES, MAX_BUCKETS, MAX_WRITER_IDS, PUSH_WINDOW_BYTES } from '.
 import type { Hello } from './messages.js';
 import type { PeerIdentity } from './authenticated-peer-identity.js';
 import { LinkPatches } from './vector-patches.js';
+import { VectorParts } from './vector-parts.js';
 
 /** The state of one connection to another peer. */
 export interface Link {
@@ -49,6 +50,7 @@ export interface Link {
   readonly vectors: Map<BucketName, VersionVector>;
   /** The state for sending version vectors as patches. */
   readonly patches: LinkPatches;
+  readonly vectorParts: VectorParts;
   /** The buckets for which `vectors` holds the remote peer's whole version vector. */
   readonly completeVectors: Set<BucketName>;
   /** The code with which either side closed the link. */
@@ -241,6 +243,7 @@ export function openLink(
     relayedBytes: 0,
     vectors: new Map(),
     patches: new LinkPatches(),
+    vectorParts: new VectorParts(),
     completeVectors: new Set(),
     goodbye: undefined,
     differsSince: new Map(),

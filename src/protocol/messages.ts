@@ -188,6 +188,8 @@ const graftDots = checked(vectors, (buckets) => {
 });
 
 const traced = record({ bucket, writerId, seq });
+/** The buckets whose whole version vectors one peer must report. */
+const vectorSelection = inList(record({ peer, buckets: listOf(bucket, MAX_BUCKETS) }));
 const statusText = checked(content, (json) => {
   if (Buffer.byteLength(json) > MAX_SUMMARY_BYTES) throw new MalformedMessage('status response is too large');
 });
@@ -351,7 +353,7 @@ export const MESSAGE_TABLE = {
     41,
     withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer, isRedacted: flag },
+      { checkupFor: peer, isRedacted: flag, vectorsOf: vectorSelection },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
@@ -375,6 +377,10 @@ export const MESSAGE_TABLE = {
       answered: listOf(peer, MAX_MEMBERS),
       holders: listOf(peer, MAX_MEMBERS),
     }),
+  ],
+  vectorPart: [
+    63,
+    record({ vectors: withWriterIds((idField) => listOf(vectorField(idField), MAX_BUCKETS)) }),
   ],
 } satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
@@ -417,6 +423,8 @@ export type BucketDigest = FieldValue<typeof digest>;
 export type Digest = MessageOfType<'digest'>;
 export type SameMessage = MessageOfType<'same'>;
 export type Vectors = MessageOfType<'vectors'>;
+export type VectorPart = MessageOfType<'vectorPart'>;
+export type VectorSelection = FieldValue<typeof vectorSelection>;
 export type DeltaRequest = MessageOfType<'deltaRequest'>;
 export type Chunk = MessageOfType<'chunk'>;
 export type CompareMessage = MessageOfType<'compare'>;

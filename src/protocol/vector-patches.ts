@@ -9,7 +9,7 @@
 import { equalBytes } from '../model/base/bytes.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
-import { MAX_ELEMENTS } from './limits.js';
+import { MAX_ELEMENTS, TARGET_PART_INTERVALS } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';
 import type { DeltaRequest, MembersMessage, PeerMessage, PatchRef, Vectors } from './messages.js';
 
@@ -71,6 +71,7 @@ export function compress(
   receiverHas: (bucket: BucketName) => boolean,
 ): VectorMessage {
   const patches: PatchRef[] = [];
+  let removedCount = 0;
   const compressed = mapVectors(message, (bucket, vector, index) => {
     if (!usesBase(message, vector) || !receiverHas(bucket)) return vector;
     const base = bases.get(bucket);
@@ -79,6 +80,9 @@ export function compress(
     const { rows, removed } = vector.diff(base);
     // The hash of the base is almost as long as a row, so a patch must save at least one row.
     if (rows.size + removed.length >= vector.size) return vector;
+    // Only vectors can move to a `vectorPart`, so the lists of removed rows must stay short.
+    if (removedCount + removed.length > TARGET_PART_INTERVALS) return vector;
+    removedCount += removed.length;
     patches.push({ index, base: base.hash(), removed });
     return rows;
   });

@@ -56,6 +56,8 @@ import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustExchange } from './trust/trust-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
+import { countBucketIntervals } from '../model/vector/version-vector.js';
+import { MAX_PEER_INTERVALS } from './state/vector-limits.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
@@ -221,6 +223,7 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   const findLargestBucket = (readSize: (bucket: BucketState) => number): number =>
     findLargest(buckets.values(), readSize);
   tables.register('writers', MAX_WRITER_IDS, () => findLargestBucket(({ vector }) => vector.size));
+  tables.register('vector_intervals', MAX_PEER_INTERVALS, () => countBucketIntervals(buckets.values()));
   tables.register('collected_tombstones', MAX_REMOVALS, () =>
     findLargestBucket(({ removals }) => removals.size),
   );

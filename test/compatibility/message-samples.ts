@@ -109,7 +109,11 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   chunk: [{ history }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
-  statusRequest: [{ checkupFor: PEER }, { isRedacted: true }],
+  statusRequest: [
+    { checkupFor: PEER },
+    { isRedacted: true },
+    { vectorsOf: { peer: PEER, buckets: ['default'] } },
+  ],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { verdict: { failed: [0] }, replayOf: 't' } },

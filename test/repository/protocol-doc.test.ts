@@ -81,6 +81,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   trust: 50,
   bootstrapQuery: 51,
   bootstrapReply: 52,
+  vectorPart: 63,
 };
 
 const page = readPage('docs/internals/protocol.md');

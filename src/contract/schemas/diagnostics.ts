@@ -188,6 +188,11 @@ export const nodeSummary = z.object({
   writerId: id.exactOptional(),
   /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<WriterId>, intervals]))),
+  /**
+   * The buckets for which `vectors` lists only the most recent writer ids. Each has the number of writes and
+   * the hash of its whole vector. Absent if there is none.
+   */
+  shortened: z.record(bucket, z.object({ writes: number, hash: text })).exactOptional(),
   /** The state of each copy that is not `serving`. Absent if there is none. */
   copies: z.record(bucket, z.enum(COPY_STATES)).exactOptional(),
   /** Secure peers only: a digest of the records that the admins have signed. */

@@ -18,6 +18,11 @@ export const toHex = (bytes: Uint8Array): string =>
  */
 export const digest128 = (bytes: Uint8Array): Buffer => hash('sha256', bytes, 'buffer').subarray(0, 16);
 
+const DIGEST_HEX_DIGITS = 32;
+
+/** Returns the `digest128` of a text, in hex. */
+export const digestToHex = (text: string): string => hash('sha256', text).slice(0, DIGEST_HEX_DIGITS);
+
 /**
  * Compares two strings in UTF-8 byte order, without encoding them. UTF-16 code units already sort in that
  * order, with one exception: surrogates (used for U+10000 and above) must sort after U+E000 to U+FFFF.

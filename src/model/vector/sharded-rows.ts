@@ -6,13 +6,13 @@
  * that changed.
  */
 import { Buffer } from 'node:buffer';
-import { digest128, utf8 } from '../base/bytes.js';
+import { digest128, digestToHex } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
-import { equal, type Intervals, NO_INTERVALS } from '../base/intervals.js';
+import { count, equal, type Intervals, NO_INTERVALS } from '../base/intervals.js';
 
 const SHARDS = 128;
 
-interface Shard {
+export interface Shard {
   readonly rows: Map<WriterId, Intervals>;
   /**
    * The position of this shard in creation order. When two shards are found to be equal, the older shard is
@@ -23,7 +23,10 @@ interface Shard {
    * Whether several vectors may refer to the shard. If so, the shard must be copied before it is modified.
    */
   isShared: boolean;
-  hash: Uint8Array | undefined;
+  /** The hash of the rows, in hex. A string takes less memory than a buffer, and can be the key of a map. */
+  hash: string | undefined;
+  /** The number of versions in the rows. */
+  count: number | undefined;
 }
 
 let serials = 0;
@@ -32,6 +35,7 @@ const createShard = (rows: Shard['rows']): Shard => ({
   serial: serials++,
   isShared: false,
   hash: undefined,
+  count: undefined,
 });
 const EMPTY: Shard = { ...createShard(new Map()), isShared: true };
 
@@ -75,6 +79,7 @@ export class ShardedRows {
       this.#shards[index] = shard;
     }
     shard.hash = undefined;
+    shard.count = undefined;
     return shard.rows;
   }
 
@@ -116,19 +121,48 @@ export class ShardedRows {
     return differing;
   }
 
+  /** Returns the number of shards and rows that a comparison with `other` visits. */
+  measureComparison(other: ShardedRows): number {
+    let visited = SHARDS;
+    for (const [i, ours] of this.#shards.entries()) {
+      const theirs = other.#shards[i] as Shard;
+      if (ours !== theirs) visited += ours.rows.size + theirs.rows.size;
+    }
+    return visited;
+  }
+
+  /** Replaces each shard with the equal one that `intern` returns. `intern` may keep its argument. */
+  internShards(intern: (shard: Shard) => Shard): void {
+    for (const shard of this.#shards) shard.isShared = true;
+    this.#shards = this.#shards.map(intern);
+  }
+
+  /** Returns the number of versions in all rows. */
+  count(): number {
+    let total = 0;
+    for (const shard of this.#shards) {
+      shard.count ??= countVersions(shard.rows);
+      total += shard.count;
+    }
+    return total;
+  }
+
   /** Returns a 16-byte hash of the hashes of all shards. */
   hash(): Uint8Array {
     const hashes = this.#shards.map(hashShard);
-    return digest128(Buffer.concat(hashes));
+    return digest128(Buffer.from(hashes.join(''), 'hex'));
   }
 }
 
-function hashShard(shard: Shard): Uint8Array {
-  if (!shard.hash) {
-    const text = rowsToText(shard.rows);
-    shard.hash = digest128(utf8(text));
-  }
+export function hashShard(shard: Shard): string {
+  shard.hash ??= digestToHex(rowsToText(shard.rows));
   return shard.hash;
+}
+
+export function countVersions(rows: ReadonlyMap<WriterId, Intervals>): number {
+  let total = 0;
+  for (const set of rows.values()) total += count(set);
+  return total;
 }
 
 /** The canonical text of rows: `writerId:lo-hi,lo-hi;` for each writer id, sorted by writer id. */

@@ -3,7 +3,7 @@ import { digest128, utf8 } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
 import type { Dot } from './dot.js';
 import { type Intervals, NO_INTERVALS } from '../base/intervals.js';
-import { rowsToText, ShardedRows } from './sharded-rows.js';
+import { countVersions, rowsToText, type Shard, ShardedRows } from './sharded-rows.js';
 
 /**
  * Above this many writer ids, a vector counts as large. Large vectors are sharded in memory, and are stored
@@ -19,6 +19,9 @@ let maxSmallWriterIds = MAX_SMALL_WRITER_IDS;
 export function setMaxSmallWriterIds(writerIds: number): void {
   maxSmallWriterIds = writerIds;
 }
+
+/** A vector with at most this many writer ids is too short to be worth sharing, or storing as a patch. */
+const MAX_SHORT_WRITER_IDS = 16;
 
 /** The changes that turn one vector into another. */
 export interface VectorPatch {
@@ -73,6 +76,10 @@ export class VersionVector {
     return copy;
   }
 
+  get isShort(): boolean {
+    return this.size <= MAX_SHORT_WRITER_IDS && !this.isLarge;
+  }
+
   get isLarge(): boolean {
     return this.size > maxSmallWriterIds;
   }
@@ -86,6 +93,18 @@ export class VersionVector {
     const theirs = other.#rows;
     if (ours instanceof Map || theirs instanceof Map) return ours.entries();
     return ours.differingFrom(theirs);
+  }
+
+  /** Returns the approximate number of rows that a comparison with `other` visits. */
+  measureComparison(other: VersionVector | undefined): number {
+    if (!other) return this.size;
+    if (this.#rows instanceof Map || other.#rows instanceof Map) return this.size + other.size;
+    return this.#rows.measureComparison(other.#rows);
+  }
+
+  /** See `ShardedRows.internShards`. Only a large vector is certain to have shards. */
+  internShards(intern: (shard: Shard) => Shard): void {
+    if (this.#rows instanceof ShardedRows) this.#rows.internShards(intern);
   }
 
   /** The patch that turns `base` into this vector. */
@@ -107,12 +126,9 @@ export class VersionVector {
     return { rows, removed };
   }
 
-  /**
-   * Returns `diff(base)`, but only if this vector is large and the patch is less than half the size of the
-   * vector.
-   */
+  /** Returns `diff(base)`, unless this vector is short or the patch is at least half its size. */
   compactDiff(base: VersionVector): VectorPatch | undefined {
-    if (!this.isLarge) return undefined;
+    if (this.isShort) return undefined;
     const patch = this.diff(base);
     const patchSize = patch.rows.size + patch.removed.length;
     return patchSize < this.size / 2 ? patch : undefined;
@@ -128,7 +144,10 @@ export class VersionVector {
 
   /** Replaces this vector's row for each writer id in `rows`, even if the new row contains fewer versions. */
   replaceRows(rows: VersionVector): void {
-    for (const [writerId, set] of rows.entries()) this.#set(writerId, set);
+    for (const [writerId, set] of rows.entries()) {
+      // An unchanged shard stays shared.
+      if (!intervals.equal(set, this.get(writerId))) this.#set(writerId, set);
+    }
   }
 
   get size(): number {
@@ -228,9 +247,7 @@ export class VersionVector {
 
   /** Returns the number of versions in this vector. */
   count(): number {
-    let total = 0;
-    for (const [, set] of this.entries()) total += intervals.count(set);
-    return total;
+    return this.#rows instanceof Map ? countVersions(this.#rows) : this.#rows.count();
   }
 
   /**
@@ -298,4 +315,11 @@ export class RecentWriters {
   newest(count: number): WriterId[] {
     return [...this.#writers].slice(-count).reverse();
   }
+}
+
+/** Returns the total number of intervals in the vectors of several buckets. */
+export function countBucketIntervals(buckets: Iterable<{ readonly vector: VersionVector }>): number {
+  let total = 0;
+  for (const { vector } of buckets) total += vector.intervalCount();
+  return total;
 }

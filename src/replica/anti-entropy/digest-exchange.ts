@@ -2,8 +2,8 @@ import { equalBytes } from '../../model/base/bytes.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
-import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
+import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
+import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
@@ -30,8 +30,8 @@ const RECHECK_PROBABILITY = 0.5;
 
 /**
  * The per-link rate limit on version vector rows compared. It is needed because even a tiny request triggers
- * a walk over both vectors. With 1,000 writer ids, the rate allows 60 comparisons per second. With the
- * maximum number of writer ids, it allows one comparison per second, which uses 6% of a CPU core.
+ * a walk over both vectors, except for the shards that they share. Two entirely different vectors of the maximum
+ * size can be compared once per second, which uses 6% of a CPU core.
  */
 const COMPARISON_RATE: Rate = { burst: 2 ** 21, perMs: 128 };
 
@@ -153,6 +153,15 @@ export class DigestExchange {
     kind: 'digestReply' | 'unprompted',
   ): void {
     const reply = kind === 'digestReply';
+    if (countBucketIntervals(buckets) > MAX_SENT_INTERVALS) {
+      // Replication must continue beyond the limit. Later rounds pick the other buckets.
+      const shuffled = [...buckets];
+      this.#core.random.shuffle(shuffled);
+      this.#sendVectors(turn, link, shuffled.slice(0, buckets.length / 2), 'unprompted');
+      // Only an empty reply does not imply that the omitted buckets are equal.
+      if (reply) this.#sendVectors(turn, link, [], kind);
+      return;
+    }
     const vectors = buckets.map(({ name, vector }) => [name, vector] as const);
     turn.send(link, { type: 'vectors', reply, buckets: vectors });
   }
@@ -210,7 +219,7 @@ export class DigestExchange {
     const budget = getOrCreate(this.#comparisonBudgets, link, () => new TokenBucket(0, COMPARISON_RATE));
     if (budget.readyAt(now) > now) return false;
     let rows = 0;
-    for (const { name, vector } of buckets) rows += vector.size + (link.vectors.get(name)?.size ?? 0);
+    for (const { name, vector } of buckets) rows += vector.measureComparison(link.vectors.get(name));
     budget.spend(now, rows);
     return true;
   }

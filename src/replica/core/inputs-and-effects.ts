@@ -9,7 +9,7 @@ import type { StoreBatch } from '../state/store-interface.js';
 import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { TracedWrite, StatusResponse, StatusRequest } from '../../protocol/messages.js';
+import type { TracedWrite, VectorSelection, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -118,6 +118,7 @@ export type ReplicaInput =
       readonly round: number;
       readonly traced: readonly TracedWrite[];
       readonly checkupFor?: PeerId;
+      readonly vectorsOf?: VectorSelection;
     }
   | {
       readonly kind: 'statusResponse';

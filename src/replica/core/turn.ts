@@ -14,7 +14,7 @@ import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { PeerMessage } from '../../protocol/messages.js';
-import { compress, isPatchable, mapVectors } from '../../protocol/vector-patches.js';
+import { compress, isPatchable, mapVectors, type VectorMessage } from '../../protocol/vector-patches.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import type { Stamp } from '../../model/timestamp.js';
 import {
@@ -44,6 +44,7 @@ import type {
 } from './inputs-and-effects.js';
 import type { RaftLogChange } from './raft-hard-state.js';
 import { buildVectorRows, takeRemovalChange, toDroppedRow, toSyncTargetRow } from './batch-rows.js';
+import { splitVectors } from '../../protocol/vector-parts.js';
 
 /** If a key has more entries than this, its consecutive changes are merged into one update. */
 const LARGE_CELL_ENTRIES = 64;
@@ -429,7 +430,7 @@ export class Turn {
     if (message.type === 'pastWriters' || message.type === 'goodbye') {
       this.#transmit(link, encodeMessage(message));
     } else if (!isPatchable(message)) {
-      this.sendBytes(link, encodeMessage(message));
+      for (const part of splitVectors(message)) this.sendBytes(link, encodeMessage(part));
     } else {
       // A queued message must not see later changes to the vectors.
       link.patches.queue ??= [];
@@ -461,9 +462,11 @@ export class Turn {
     patches.queue = undefined;
     patches.queuedBytes = 0;
     const receiverHas = (name: BucketName): boolean => remoteBuckets.has(name);
+    const encode = (message: VectorMessage): Uint8Array[] =>
+      splitVectors(compress(message, sent, receiverHas)).map(encodeMessage);
     for (const item of queue) {
-      const bytes = item instanceof Uint8Array ? item : encodeMessage(compress(item, sent, receiverHas));
-      this.#transmit(link, bytes);
+      const parts = item instanceof Uint8Array ? [item] : encode(item);
+      for (const bytes of parts) this.#transmit(link, bytes);
     }
   }
 

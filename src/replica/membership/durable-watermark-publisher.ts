@@ -13,12 +13,7 @@ import {
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
-import {
-  MAX_RECORD_INTERVALS,
-  countIntervals,
-  ANNOUNCEMENTS_BEFORE_EVICTION,
-  type MemberTable,
-} from './member-table.js';
+import { isTooLarge, ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn.js';
 
@@ -78,6 +73,8 @@ export class DurableWatermarkPublisher {
    */
   #mustRefute = false;
   readonly #refutations = new TokenBucket(0, REFUTATIONS);
+  /** The number of intervals that the last announcement took on the wire. */
+  #sentIntervals = 0;
   #flushing: PendingAnnouncement | undefined;
 
   constructor(core: ReplicaCore, members: MemberTable, sync: MembershipSync) {
@@ -146,7 +143,7 @@ export class DurableWatermarkPublisher {
    */
   getIntervalMs(): number {
     const own = this.#members.own;
-    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * countIntervals(own) : 0;
+    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * this.#sentIntervals : 0;
     const totalBytes = bytes * this.#members.listActive().length;
     return Math.max(
       this.#core.options.durableWatermarkIntervalMs,
@@ -212,16 +209,33 @@ export class DurableWatermarkPublisher {
       ...(this.#core.isVacating && { isVacating: true }),
       ...pickStatusStamps(validRecord ?? NO_STATUS_STAMPS),
     };
-    if (countIntervals(record) > MAX_RECORD_INTERVALS) {
+    if (isTooLarge(record)) {
       const message =
-        'the version vectors of this peer are too fragmented to announce, which blocks the garbage collection of tombstones';
+        'the version vectors of this peer are too large to announce, which blocks moves and the garbage collection of tombstones; delete buckets, or place them on other peers';
       const level = this.#logThrottle.level('self', 'too large', turn.now);
       turn.log(level, 'announcement-too-large', message);
       return;
     }
     this.#mustRefute = false;
+    this.#sentIntervals = this.#countSentIntervals(own, record);
     this.#members.announce(turn, record);
     this.#sync.publish(turn, record);
+  }
+
+  /** A large vector is sent as a patch, so its past writers do not slow down the announcements. */
+  #countSentIntervals(previous: MemberRecord | undefined, { vectors }: MemberRecord): number {
+    const bases = new Map(previous?.vectors);
+    let total = 0;
+    for (const [name, vector] of vectors) {
+      // A peer keeps a base only for the buckets that it holds.
+      const isPatched = vector.isLarge && !this.#core.placement.isPlaced(name);
+      const base = bases.get(name);
+      // The first sync of a bucket adds all past writers, but happens only once.
+      if (isPatched && !base?.isLarge) continue;
+      const sent = isPatched && base ? vector.diff(base).rows : vector;
+      total += sent.intervalCount();
+    }
+    return total;
   }
 
   /**

@@ -24,35 +24,37 @@ import { trySpend } from '../core/rate-limits.js';
 import { MembershipLog } from './membership-log.js';
 import type { Turn } from '../core/turn.js';
 import { RumeurError } from '../../model/base/errors.js';
+import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
+import { RowPool } from './row-pool.js';
 
 export const MAX_KEPT_MEMBERS = 1024;
 /**
- * The maximum number of version vector intervals in one member record, and in all records together. These
- * limits cap the memory that other peers can make this peer use.
+ * The maximum number of version vector intervals in all member records together. Rows that records have in
+ * common count once. The limit caps the memory that other peers can make this peer use.
  */
-export const MAX_RECORD_INTERVALS = 2 ** 16;
-const MAX_ALL_INTERVALS = 2 ** 20;
+const MAX_ALL_INTERVALS = 2 ** 21;
 
-/**
- * Returns the number of version vector intervals in a record, which measures its size in memory and on the
- * wire.
- */
-export const countIntervals = ({ vectors }: MemberRecord): number =>
-  vectors.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
+/** Whether peers refuse a record because of the size of its version vectors. */
+export function isTooLarge({ vectors }: MemberRecord): boolean {
+  const sizes = vectors.map(([, vector]) => vector.intervalCount());
+  const total = sizes.reduce((sum, size) => sum + size, 0);
+  return total > MAX_SENT_INTERVALS || sizes.some((size) => size > MAX_REMOTE_INTERVALS);
+}
 
-export const sumIntervals = (records: readonly MemberRecord[]): number =>
-  records.reduce((sum, record) => sum + countIntervals(record), 0);
-
-/** Picks records, largest first, until their total number of version vector intervals reaches `excess`. */
-function pickLargest(records: readonly MemberRecord[], excess: number): MemberRecord[] {
+/** Picks the records with the most unshared intervals, until dropping them frees `excess` intervals. */
+function pickLargest(pool: RowPool, records: readonly MemberRecord[], excess: number): MemberRecord[] {
+  if (excess <= 0) return [];
   const victims: MemberRecord[] = [];
-  let left = excess;
-  const largestFirst = [...records].sort((a, b) => countIntervals(b) - countIntervals(a));
-  for (const record of largestFirst) {
-    if (left <= 0) break;
+  const target = pool.intervalCount - excess;
+  const sizes = records.map((record) => ({ record, size: pool.measureUnshared(record) }));
+  sizes.sort((a, b) => b.size - a.size);
+  for (const { record } of sizes) {
+    if (pool.intervalCount <= target) break;
     victims.push(record);
-    left -= countIntervals(record);
+    pool.remove(record);
   }
+  // The removals were only a trial.
+  for (const record of victims) pool.add(record);
   return victims;
 }
 
@@ -94,7 +96,7 @@ export class MemberTable {
   readonly #log: MembershipLog;
   readonly #hash = new SetHash();
   #version = 0;
-  #intervalCount = 0;
+  readonly #pool = new RowPool();
   #maxOwnNumber: Stamp = STAMP_ZERO;
 
   /** @param stored the records that the store held when it was opened */
@@ -104,25 +106,27 @@ export class MemberTable {
     this.#log = new MembershipLog(core.self.peer);
     for (const record of stored) this.#putRecord(record);
     core.tables.register('members', MAX_KEPT_MEMBERS, () => this.size);
-    core.tables.register('member_intervals', MAX_ALL_INTERVALS, () => this.#intervalCount);
+    core.tables.register('member_intervals', MAX_ALL_INTERVALS, () => this.#pool.intervalCount);
   }
 
-  #putRecord(record: MemberRecord): void {
+  /** Returns the stored record, which shares rows with the other records. */
+  #putRecord(received: MemberRecord): MemberRecord {
+    const record = this.#pool.add(received);
     this.#drop(this.#records.get(record.peer));
     this.#records.set(record.peer, record);
     this.#version++;
     this.#hash.add(readHash128(hashMemberVersion(record)));
-    this.#intervalCount += countIntervals(record);
     if (record.peer === this.#core.self.peer) {
       this.#maxOwnNumber = maxStamp(this.#maxOwnNumber, getLatestStamp(record));
     }
+    return record;
   }
 
   #drop(record: MemberRecord | undefined): void {
     if (!record) return;
     this.#records.delete(record.peer);
     this.#hash.remove(readHash128(hashMemberVersion(record)));
-    this.#intervalCount -= countIntervals(record);
+    this.#pool.remove(record);
   }
 
   /** Increases whenever a record changes. */
@@ -332,7 +336,7 @@ export class MemberTable {
       this.#log.refused(turn, link, next, 'is from the future');
       return;
     }
-    if (countIntervals(next) > MAX_RECORD_INTERVALS) {
+    if (isTooLarge(next)) {
       this.#log.refused(turn, link, next, 'is too large');
       return;
     }
@@ -347,8 +351,8 @@ export class MemberTable {
   }
 
   #replace(turn: Turn, previous: MemberRecord | undefined, next: MemberRecord): void {
-    this.#putRecord(next);
-    turn.putMember(next);
+    const stored = this.#putRecord(next);
+    turn.putMember(stored);
     this.#log.changed(turn, previous, next);
     const wasBanned = previous !== undefined && isBanned(previous);
     if (isBanned(next) && !wasBanned) turn.emit({ kind: 'banned', peer: next.peer });
@@ -370,9 +374,8 @@ export class MemberTable {
     previous: MemberRecord | undefined,
     record: MemberRecord,
   ): readonly MemberRecord[] | undefined {
-    const previousIntervals = previous ? countIntervals(previous) : 0;
-    const growth = countIntervals(record) - previousIntervals;
-    const excess = growth > 0 ? this.#intervalCount + growth - MAX_ALL_INTERVALS : 0;
+    const growth = this.#pool.measureGrowth(previous, record);
+    const excess = growth > 0 ? this.#pool.intervalCount + growth - MAX_ALL_INTERVALS : 0;
     const isOneTooMany = !previous && this.size >= MAX_KEPT_MEMBERS;
     if (!isOneTooMany && excess <= 0) return [];
     const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
@@ -389,10 +392,10 @@ export class MemberTable {
       return isEvicted(candidate) && candidate.number < staleBefore;
     };
     const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
-    if (!isOneTooMany) return pickLargest(candidates, excess);
+    if (!isOneTooMany) return pickLargest(this.#pool, candidates, excess);
     const stalest = candidates.shift();
     if (!stalest) return undefined;
-    const largest = pickLargest(candidates, excess - countIntervals(stalest));
+    const largest = pickLargest(this.#pool, candidates, excess - this.#pool.measureUnshared(stalest));
     return [stalest, ...largest];
   }
 

@@ -1,6 +1,6 @@
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { LinkId, PeerId } from '../../model/base/ids.js';
-import { MAX_MEMBERS } from '../../protocol/limits.js';
+import { MAX_MEMBERS, TARGET_PART_INTERVALS } from '../../protocol/limits.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import {
   hasNewerStamps,
@@ -10,9 +10,10 @@ import {
 } from '../../protocol/member-records.js';
 import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import { MAX_RECORD_INTERVALS, sumIntervals, countIntervals, type MemberTable } from './member-table.js';
+import type { MemberTable } from './member-table.js';
 import type { Turn } from '../core/turn.js';
 import { acceptsAnnouncement, limitStamps } from '../core/restricted-links.js';
+import { measureVector } from '../../protocol/vector-parts.js';
 
 /**
  * The minimum interval between requests to the same neighbour. Without it, two peers that reject each other's
@@ -35,13 +36,14 @@ const INITIAL_SYNC_TIMEOUT_MS = 10_000;
  * The size at which a response is split into another message, counted in version vector intervals. Every
  * message except the last exceeds this size, so a smaller message marks the end of the response.
  */
-const MESSAGE_INTERVALS = 2 ** 14;
+const MESSAGE_INTERVALS = TARGET_PART_INTERVALS;
 /**
  * Limits the member records sent on one link. Each record costs one unit, plus one unit per interval. A
- * single response may exceed the budget and contain the whole table, but the next response must then wait for
- * the budget to recover.
+ * single response may exceed the budget, but the next response must then wait for the budget to recover.
  */
-const SEND_RATE = { burst: 2 * MAX_RECORD_INTERVALS, perMs: 1_000 };
+const SEND_RATE = { burst: 2 ** 17, perMs: 1_000 };
+/** A response ends after this many intervals. The next roster requests the remaining records. */
+const RESPONSE_INTERVALS = 2 ** 20;
 
 interface LinkState {
   readonly link: Link;
@@ -162,8 +164,9 @@ export class MembershipSync {
       const newer = [...this.#members.all()].filter((record) =>
         hasNewerStamps(record, remoteVersions.get(record.peer)),
       );
-      budget.spend(turn.now, newer.length + sumIntervals(newer));
-      for (const records of splitIntoMessages(newer)) this.#send(turn, link, records);
+      const response = limitResponse(newer);
+      budget.spend(turn.now, response.length + sumIntervals(response));
+      for (const records of splitIntoMessages(response)) this.#send(turn, link, records);
     }
     const isBehind = members.some((version) => hasNewerStamps(version, this.#members.get(version.peer)));
     if (isBehind) this.requestSync(turn, link);
@@ -234,6 +237,21 @@ function recordRemoteVersion({ remoteVersions }: LinkState, version: MemberVersi
     remoteVersions.set(version.peer, toMemberVersion(version));
   }
   if (remoteVersions.size > MAX_MEMBERS) remoteVersions.clear();
+}
+
+const countIntervals = ({ vectors }: MemberRecord): number =>
+  vectors.reduce((sum, [, vector]) => sum + measureVector(vector), 0);
+
+const sumIntervals = (records: readonly MemberRecord[]): number =>
+  records.reduce((sum, record) => sum + countIntervals(record), 0);
+
+function limitResponse(records: readonly MemberRecord[]): readonly MemberRecord[] {
+  let size = 0;
+  for (const [i, record] of records.entries()) {
+    if (size >= RESPONSE_INTERVALS) return records.slice(0, i);
+    size += countIntervals(record);
+  }
+  return records;
 }
 
 /**

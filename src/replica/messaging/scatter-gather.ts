@@ -41,7 +41,7 @@ export class ScatterGather implements Component {
   };
 
   readonly inputs: InputHandlers = {
-    statusRequest: (turn, { round, traced, checkupFor }) =>
+    statusRequest: (turn, { round, traced, checkupFor, vectorsOf }) =>
       this.#flood(turn, {
         type: 'statusRequest',
         sender: this.#core.self.session,
@@ -49,6 +49,7 @@ export class ScatterGather implements Component {
         hops: 1,
         traced,
         ...(checkupFor && { checkupFor }),
+        ...(vectorsOf && { vectorsOf }),
       }),
     statusResponse: (turn, { to, round, text }) => {
       if (Buffer.byteLength(text) <= MAX_SUMMARY_BYTES) {
@@ -57,7 +58,7 @@ export class ScatterGather implements Component {
         turn.log(
           'warn',
           'summary-too-large',
-          'cannot answer a status request: this peer has too many writer ids',
+          'cannot answer a status request: the summary of this peer is too large',
         );
       }
     },
@@ -78,7 +79,8 @@ export class ScatterGather implements Component {
     const budget = getOrCreate(this.#budgets, link, () => new TokenBucket(turn.now, REQUEST_RATE));
     if (!trySpend(budget, turn.now, 1)) return;
     this.#requesters.set(sender, { round, from: link.id });
-    turn.deliver(request);
+    const isAddressed = !request.vectorsOf || request.vectorsOf.peer === this.#core.self.peer;
+    if (isAddressed) turn.deliver(request);
     if (hops < MAX_HOPS) this.#flood(turn, { ...request, hops: hops + 1 }, link);
   }
 

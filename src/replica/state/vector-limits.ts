@@ -1,13 +1,14 @@
 import { RumeurError } from '../../model/base/errors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { atMost, highest } from '../../model/base/intervals.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
-import type { WriterId } from '../../model/base/ids.js';
+import { isSystemBucket, type WriterId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { Turn } from '../core/turn.js';
+import type { ReplicaCore } from '../core/replica-core.js';
 
 /**
  * The maximum number of gaps in a version vector. The vector stores the sequence numbers of each writer id as
@@ -85,11 +86,34 @@ export const canAddWriter = (vector: VersionVector, writerId: WriterId): boolean
  * writer id that has already written. Otherwise, peers that always write before their first sync would use up
  * the reserve without a single error.
  */
-export function findWriterLimitError(bucket: BucketState | undefined): RumeurError | undefined {
+export function findWriterLimitError(
+  core: ReplicaCore,
+  bucket: BucketState | undefined,
+): RumeurError | undefined {
   if (bucket?.copy !== 'serving') return undefined;
-  if (bucket.vector.size < MAX_REMOTE_WRITERS - RESERVED_UNSYNCED_WRITERS) return undefined;
+  if (bucket.vector.size < MAX_REMOTE_WRITERS - RESERVED_UNSYNCED_WRITERS) {
+    return findTotalLimitError(core, bucket);
+  }
   const message = `bucket '${toUserName(bucket.name)}' is read-only, because it has reached its limit of writer ids`;
   return new RumeurError('INVALID_STATE', message, { hint: 'export the data to a new cluster' });
+}
+
+/**
+ * The number of intervals in the version vectors of all buckets of a peer, at which that peer stops adding rows.
+ * The rest of `MAX_SENT_INTERVALS` is for replication, so that announcements continue and buckets can still move.
+ */
+export const MAX_PEER_INTERVALS = 2 ** 19;
+
+function findTotalLimitError({ buckets }: ReplicaCore, bucket: BucketState): RumeurError | undefined {
+  // The write adds no row.
+  if (bucket.ownSeq > 0) return undefined;
+  // A new bucket, and the commands that free rows, must still work.
+  if (!bucket.vector.isLarge || isSystemBucket(bucket.name)) return undefined;
+  if (countBucketIntervals(buckets.values()) < MAX_PEER_INTERVALS) return undefined;
+  const message = `cannot write to bucket '${toUserName(bucket.name)}': the buckets of this peer have reached their limit of ${MAX_PEER_INTERVALS} writer ids in total`;
+  return new RumeurError('LIMIT_REACHED', message, {
+    hint: 'delete buckets, or place some of them on other peers',
+  });
 }
 
 /** Returns the write ids in `more` that belong to new writers for which `vector` has no room. */

@@ -55,7 +55,8 @@ export class MessageReceiver {
     }
   }
 
-  #expand(link: Link, message: PeerMessage): PeerMessage {
+  #expand(link: Link, decoded: PeerMessage): PeerMessage {
+    const message = link.vectorParts.join(decoded);
     if (!isPatchable(message)) return message;
     const { received } = link.patches;
     // The remote peer may send patches for a closed bucket until it acknowledges the close.
@@ -70,6 +71,10 @@ export class MessageReceiver {
     acknowledge(turn, link, size);
     if (!chargeMessageQuota(link, message, turn.now)) {
       turn.reportViolation(link, `too many ${type} messages`);
+      return;
+    }
+    if (type === 'vectorPart') {
+      link.vectorParts.add(message);
       return;
     }
     if (type === 'ack') {

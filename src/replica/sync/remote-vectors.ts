@@ -3,14 +3,12 @@ import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
-import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
+import { MAX_EXACT_INTERVALS, MAX_REMOTE_INTERVALS } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 
-/** The maximum number of intervals that an honest peer's version vector can have. */
-const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
 /**
  * The maximum number of gaps between the sequence number ranges in a remote peer's version vector. Gaps are
  * expensive, because a writer's list of ranges is copied on every change.

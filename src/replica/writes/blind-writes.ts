@@ -43,7 +43,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
     if (draft?.bucket !== bucket) draft = drafts.get(bucket);
     // Start a new frame if the bucket has no draft yet, or if its draft is full.
     if (!draft?.hasRoom(op)) {
-      if (findWriterLimitError(bucket)) break;
+      if (findWriterLimitError(core, bucket)) break;
       draft?.commit();
       draft = new FrameDraft(core, turn, bucket, outcomes);
       drafts.set(bucket, draft);

@@ -131,7 +131,8 @@ export class LocalWriter {
     const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
-      const limitError = hasCaller ? findWriterLimitError(this.#core.buckets.get(write.bucket)) : undefined;
+      const bucket = this.#core.buckets.get(write.bucket);
+      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
       const newEntries = isDelayed ? delayed : fresh;
       outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
     }

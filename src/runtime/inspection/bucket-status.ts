@@ -1,6 +1,6 @@
 import { toHex } from '../../model/base/bytes.js';
 import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ReplicaCore } from '../../replica/core/replica-core.js';
@@ -15,6 +15,8 @@ import { pairs } from '../../model/base/intervals.js';
 
 /** The number of writer ids that `status` shows for a large version vector. */
 const MAX_SHOWN_WRITERS = 10;
+/** If all vectors together have more intervals, `status` shortens the small vectors too. */
+const MAX_SHOWN_INTERVALS = 4096;
 
 /**
  * Builds the status of each user bucket. A bucket is in sync if this peer and all its neighbours have seen
@@ -40,6 +42,7 @@ export function buildBucketStatuses(
     if (isCopyIsolated(core, links, bucket.name)) return false;
     return links.every((link) => isInSync(core, bucket, link));
   };
+  const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
   const buildStatus = (bucket: BucketState): BucketStatus => {
     // A peer with the role `member` replicates only the buckets that have a definition.
     const isLocalOnly = hasMemberRole && !core.placement.catalog.findOwner(bucket.name);
@@ -47,7 +50,7 @@ export function buildBucketStatuses(
       ...buildBucketInfo(bucket),
       tombstones: bucket.tombstones,
       hash: bucket.stateHash.toText(),
-      ...describeVectors(bucket),
+      ...describeVectors(bucket, shortensAll),
       gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
       inSync: isLocalOnly || isBucketInSync(bucket),
       ...(isLocalOnly && { localOnly: true }),
@@ -89,12 +92,12 @@ export function buildBucketInfo({ policy, keys, conflicts }: BucketState, expiri
  * Formats a bucket's version vector and GC watermark. For a large vector, only the most recent writers are
  * shown, so that the status does not keep growing over time.
  */
-function describeVectors({
-  vector,
-  gcWatermark,
-  recentWriters,
-}: BucketState): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
-  const recent = vector.isLarge ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
+function describeVectors(
+  { vector, gcWatermark, recentWriters }: BucketState,
+  shortensAll: boolean,
+): Pick<BucketStatus, 'vector' | 'gcWatermark' | 'writers'> {
+  const isShortened = shortensAll ? vector.size > MAX_SHOWN_WRITERS : vector.isLarge;
+  const recent = isShortened ? recentWriters.newest(MAX_SHOWN_WRITERS) : undefined;
   const show = (all: VersionVector): Record<string, string> => {
     if (!recent) return formatIntervals(all);
     const shown = new VersionVector(recent.map((writerId) => [writerId, all.get(writerId)]));

@@ -34,7 +34,9 @@ export function findWriteError(
   // Neither check applies to a leader bucket, which has logical timestamps and a single writer id.
   const isLeaderless = leadership === undefined;
   const clockError = isLeaderless ? findClockError(core, conditions) : undefined;
-  const limitError = isLeaderless ? findWriterLimitError(core.buckets.get(bucket as BucketName)) : undefined;
+  const limitError = isLeaderless
+    ? findWriterLimitError(core, core.buckets.get(bucket as BucketName))
+    : undefined;
   const error = storeError ?? clockError ?? findMemoryError(core.memory) ?? limitError;
   if (error) return { code: error.code, message: error.message, ...(error.hint && { hint: error.hint }) };
   if (!leadership) return undefined;

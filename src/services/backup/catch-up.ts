@@ -94,11 +94,11 @@ async function fetchWrites(
 ): Promise<CatchUpResult> {
   const isConnected = (peer: { id: string }): boolean =>
     engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
-  let round = await diagnostics.monitor.queryPeers();
+  let round = await diagnostics.monitor.queryVectors();
   for (let rounds = 1; rounds < MAX_ROUNDS; rounds++) {
     const hasSlowNeighbour = round.silent.some(isConnected);
     if (!hasSlowNeighbour) break;
-    round = await diagnostics.monitor.queryPeers();
+    round = await diagnostics.monitor.queryVectors();
   }
   // A peer with a failed store still answers status queries, but sends no writes.
   const failed = round.responses.filter(({ status }) => status.failure);

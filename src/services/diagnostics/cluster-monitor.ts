@@ -32,9 +32,14 @@ export class ClusterMonitor {
     return (await this.#loadQuery()).clusterStatus(checkup);
   }
 
-  /** Like `clusterStatus`, but also returns each peer's response, with its version vectors. */
+  /** Like `clusterStatus`, but also returns each peer's response. Its version vectors may be shortened. */
   async queryPeers(): Promise<QueryResult> {
     return (await this.#loadQuery()).queryPeers();
+  }
+
+  /** Like `queryPeers`, but with whole version vectors. */
+  async queryVectors(): Promise<QueryResult> {
+    return (await this.#loadQuery()).queryVectors();
   }
 
   async trace(write: WriteId): Promise<Trace> {

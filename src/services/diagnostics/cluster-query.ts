@@ -1,8 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
-import type { TracedWrite } from '../../protocol/messages.js';
+import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
 import { nameClusterStatus, nameWrite } from '../status/display-names.js';
-import { omitLocalBuckets, ResponseCollector, type PeerResponse } from './response-collector.js';
+import {
+  omitLocalBuckets,
+  parseResponse,
+  ResponseCollector,
+  type PeerResponse,
+} from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
@@ -20,6 +25,9 @@ import type { PeerId } from '../../model/base/ids.js';
 import { CHECKUP_TIMEOUT_MS, Checkups, type CheckupContext } from './checkup.js';
 import { fetchSummary } from './fetch-summary.js';
 import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { isJson } from '../../model/base/is-json.js';
+import { completeVectors } from './complete-vectors.js';
 
 /**
  * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. A round
@@ -88,6 +96,8 @@ export class ClusterQuery {
   #wantsCheckup = false;
   #last: Promise<unknown> = Promise.resolve();
   #readyAt = 0;
+  /** The callers of one round also share its whole vectors. */
+  readonly #completed = new WeakMap<QueryResult, Promise<QueryResult>>();
 
   constructor(context: MonitorContext) {
     this.#context = context;
@@ -106,6 +116,43 @@ export class ClusterQuery {
     // The callers of this round receive the error through `#next`.
     this.#last = this.#next.catch(() => undefined);
     return this.#next;
+  }
+
+  /** Like `queryPeers`, but no vector is shortened. A peer whose vectors do not arrive counts as silent. */
+  async queryVectors(): Promise<QueryResult> {
+    const result = await this.queryPeers();
+    return getOrCreate(this.#completed, result, () => this.#complete(result));
+  }
+
+  async #complete(result: QueryResult): Promise<QueryResult> {
+    const responses = await completeVectors(result.responses, (selection) => {
+      // Other peers relay the responses of only the latest round.
+      const page = this.#last.then(() => this.#fetchPage(selection));
+      this.#last = page.catch(() => undefined);
+      return page;
+    });
+    const completed = new Set(responses.map(({ id }) => id));
+    const failed = result.responses.filter(({ id }) => !completed.has(id));
+    const silent = failed.map(({ id, name, url }) => ({ id, name, url, disconnectedMs: 0 }));
+    return { ...result, responses, silent: [...result.silent, ...silent] };
+  }
+
+  async #fetchPage(vectorsOf: VectorSelection): Promise<PeerResponse | undefined> {
+    const requestedAt = this.#context.clock();
+    this.#round++;
+    this.#context.enqueue({ kind: 'statusRequest', round: this.#round, traced: [], vectorsOf });
+    let timer: NodeJS.Timeout | undefined;
+    const page = await new Promise<PeerResponse | undefined>((resolve) => {
+      timer = setTimeout(() => resolve(undefined), MAX_ROUND_MS);
+      this.#onResponse = (text) => {
+        if (!isJson(text)) return;
+        const response = parseResponse(JSON.parse(text), requestedAt, this.#context.clock());
+        if (response?.id === vectorsOf.peer) resolve(response);
+      };
+    });
+    clearTimeout(timer);
+    this.#onResponse = undefined;
+    return page;
   }
 
   /** @throws RumeurError `OVERLOADED` */
@@ -165,8 +212,10 @@ export class ClusterQuery {
 
   async #gather(traced: readonly TracedWrite[], checkupFor: PeerId | undefined): Promise<RoundResult> {
     const context = this.#context;
-    const own = buildNodeSummary(context.readState(), { traced });
-    const collector = new ResponseCollector(own, () => context.clock());
+    const local = context.readState();
+    const own = buildNodeSummary(local, { traced });
+    const vectors = new Map(local.engine.buckets().map(({ name, vector }) => [name, vector.clone()]));
+    const collector = new ResponseCollector(own, () => context.clock(), vectors);
     if (context.faultInjector) {
       const { demo, reports } = await context.faultInjector.gather(traced);
       for (const text of reports) collector.add(text);

@@ -139,20 +139,29 @@ function identifyBucket({ status }: PeerResponse, bucket: string): string {
 }
 
 function mergeVectors(responses: readonly PeerResponse[]): Watermark['all'] {
-  const all = new Map<string, VersionVector>();
+  const all = new Map<string, { dots: VersionVector; count: number }>();
   for (const response of responses) {
     for (const [bucket, vector] of response.vectors) {
-      const union = getOrCreate(all, identifyBucket(response, bucket), () => new VersionVector());
-      union.merge(vector);
+      const union = getOrCreate(all, identifyBucket(response, bucket), () => ({
+        dots: vector.clone(),
+        count: 0,
+      }));
+      union.dots.merge(vector);
+      // A shortened vector may have writes that no response lists.
+      union.count = Math.max(union.count, response.shortened?.get(bucket)?.writes ?? 0);
     }
   }
-  return new Map([...all].map(([kind, dots]) => [kind, { dots, count: dots.count() }]));
+  for (const union of all.values()) union.count = Math.max(union.count, union.dots.count());
+  return all;
 }
 
 function covers(peer: PeerResponse, { all }: Watermark): boolean {
   for (const [bucket, vector] of peer.vectors) {
     const union = all.get(identifyBucket(peer, bucket));
-    if (union && !union.dots.within(vector)) return false;
+    if (!union) continue;
+    const shortened = peer.shortened?.get(bucket);
+    const hasAll = shortened ? shortened.writes >= union.count : union.dots.within(vector);
+    if (!hasAll) return false;
   }
   return true;
 }
@@ -166,7 +175,8 @@ function countLag(peer: PeerResponse, { all }: Watermark): Record<string, number
   for (const [bucket, vector] of peer.vectors) {
     const union = all.get(identifyBucket(peer, bucket));
     if (!union) continue;
-    const lag = union.count - vector.intersect(union.dots).count();
+    const received = peer.shortened?.get(bucket)?.writes ?? vector.intersect(union.dots).count();
+    const lag = union.count - received;
     if (lag > 0) lags.set(bucket, lag);
   }
   return Object.fromEntries(lags);

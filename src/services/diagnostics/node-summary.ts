@@ -5,7 +5,7 @@ import { dotToText } from '../../model/vector/dot.js';
 import { splitSetMemberKey } from '../../model/policies/set.js';
 import { hasUncoveredDeletes } from '../../replica/core/bucket-state.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../protocol/limits.js';
-import type { TracedWrite } from '../../protocol/messages.js';
+import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
 import type { ProvenanceLog } from './provenance-log.js';
 import type { LocalMetrics } from './metrics-recorder.js';
 import { MAX_LISTED_PEERS } from '../../contract/limits.js';
@@ -21,6 +21,7 @@ import type { Engine } from '../../runtime/engine.js';
 import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
 import type { OwnStatus } from '../status/status-service.js';
+import { summarizeVectors } from './summarize-vectors.js';
 
 /** The maximum number of recent local writes in a peer's summary. */
 const MAX_RECENT_WRITES = 4;
@@ -42,12 +43,13 @@ export interface SummaryRequest {
   readonly traced?: readonly TracedWrite[];
   /** Omits keys, and the hashes from which a small bucket could be guessed. */
   readonly isRedacted?: boolean;
+  readonly vectorsOf?: VectorSelection;
 }
 
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
 export function buildNodeSummary(
   local: LocalState,
-  { traced = [], isRedacted = false }: SummaryRequest,
+  { traced = [], isRedacted = false, vectorsOf }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
   const { engine, ownStatus, clock } = local;
@@ -55,7 +57,6 @@ export function buildNodeSummary(
   const { trustHash } = inspector;
   const buckets = engine.buckets();
   const { bucketWarnings } = local.describePlacement();
-  const vectors = Object.fromEntries(buckets.map(({ name, vector }) => [name, [...vector.entries()]]));
   const moving = buckets.filter(({ copy }) => copy !== 'serving');
   const copies = Object.fromEntries(moving.map(({ name, copy }) => [name, copy]));
   return {
@@ -78,7 +79,7 @@ export function buildNodeSummary(
     },
     unreachable: listUnreachable(local),
     writerId: inspector.writerId,
-    vectors,
+    ...summarizeVectors(buckets, traced, vectorsOf?.buckets),
     ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
     arrivals: traced.map((write) => describeArrival(local, write, isRedacted)),

@@ -7,8 +7,10 @@ import { isJson } from '../../model/base/is-json.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
 
 /** A peer's summary, with decoded vectors and its estimated clock offset. */
-export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'clock'> {
+export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'shortened' | 'clock'> {
+  /** The vector of a bucket in `shortened` is incomplete. See `completeVectors`. */
   readonly vectors: ReadonlyMap<string, VersionVector>;
+  readonly shortened?: ReadonlyMap<string, { readonly writes: number; readonly hash: string }> | undefined;
   /** A lower bound on how far the peer's clock is ahead of the local clock, in milliseconds. */
   readonly clockOffsetMs: number;
 }
@@ -19,7 +21,7 @@ export interface PeerResponse extends Omit<NodeSummary, 'vectors' | 'clock'> {
  * reading to the nearer of those two times. `requestedAt` and `now` are milliseconds since 1970.
  */
 function toResponse(
-  { clock, vectors, ...rest }: NodeSummary,
+  { clock, vectors, shortened, ...rest }: NodeSummary,
   requestedAt: number,
   now: number,
 ): PeerResponse {
@@ -27,7 +29,12 @@ function toResponse(
   for (const [bucket, rows] of Object.entries(vectors)) decodedVectors.set(bucket, new VersionVector(rows));
   // Only the part of the difference that the round trip cannot explain counts as an offset.
   const clampedClock = Math.min(Math.max(clock, requestedAt), now);
-  return { ...rest, vectors: decodedVectors, clockOffsetMs: clock - clampedClock };
+  return {
+    ...rest,
+    vectors: decodedVectors,
+    ...(shortened && { shortened: new Map(Object.entries(shortened)) }),
+    clockOffsetMs: clock - clampedClock,
+  };
 }
 
 /** Validates the summary of another peer. Returns `undefined` if it is malformed. */
@@ -89,10 +96,11 @@ export class ResponseCollector {
   readonly #own: NodeSummary;
   #size = 0;
 
-  constructor(own: NodeSummary, clock: () => number) {
+  /** @param vectors the whole vectors of the local peer, which replace those of `own` */
+  constructor(own: NodeSummary, clock: () => number, vectors: PeerResponse['vectors']) {
     this.#clock = clock;
     this.#own = own;
-    this.#keep(toResponse(own, own.clock, own.clock));
+    this.#keep({ ...toResponse(own, own.clock, own.clock), vectors, shortened: undefined });
   }
 
   /** All responses, starting with the local peer's own response. */

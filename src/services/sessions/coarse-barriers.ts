@@ -36,14 +36,14 @@ interface Barrier {
  */
 export class CoarseBarriers {
   readonly #engine: Engine;
-  readonly #queryPeers: () => Promise<QueryResult>;
+  readonly #queryVectors: () => Promise<QueryResult>;
   readonly #wallClock: () => number;
   readonly #barriers = new QuickLRU<string, Barrier>({ maxSize: MAX_BARRIERS });
   readonly #evidence = new WeakMap<QueryResult, RowEvidence>();
 
-  constructor(engine: Engine, queryPeers: () => Promise<QueryResult>, wallClock: () => number) {
+  constructor(engine: Engine, queryVectors: () => Promise<QueryResult>, wallClock: () => number) {
     this.#engine = engine;
-    this.#queryPeers = queryPeers;
+    this.#queryVectors = queryVectors;
     this.#wallClock = wallClock;
   }
 
@@ -129,7 +129,7 @@ export class CoarseBarriers {
 
   async #query(row: SessionRow, barrier: Barrier): Promise<void> {
     const askedAt = this.#wallClock();
-    const result = await this.#queryPeers();
+    const result = await this.#queryVectors();
     let evidence = this.#evidence.get(result);
     if (evidence === undefined) {
       evidence = new RowEvidence(this.#engine, result);

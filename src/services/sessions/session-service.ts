@@ -80,7 +80,7 @@ export interface SessionDependencies {
   readonly status: StatusService;
   readonly tables: TableRegistry;
   readonly clusterName: string;
-  readonly queryPeers: () => Promise<QueryResult>;
+  readonly queryVectors: () => Promise<QueryResult>;
   readonly wallClock: () => number;
 }
 
@@ -110,12 +110,12 @@ export class SessionService implements EngineListener {
   /** Whether a token names this peer as the witness of a scan. */
   #hasCoveredScan = false;
 
-  constructor({ engine, reads, status, tables, clusterName, queryPeers, wallClock }: SessionDependencies) {
+  constructor({ engine, reads, status, tables, clusterName, queryVectors, wallClock }: SessionDependencies) {
     this.#engine = engine;
     this.#reads = reads;
     this.#scope = new TokenScope(engine, status, clusterName);
-    this.#barriers = new CoarseBarriers(engine, queryPeers, wallClock);
-    this.#stableWrites = new StableWrites(engine, queryPeers, wallClock);
+    this.#barriers = new CoarseBarriers(engine, queryVectors, wallClock);
+    this.#stableWrites = new StableWrites(engine, queryVectors, wallClock);
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);

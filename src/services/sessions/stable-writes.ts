@@ -41,14 +41,14 @@ export interface StableView {
 /** Finds the writes that a token may omit, and the peers that are known to have them. */
 export class StableWrites {
   readonly #engine: Engine;
-  readonly #queryPeers: () => Promise<QueryResult>;
+  readonly #queryVectors: () => Promise<QueryResult>;
   readonly #wallClock: () => number;
   #view: StableView | undefined;
   #refreshAt = 0;
 
-  constructor(engine: Engine, queryPeers: () => Promise<QueryResult>, wallClock: () => number) {
+  constructor(engine: Engine, queryVectors: () => Promise<QueryResult>, wallClock: () => number) {
     this.#engine = engine;
-    this.#queryPeers = queryPeers;
+    this.#queryVectors = queryVectors;
     this.#wallClock = wallClock;
   }
 
@@ -75,7 +75,7 @@ export class StableWrites {
 
   /** In-memory peers announce nothing, and the vector of a link includes writes that are still in transit. */
   async #query(): Promise<void> {
-    const { responses } = await this.#queryPeers();
+    const { responses } = await this.#queryVectors();
     const now = this.#wallClock();
     this.#update(
       responses.map(({ id, writerId, clockOffsetMs, vectors }) => ({

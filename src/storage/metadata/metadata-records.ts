@@ -16,12 +16,12 @@ import type { CopyRow, StoredCopy, SyncTarget } from '../../replica/state/store-
 export type VectorRows = readonly (readonly [WriterId, Intervals])[];
 
 /**
- * A large version vector, encoded as a patch. The base of the patch is the bucket's version vector at this
- * position in the log.
+ * A version vector, encoded as a patch. The base of the patch is the bucket's version vector at this position in
+ * the log. If that is empty, the base is an earlier announced vector: see `StoreMetadata`.
  */
 interface EncodedVectorPatch {
   /**
-   * The number of versions in the bucket's vector when the patch was made. A different count during replay
+   * The number of versions in the base when the patch was made. A different count during replay
    * means that earlier records were corrupt.
    */
   readonly base: number;
@@ -144,7 +144,7 @@ export const LOG_FORMAT = 6;
 
 export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
 
-/** Returns the version vector of a bucket, if the store has that bucket. */
+/** Returns the base for the patches of a bucket, if there is one. */
 export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
 
 export function encodeVector(vector: VersionVector, base: VersionVector | undefined): EncodedVector {
@@ -212,10 +212,25 @@ export function decodeMember(
   for (const [bucket, encoded] of vectors) {
     const base = getBase(bucket);
     const hasLostBase = isPatch(encoded) && encoded.base !== base?.count();
-    if (hasLostBase) return { ...record, number: (record.number - 1n) as Stamp };
+    if (hasLostBase) return withoutVectors(record);
     decoded.push([bucket, decodeVector(encoded, base)]);
   }
   return { ...record, vectors: decoded };
+}
+
+/** The lower `number` lets a neighbour's complete copy replace the result. */
+export const withoutVectors = (record: MemberRecord): MemberRecord => ({
+  ...record,
+  vectors: [],
+  number: record.number > STAMP_ZERO ? ((record.number - 1n) as Stamp) : STAMP_ZERO,
+});
+
+export function countEncodedRows({ vectors }: EncodedMember): number {
+  let total = 0;
+  for (const [, vector] of vectors) {
+    total += isPatch(vector) ? vector.rows.length + vector.removed.length : vector.length;
+  }
+  return total;
 }
 
 export function parseStamp(text: string | undefined): Stamp {

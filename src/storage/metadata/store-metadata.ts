@@ -18,6 +18,9 @@ import {
   type ChangeMetadata,
   type Checkpoint,
   type EncodedBucket,
+  type EncodedMember,
+  countEncodedRows,
+  withoutVectors,
   decodeMember,
   encodeMember,
   decodeSyncTarget,
@@ -32,6 +35,12 @@ import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-
 
 /** The maximum number of recently active writer ids that a checkpoint stores for each bucket. */
 const MAX_STORED_WRITERS = 128;
+
+/**
+ * The maximum number of announced rows in a checkpoint. Only forged records differ from each other that much.
+ * Further records are stored without vectors, and are fetched again after a restart.
+ */
+const MAX_CHECKPOINT_MEMBER_ROWS = 2 ** 21;
 
 export interface BucketMetadata {
   readonly vector: VersionVector;
@@ -55,7 +64,6 @@ export class StoreMetadata {
   readonly members = new Map<PeerId, MemberRecord>();
   /** The only metadata that a checkpoint omits. */
   readonly removals = new StoredRemovals();
-  readonly #getBase: BaseVectors = (name) => this.buckets.get(name)?.vector;
   clock: Stamp = STAMP_ZERO;
   /** The cluster that the data belongs to, or `undefined` if no cluster name has been recorded yet. */
   cluster: string | undefined;
@@ -116,7 +124,9 @@ export class StoreMetadata {
    */
   applyBatch(batch: StoreBatch): ChangeMetadata {
     const metadata = this.#diff(batch);
-    this.replay(metadata);
+    // The records of the batch share their rows with the replica. Decoded copies would not.
+    for (const record of batch.members) this.members.set(record.peer, record);
+    this.#applyExceptRecords(metadata);
     return metadata;
   }
 
@@ -154,19 +164,52 @@ export class StoreMetadata {
     if (writerId !== undefined) metadata.writerId = writerId;
     if (batch.generation) metadata.generation = batch.generation;
     if (addresses !== undefined) metadata.addresses = addresses;
-    if (members.length > 0) metadata.members = members.map((record) => encodeMember(record, this.#getBase));
+    if (members.length > 0) {
+      metadata.members = members.map((record) => encodeMember(record, this.#getChangeBases(record.peer)));
+    }
     if (removedMembers !== undefined) metadata.removedMembers = removedMembers;
     if (batch.raftLogChanges !== undefined) metadata.raftLogChanges = batch.raftLogChanges;
     return metadata;
   }
 
-  /** Applies the metadata of a change record, both on commit and during replay. */
+  /** @param announced the bases for the buckets that this store lacks */
+  #getBases(announced: ReadonlyMap<BucketName, VersionVector>): BaseVectors {
+    return (name) => {
+      const own = this.buckets.get(name)?.vector;
+      return own && own.size > 0 ? own : announced.get(name);
+    };
+  }
+
+  /** In a change record, the fallback is the member's previous announcement. */
+  #getChangeBases(peer: PeerId): BaseVectors {
+    return this.#getBases(new Map(this.members.get(peer)?.vectors));
+  }
+
+  /** In a checkpoint, the fallback is the last preceding member that has the bucket. */
+  #encodeAllMembers(): EncodedMember[] {
+    const announced = new Map<BucketName, VersionVector>();
+    let rows = 0;
+    return this.memberRecords.map((record) => {
+      const fits = rows < MAX_CHECKPOINT_MEMBER_ROWS || record.vectors.length === 0;
+      const stored = fits ? record : withoutVectors(record);
+      const encoded = encodeMember(stored, this.#getBases(announced));
+      rows += countEncodedRows(encoded);
+      for (const [name, vector] of stored.vectors) announced.set(name, vector);
+      return encoded;
+    });
+  }
+
+  /** Applies the metadata of a stored change record. */
   replay(metadata: ChangeMetadata): void {
     // Decode the member records before this change record modifies the version vectors of the buckets. Each
     // member's version vectors are stored as patches against the unmodified vectors.
     for (const member of metadata.members ?? []) {
-      this.members.set(member.peer, decodeMember(member, this.#getBase));
+      this.members.set(member.peer, decodeMember(member, this.#getChangeBases(member.peer)));
     }
+    this.#applyExceptRecords(metadata);
+  }
+
+  #applyExceptRecords(metadata: ChangeMetadata): void {
     for (const [bucket, writerId, seqs] of metadata.covers ?? []) this.#addDots(bucket, writerId, seqs);
     for (const [bucket, writerId, seqs] of metadata.vectors ?? []) {
       const { vector } = this.bucket(bucket);
@@ -200,7 +243,7 @@ export class StoreMetadata {
       generation: this.generation,
       buckets: Array.from(this.buckets, ([name, bucket]) => encodeBucket(name, bucket)),
       addresses: this.addresses,
-      members: this.memberRecords.map((record) => encodeMember(record, this.#getBase)),
+      members: this.#encodeAllMembers(),
     };
   }
 
@@ -209,8 +252,11 @@ export class StoreMetadata {
     this.buckets.clear();
     this.members.clear();
     for (const bucket of checkpoint.buckets) this.buckets.set(bucket.name, decodeBucket(bucket));
+    const announced = new Map<BucketName, VersionVector>();
     for (const member of checkpoint.members) {
-      this.members.set(member.peer, decodeMember(member, this.#getBase));
+      const record = decodeMember(member, this.#getBases(announced));
+      this.members.set(record.peer, record);
+      for (const [name, vector] of record.vectors) announced.set(name, vector);
     }
     this.clock = parseStamp(checkpoint.clock);
     this.cluster = checkpoint.cluster;

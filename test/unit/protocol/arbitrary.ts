@@ -277,6 +277,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   probed: messageOf('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
   topic: messageOf('topic', { ...transientHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
   ackRequest: messageOf('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
+  vectorPart: messageOf('vectorPart', { vectors: fc.array(vector, { maxLength: 3 }) }),
   ackResponse: messageOf('ackResponse', { to: peerSession, peer, buckets: rows(vector) }),
   statusRequest: messageOf('statusRequest', {
     sender: peerSession,

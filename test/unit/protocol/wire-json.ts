@@ -82,6 +82,8 @@ function revive(name: string, value: unknown): unknown {
   if (STAMPS.has(name)) return stampFromText(String(value));
   if (Array.isArray(value)) {
     return value.map((item) => {
+      // A `vectorPart` lists vectors without their buckets.
+      if (name === 'vectors' && !Array.isArray(item)) return reviveVector(item);
       if (!isVectorRow(item)) return revive('', item);
       const [bucket, vector] = item;
       return [bucket, reviveVector(vector)];

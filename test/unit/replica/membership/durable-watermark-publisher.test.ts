@@ -61,8 +61,15 @@ describe('announcements', () => {
     receiveMembers(subject, link, ...peers.map((peer) => ({ ...member('X', 1), peer })));
     for (const peer of peers) subject.bucket.vector.add(peer as never, 1, 1);
     subject.advance(1);
+    // Only the rows that change count.
+    const writeEverywhere = (seq: number): void => {
+      for (const peer of peers) subject.bucket.vector.add(peer as never, 1, seq);
+    };
+    writeEverywhere(2);
+    subject.advance(10_000);
     const times: number[] = [];
     for (let i = 0; i < 420; i++) {
+      if (i % 100 === 0) writeEverywhere(i + 3);
       subject.write(['k', `${i}`]);
       subject.clear();
       subject.advance(2500);

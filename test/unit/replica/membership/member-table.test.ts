@@ -20,6 +20,7 @@ import {
 } from '../builders.js';
 import { evicted, formatMembers, member, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';
+import { MAX_REMOTE_INTERVALS } from '../../../../src/protocol/limits.js';
 
 // `formatMembers` prints `name@seconds` for an announcement, with `!` if the member is evicted.
 
@@ -30,11 +31,17 @@ const buildFakeMember = (n: number, at: number): MemberRecord => ({
   name: `made up ${n}`,
 });
 
-/** Builds a record of the maximum size. */
+/** Builds a record that fills a sixteenth of the table. */
 const largest = (letter: string): MemberRecord => {
   // Every odd sequence number is an interval of its own.
   const gaps = Array.from({ length: 2 ** 16 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
-  return member(letter, 5, '', { vectors: [[BUCKET, new VersionVector([[writerId('a'), gaps]])]] });
+  const sparse = new VersionVector([[writerId('a'), gaps]]);
+  return member(letter, 5, '', {
+    vectors: [
+      [BUCKET, sparse],
+      ['other' as typeof BUCKET, sparse],
+    ],
+  });
 };
 
 const reopened = (storage: TestStore): TestStore => new TestStore(undefined, storage);
@@ -100,7 +107,7 @@ describe('MemberTable', () => {
 
   test('rejects a record with too many intervals', () => {
     const subject = new TestReplica();
-    const gaps = Array.from({ length: 2 ** 16 + 1 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
+    const gaps = Array.from({ length: MAX_REMOTE_INTERVALS + 1 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
     const huge = new VersionVector([[writerId('a'), gaps]]);
     receiveMembers(
       subject,

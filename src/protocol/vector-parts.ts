@@ -1,0 +1,78 @@
+/*
+ * Splits a message whose version vectors grow with buckets times writers.
+ *
+ * The sender moves the first vectors into `vectorPart` messages, which directly precede the message, and leaves
+ * empty vectors in their place. The receiver handles nothing until the message itself arrives, so it never sees
+ * half of an announcement. Splitting follows `compress`, and joining precedes `expand`.
+ */
+import { VersionVector } from '../model/vector/version-vector.js';
+import { MalformedMessage } from './codec/fields.js';
+import { MAX_BUCKETS, MAX_SENT_INTERVALS, TARGET_PART_INTERVALS } from './limits.js';
+import type { MembersMessage, PeerMessage, VectorPart, Vectors } from './messages.js';
+import { mapVectors } from './vector-patches.js';
+
+/** A `members` message holds one record of any size, after smaller ones that add up to at most one part. */
+const MAX_WAITING_INTERVALS = MAX_SENT_INTERVALS + 2 * TARGET_PART_INTERVALS;
+
+/** Returns the messages to send, in order. A small message stays as it is. */
+export function splitVectors(message: PeerMessage): PeerMessage[] {
+  if (!hasManyVectors(message)) return [message];
+  const parts: VectorPart[] = [];
+  let vectors: VersionVector[] = [];
+  let size = 0;
+  let moved = 0;
+  for (const vector of listVectors(message)) {
+    const isFull = size + measureVector(vector) > TARGET_PART_INTERVALS || vectors.length === MAX_BUCKETS;
+    if (isFull && vectors.length > 0) {
+      parts.push({ type: 'vectorPart', vectors });
+      moved += vectors.length;
+      vectors = [];
+      size = 0;
+    }
+    vectors.push(vector);
+    size += measureVector(vector);
+  }
+  if (moved === 0) return [message];
+  const rest = mapVectors(message, (_, vector, index) => (index < moved ? new VersionVector() : vector));
+  return [...parts, rest];
+}
+
+/** An empty vector takes memory too. */
+export const measureVector = (vector: VersionVector): number => Math.max(1, vector.intervalCount());
+
+const hasManyVectors = (message: PeerMessage): message is Vectors | MembersMessage =>
+  message.type === 'vectors' || message.type === 'members';
+
+function listVectors(message: Vectors | MembersMessage): VersionVector[] {
+  const rows =
+    message.type === 'vectors' ? message.buckets : message.records.flatMap(({ vectors }) => vectors);
+  return rows.map(([, vector]) => vector);
+}
+
+/** The vectors that have arrived on a link ahead of their message. */
+export class VectorParts {
+  readonly #waiting: VersionVector[] = [];
+  #size = 0;
+
+  /** @throws MalformedMessage */
+  add({ vectors }: VectorPart): void {
+    for (const vector of vectors) this.#size += measureVector(vector);
+    if (this.#size > MAX_WAITING_INTERVALS)
+      throw new MalformedMessage('vector parts have too many intervals');
+    this.#waiting.push(...vectors);
+  }
+
+  /**
+   * Puts the waiting vectors back into their message. Call it for every received message.
+   * @throws MalformedMessage
+   */
+  join(message: PeerMessage): PeerMessage {
+    if (this.#waiting.length === 0 || message.type === 'vectorPart') return message;
+    if (!hasManyVectors(message)) {
+      throw new MalformedMessage(`${message.type} follows a vector part`);
+    }
+    const waiting = this.#waiting.splice(0);
+    this.#size = 0;
+    return mapVectors(message, (_, vector, index) => waiting[index] ?? vector);
+  }
+}
