@@ -34,7 +34,10 @@ const PROGRAMS = {
       'dist/bench/scenarios/zones.js',
       'copies of a write that cross between 3 simulated zones of 10 peers',
     ],
-    'past-writers': ['dist/bench/scenarios/past-writers/main.js', '10 past writers, compared with 10,000'],
+    ageing: [
+      'dist/bench/scenarios/ageing/main.js',
+      'a store after two years of churn, compared with a new one',
+    ],
     console: [
       'dist/bench/scenarios/console/main.js',
       'size, load time, frame rate and memory of the console',
