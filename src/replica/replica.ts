@@ -231,7 +231,7 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   tables.register('held_buckets', MAX_BUCKETS, () => buckets.size);
   tables.register('addresses', settings.addresses, () => addresses.size);
   const { trustStore } = settings;
-  if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.records.length);
+  if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.size);
 }
 
 function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange)[] {
@@ -310,7 +310,7 @@ function openBuckets(
   stored: StoredState,
 ): Map<BucketName, BucketState> {
   const configs: ReplicaSettings['buckets'] = trustStore
-    ? { [TRUST_BUCKET]: { policy: 'fww' }, ...buckets }
+    ? { [TRUST_BUCKET]: { policy: 'lww' }, ...buckets }
     : buckets;
   const opened = new Map<BucketName, BucketState>();
   for (const [key, { policy }] of Object.entries(configs)) {

@@ -63,8 +63,8 @@ export class Keyring {
       const adminToken = await loadAdminToken(files.adminToken);
       const keyPair = parseKeyPair(key, files.key);
       // The file and the keyring need each other, so this callback refers to the keyring created below.
-      const onGrowth = (): void => keyring.#scheduleNotification();
-      const file = await TrustStoreFile.open(files.trustStore, keyPair, onGrowth);
+      const onChanged = (): void => keyring.#scheduleNotification();
+      const file = await TrustStoreFile.open(files.trustStore, keyPair, onChanged);
       const credentials = await Credentials.open(config, key, hooks);
       const keyring: Keyring = new Keyring(config, hooks, { adminToken, file, credentials });
       return keyring;

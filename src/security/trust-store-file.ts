@@ -3,7 +3,11 @@ import { dirname } from 'node:path';
 import { TrustStore } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/key-fingerprint.js';
 import { toDiskError } from '../storage/disk-errors.js';
-import { PRIVATE_FILE, readOrCreate } from './key-files.js';
+import { PRIVATE_FILE, readOrCreate, writeAtomically } from './key-files.js';
+import type { SignedRecord } from '../model/security/trust-state.js';
+
+/** Discarded records stay in the file until it has this many lines per record of the store. */
+const REWRITE_RATIO = 1.25;
 
 /**
  * Persists the trust store in a file next to the peer's key, one record per line. This separate file lets a
@@ -13,19 +17,22 @@ import { PRIVATE_FILE, readOrCreate } from './key-files.js';
 export class TrustStoreFile {
   readonly trustStore: TrustStore;
   readonly #path: string;
-  #saved: number;
+  /** The ids of the records in the file, and the version of the store when they were written. */
+  #savedIds: Set<string>;
+  #savedVersion: number;
   #saving: Promise<unknown> = Promise.resolve();
 
   private constructor(path: string, trustStore: TrustStore) {
     this.trustStore = trustStore;
     this.#path = path;
-    this.#saved = trustStore.records.length;
+    this.#savedIds = new Set(trustStore.records.map(({ id }) => id));
+    this.#savedVersion = trustStore.version;
   }
 
-  static async open(path: string, signer: Signer, onGrowth: () => void): Promise<TrustStoreFile> {
+  static async open(path: string, signer: Signer, onChanged: () => void): Promise<TrustStoreFile> {
     const text = await readOrCreate(path, () => '');
     const lines = text.split('\n').filter((line) => line !== '');
-    return new TrustStoreFile(path, new TrustStore(signer, lines, onGrowth));
+    return new TrustStoreFile(path, new TrustStore(signer, lines, onChanged));
   }
 
   /**
@@ -33,22 +40,37 @@ export class TrustStoreFile {
    * @throws RumeurError `DISK_FULL`, `DISK_FAILED`; the next call retries
    */
   save(): Promise<void> {
-    const saved = this.#saving.then(() => this.#append());
+    const saved = this.#saving.then(() => this.#write());
     // The next save waits for this one, whether it succeeds or fails.
     this.#saving = Promise.allSettled([saved]);
     return saved;
   }
 
-  async #append(): Promise<void> {
-    const records = this.trustStore.records.slice(this.#saved);
-    if (records.length === 0) return;
+  async #write(): Promise<void> {
+    if (this.#savedVersion === this.trustStore.version) return;
+    const { records, version } = this.trustStore;
+    const added = records.filter(({ id }) => !this.#savedIds.has(id));
+    const lineCount = this.#savedIds.size + added.length;
     try {
-      // Write the newline before each record, because a crash may have left the previous line incomplete.
-      const text = records.map(({ json }) => `\n${json}`).join('');
-      await appendFile(this.#path, text, PRIVATE_FILE);
+      if (lineCount > records.length * REWRITE_RATIO) await this.#rewrite(records);
+      else if (added.length > 0) await this.#append(added);
     } catch (error) {
       throw toDiskError(error, dirname(this.#path));
     }
-    this.#saved += records.length;
+    this.#savedVersion = version;
+  }
+
+  async #append(records: readonly SignedRecord[]): Promise<void> {
+    await appendFile(this.#path, formatLines(records), PRIVATE_FILE);
+    for (const { id } of records) this.#savedIds.add(id);
+  }
+
+  async #rewrite(records: readonly SignedRecord[]): Promise<void> {
+    await writeAtomically(this.#path, formatLines(records));
+    this.#savedIds = new Set(records.map(({ id }) => id));
   }
 }
+
+/** The newline precedes each record, because a crash may have left the previous line incomplete. */
+const formatLines = (records: readonly SignedRecord[]): string =>
+  records.map(({ json }) => `\n${json}`).join('');

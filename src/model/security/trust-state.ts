@@ -45,6 +45,7 @@ export class TrustState {
   readonly tokens = new Map<string, TokenStatement>();
   /** The valid statements about buckets. An eviction can remove statements from this list. */
   readonly catalog: readonly CatalogStatement[];
+  readonly catalogRecords: readonly SignedRecord<StatementOf<'catalog'>>[];
   /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
   readonly evictions: readonly StatementOf<'evict'>[];
   /** The key from which this peer counts seniority. It is undefined until the first admission. */
@@ -90,7 +91,8 @@ export class TrustState {
       if (!labels) continue;
       if (at >= this.getInvitationTime(subject)) this.#invitations.set(subject, statement);
     }
-    this.catalog = this.#listValid('catalog').map(({ statement }) => statement.subject);
+    this.catalogRecords = this.#listValid('catalog');
+    this.catalog = this.catalogRecords.map(({ statement }) => statement.subject);
     for (const { statement } of this.#listValid('token')) this.tokens.set(statement.subject, statement);
     // A revocation counts even if its signer was evicted, so that an eviction revives no token.
     for (const { by, statement } of this.all('revoke')) {

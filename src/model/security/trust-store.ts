@@ -18,7 +18,7 @@ function isRefusedWhenFull(statement: TrustStatement): boolean {
 const signable = (says: string): string => `rumeur record\n${says}`;
 
 /**
- * A grow-only set of the signed records that this peer has received. The records describe members and tokens.
+ * The set of the signed records that this peer has received. The records describe members and tokens.
  */
 export class TrustStore {
   /** The fingerprint of the local peer's public key. */
@@ -26,28 +26,47 @@ export class TrustStore {
   readonly signer: Signer;
   /** The number of successful `declare` calls, including repeated statements. */
   declarations = 0;
-  readonly #records: SignedRecord[] = [];
-  readonly #ids = new Set<string>();
+  /** Increases whenever a record is added or discarded. */
+  version = 0;
+  readonly #records = new Map<string, SignedRecord>();
   readonly #countsBySigner = new Map<string, number>();
-  readonly #onAdded: () => void;
+  readonly #onChanged: () => void;
   #state: TrustState | undefined;
 
   /**
    * @param stored the stored records, as JSON. Invalid records are skipped.
-   * @param onAdded called whenever a record is added after construction
+   * @param onChanged called whenever a record is added or discarded after construction
    */
-  constructor(signer: Signer, stored: Iterable<string> = [], onAdded: () => void = () => undefined) {
+  constructor(signer: Signer, stored: Iterable<string> = [], onChanged: () => void = () => undefined) {
     this.signer = signer;
     this.self = computeFingerprint(signer.publicKey);
     // The stored records are not reported.
-    this.#onAdded = () => undefined;
+    this.#onChanged = () => undefined;
     for (const json of stored) this.add(json);
-    this.#onAdded = onAdded;
+    this.#onChanged = onChanged;
   }
 
   /** The records, in order of arrival. */
   get records(): readonly SignedRecord[] {
-    return this.#records;
+    return [...this.#records.values()];
+  }
+
+  get size(): number {
+    return this.#records.size;
+  }
+
+  get(id: string): SignedRecord | undefined {
+    return this.#records.get(id);
+  }
+
+  /** Whether `json` is the stored record `id`. A statement that was signed twice has two valid signatures. */
+  isRecord(id: string, json: string): boolean {
+    if (this.get(id)?.json === json) return true;
+    return new TrustStore(this.signer, [json]).has(id);
+  }
+
+  has(id: string): boolean {
+    return this.#records.has(id);
   }
 
   /** The cluster members and client tokens. The result is cached until a record is added. */
@@ -59,7 +78,7 @@ export class TrustStore {
   /** Returns the state that the store would have with further records. */
   evaluateWith(more: readonly SignedRecord[]): TrustState {
     // Sort by id, so that every peer resolves conflicting records in the same way.
-    const sorted = [...this.#records, ...more].sort((a, b) => (a.id < b.id ? -1 : 1));
+    const sorted = [...this.#records.values(), ...more].sort((a, b) => (a.id < b.id ? -1 : 1));
     return new TrustState(this.self, sorted);
   }
 
@@ -92,7 +111,7 @@ export class TrustStore {
    */
   declare(statement: TrustStatement): string {
     const { kind } = statement;
-    if (isRefusedWhenFull(statement) && this.#records.length >= MAX_TRUST_RECORDS) {
+    if (isRefusedWhenFull(statement) && this.size >= MAX_TRUST_RECORDS) {
       throw new RumeurError(
         'OVERLOADED',
         `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member, token and bucket records`,
@@ -124,14 +143,26 @@ export class TrustStore {
     const { says, key, signature, statement } = record;
     const by = computeFingerprint(key);
     const id = computeDigest(by + says);
-    if (this.#ids.has(id)) return true;
+    if (this.has(id)) return true;
     if (!isWanted(by, statement) || !this.signer.verify(key, signable(says), signature)) return false;
-    this.#ids.add(id);
     this.#countsBySigner.set(by, this.countSignedBy(by) + 1);
-    this.#records.push({ id, by, statement, json: JSON.stringify({ says, key, signature }) });
+    this.#records.set(id, { id, by, statement, json: JSON.stringify({ says, key, signature }) });
     this.#state = undefined;
-    this.#onAdded();
+    this.version++;
+    this.#onChanged();
     return true;
+  }
+
+  /** Removes records that other records have made redundant. Each peer decides this for itself. */
+  discard(records: readonly SignedRecord[]): void {
+    const sizeBefore = this.size;
+    for (const { id, by } of records) {
+      if (this.#records.delete(id)) this.#countsBySigner.set(by, this.countSignedBy(by) - 1);
+    }
+    if (this.size === sizeBefore) return;
+    this.#state = undefined;
+    this.version++;
+    this.#onChanged();
   }
 
   countSignedBy(key: string): number {

@@ -53,7 +53,7 @@ export class CatalogReplication {
   /** Whether the trust store has records that `loadChanges` has not read. */
   get isOutdated(): boolean {
     const { trustStore } = this.#core.options;
-    return trustStore !== undefined && trustStore.records.length !== this.#loadedRecords;
+    return trustStore !== undefined && trustStore.version !== this.#loadedRecords;
   }
 
   /** Loads the statements that have arrived since the last call. */
@@ -85,7 +85,7 @@ export class CatalogReplication {
     const { trustStore } = this.#core.options;
     if (!trustStore || !this.isOutdated) return;
     const { catalog } = this.#state;
-    this.#loadedRecords = trustStore.records.length;
+    this.#loadedRecords = trustStore.version;
     const before = catalog.list();
     catalog.clear();
     for (const statement of trustStore.state.catalog) catalog.add(statement);

@@ -42,7 +42,7 @@ export class PlacementState implements PlacementView {
 
   get version(): number {
     const { members, options } = this.#getCore();
-    const trustVersion = options.trustStore?.records.length ?? 0;
+    const trustVersion = options.trustStore?.version ?? 0;
     // Each counter only grows, so the sum changes whenever one of them does.
     return this.catalog.version + this.copyChanges + members.version + trustVersion;
   }

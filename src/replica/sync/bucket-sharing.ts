@@ -55,7 +55,7 @@ export class BucketSharing implements Component {
     if (!this.#isStale) return;
     const core = this.#core;
     this.#checked = {
-      records: core.options.trustStore?.records.length ?? 0,
+      records: core.options.trustStore?.version ?? 0,
       catalog: core.placement.catalog.version,
     };
     for (const link of core.links.values()) {
@@ -70,7 +70,7 @@ export class BucketSharing implements Component {
     const { options, placement } = this.#core;
     if (!options.trustStore) return false;
     const { records, catalog } = this.#checked;
-    return records !== options.trustStore.records.length || catalog !== placement.catalog.version;
+    return records !== options.trustStore.version || catalog !== placement.catalog.version;
   }
 
   nextWakeAt(now: number): number {

@@ -1,4 +1,5 @@
 import { addRecordsFromMember } from '../../model/security/record-intake.js';
+import type { SignedRecord } from '../../model/security/trust-state.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -12,6 +13,14 @@ import type { Turn } from '../core/turn.js';
 const MESSAGE_LENGTH = 2 ** 17;
 const INTERVAL_MS = 20;
 
+interface Outbox {
+  /** The version of the trust store when the outbox was filled. */
+  readonly version: number;
+  /** The ids of the stored records that the link has received. */
+  readonly sent: Set<string>;
+  readonly unsent: SignedRecord[];
+}
+
 /**
  * Exchanges trust records on the links that have a peer with the role `member` at either end. Such links do
  * not share the trust bucket, because a `member` could fill it. It could also hide an eviction, by
@@ -21,13 +30,7 @@ export class TrustExchange implements Component {
   readonly name = 'trust-exchange';
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
-  /** The records in the order in which they are sent, and their ids. */
-  readonly #outbox: string[] = [];
-  readonly #queued = new Set<string>();
-  /** The number of records that each link has received. */
-  readonly #sent = new Map<Link, number>();
-  /** The size of the trust store when the outbox was last filled. */
-  #queuedAtCount = 0;
+  readonly #outboxes = new Map<Link, Outbox>();
   #sendAt = Infinity;
 
   readonly handlers: MessageHandlers = {
@@ -46,7 +49,7 @@ export class TrustExchange implements Component {
 
   readonly on: EventListeners = {
     linked: (turn, { link }) => this.#send(turn, [link]),
-    unlinked: (_turn, { link }) => this.#sent.delete(link),
+    unlinked: (_turn, { link }) => this.#outboxes.delete(link),
     trustChanged: (turn) => this.#send(turn, this.#core.links.values()),
   };
 
@@ -62,47 +65,49 @@ export class TrustExchange implements Component {
       if (!identity || !hello || closing) continue;
       const hasRestrictedEnd = state.isRestricted || state.getRole(identity.key) === 'member';
       // An exchange that has started continues even if a role changes.
-      if (!hasRestrictedEnd && !this.#sent.has(link)) continue;
-      this.#fillOutbox();
-      const from = this.#sent.get(link) ?? 0;
-      const records = this.#listBatch(from);
+      if (!hasRestrictedEnd && !this.#outboxes.has(link)) continue;
+      const outbox = this.#fillOutbox(link);
+      const records = takeBatch(outbox);
       if (records.length > 0) turn.send(link, { type: 'trust', records });
-      this.#sent.set(link, from + records.length);
-      if (from + records.length < this.#outbox.length) {
-        this.#sendAt = Math.min(this.#sendAt, turn.now + INTERVAL_MS);
-      }
+      if (outbox.unsent.length > 0) this.#sendAt = Math.min(this.#sendAt, turn.now + INTERVAL_MS);
     }
   }
 
-  /** Returns the records of one message, starting at an index of the outbox. */
-  #listBatch(from: number): string[] {
-    const records: string[] = [];
-    let length = 0;
-    for (const json of this.#outbox.slice(from, from + MAX_SENT_TRUST_RECORDS)) {
-      if (length >= MESSAGE_LENGTH) break;
-      records.push(json);
-      length += json.length;
+  #fillOutbox(link: Link): Outbox {
+    const store = this.#trustStore;
+    const previous = this.#outboxes.get(link);
+    if (previous?.version === store.version) return previous;
+    const sent = previous?.sent ?? new Set<string>();
+    for (const id of sent) {
+      if (!store.has(id)) sent.delete(id);
     }
-    return records;
-  }
-
-  #fillOutbox(): void {
-    const { records, state } = this.#trustStore;
-    if (this.#queuedAtCount === records.length) return;
-    this.#queuedAtCount = records.length;
-    for (const { id, json } of state.listInOrder()) {
-      if (!this.#queued.has(id)) this.#outbox.push(json);
-      this.#queued.add(id);
-    }
+    const unsent = store.state.listInOrder().filter(({ id }) => !sent.has(id));
+    const outbox = { version: store.version, sent, unsent };
+    this.#outboxes.set(link, outbox);
+    return outbox;
   }
 
   wake(turn: Turn): void {
     if (turn.now < this.#sendAt) return;
     this.#sendAt = Infinity;
-    this.#send(turn, [...this.#sent.keys()]);
+    this.#send(turn, [...this.#outboxes.keys()]);
   }
 
   nextWakeAt(): number {
     return this.#sendAt;
   }
+}
+
+/** Removes the records of one message from the outbox. */
+function takeBatch({ sent, unsent }: Outbox): string[] {
+  const records: string[] = [];
+  let length = 0;
+  for (const { id, json } of unsent.slice(0, MAX_SENT_TRUST_RECORDS)) {
+    if (length >= MESSAGE_LENGTH) break;
+    records.push(json);
+    sent.add(id);
+    length += json.length;
+  }
+  unsent.splice(0, records.length);
+  return records;
 }

@@ -1,5 +1,6 @@
 import type { Cell } from '../../model/cell.js';
 import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
+import { getSweepIntervalMs } from '../../model/security/retention.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/replica-core.js';
@@ -17,6 +18,9 @@ const MAX_RECORDS_PER_WRITE = 500;
  * When an eviction record arrives, the replica closes its links to the evicted peer before it handles any
  * other event. The trust store survives the loss of the data store. Any trust record that is missing from the
  * bucket is therefore written to the bucket again.
+ *
+ * A sweep deletes the records that the local store has discarded. A delete is not signed, so it removes no
+ * record from the store of another peer. If that peer still needs the record, its next sweep writes it again.
  */
 export class TrustReplication implements Component {
   readonly name = 'trust';
@@ -24,12 +28,14 @@ export class TrustReplication implements Component {
   readonly #trustStore: TrustStore;
   readonly #bucket: BucketState;
   #hasBegun = false;
-  /**
-   * `#storedCount` is the number of trust records known to be in the system bucket. `#appliedCount` is the
-   * number of trust records that existed when the open links were last checked against the trust store.
-   */
-  #storedCount = 0;
-  #appliedCount = 0;
+  /** The keys of the bucket that have a value. The key of a record is its id. */
+  readonly #inBucket = new Set<string>();
+  /** The keys that any peer has written or deleted since the last sweep. */
+  readonly #changed = new Set<string>();
+  /** The versions of the trust store that the bucket and the open links were last checked against. */
+  #storedVersion = -1;
+  #appliedVersion = 0;
+  #sweepAt = Infinity;
   #writeAt = 0;
 
   readonly on: EventListeners = { banned: (turn, { peer }) => this.#liftInvalidBan(turn, peer) };
@@ -52,9 +58,15 @@ export class TrustReplication implements Component {
 
   end(turn: Turn): void {
     const updates = turn.changes.filter(({ bucket }) => bucket === TRUST_BUCKET);
-    for (const { cell } of listChanges(updates)) this.#loadCell(cell);
-    if (this.#appliedCount === this.#trustStore.records.length) return;
-    this.#appliedCount = this.#trustStore.records.length;
+    for (const { entry, cell } of listChanges(updates)) {
+      // A repair removes a key without a tombstone.
+      if (cell.length === 0 && this.#inBucket.delete(entry.key)) this.#changed.add(entry.key);
+      this.#loadCell(cell);
+    }
+    const hasNewVersion = this.#appliedVersion !== this.#trustStore.version;
+    if (hasNewVersion || this.#changed.size > 0) this.#scheduleSweep(turn);
+    if (!hasNewVersion) return;
+    this.#appliedVersion = this.#trustStore.version;
     turn.emit({ kind: 'trustChanged' });
     for (const { statement } of this.#trustStore.state.all('peer')) {
       this.#liftInvalidBan(turn, statement.subject as PeerId);
@@ -69,29 +81,83 @@ export class TrustReplication implements Component {
   }
 
   #loadCell(cell: Cell): void {
-    for (const { value } of cell) {
-      if (value !== null) this.#trustStore.add(value);
+    for (const { key, value } of cell) {
+      if (value === null) {
+        this.#inBucket.delete(key);
+        if (this.#hasBegun) this.#changed.add(key);
+      } else {
+        this.#inBucket.add(key);
+        if (this.#trustStore.get(key)?.json === value) continue;
+        this.#changed.add(key);
+        this.#trustStore.add(value);
+      }
     }
   }
 
+  #scheduleSweep({ now }: Turn): void {
+    if (this.#sweepAt !== Infinity) return;
+    // The jitter lets one peer do the writes for all.
+    const jitter = 1 + this.#core.random.float();
+    this.#sweepAt = now + jitter * getSweepIntervalMs(this.#core.options.evictAfterMs);
+  }
+
   wake(turn: Turn): void {
-    if (turn.now < this.nextWakeAt()) return;
-    const records = this.#trustStore.records.slice(
-      this.#storedCount,
-      this.#storedCount + MAX_RECORDS_PER_WRITE,
-    );
-    const isMissing = ({ id }: { id: string }): boolean => turn.get(this.#bucket, id).length === 0;
-    const ops = records.filter(isMissing).map(({ id, json }) => ({ key: id, value: json }));
+    if (turn.now >= this.#sweepAt) this.#sweep(turn);
+    if (turn.now >= this.#nextWriteAt) this.#writeMissing(turn);
+  }
+
+  #sweep(turn: Turn): void {
+    const store = this.#trustStore;
+    // A write that has replaced a record with another value counts as a delete.
+    for (const key of this.#changed) {
+      const value = turn.get(this.#bucket, key)[0]?.value;
+      if (store.has(key) && !store.isRecord(key, value ?? '')) this.#inBucket.delete(key);
+    }
+    this.#changed.clear();
+    this.#sweepAt = Infinity;
+    this.#storedVersion = -1;
+    if (!this.#mayWrite) return;
+    const discarded = [...this.#inBucket].filter((key) => !store.has(key));
+    const ops = discarded.slice(0, MAX_RECORDS_PER_WRITE).map((key) => ({ key, value: null }));
+    if (!this.#write(turn, ops)) this.#scheduleSweep(turn);
+    else if (ops.length < discarded.length) this.#sweepAt = turn.now;
+  }
+
+  #writeMissing(turn: Turn): void {
+    const { records, version } = this.#trustStore;
+    // A record that another peer has just deleted waits for the sweep, because this peer may discard it too.
+    const missing = records.filter(({ id }) => !this.#inBucket.has(id) && !this.#changed.has(id));
+    const ops = missing.slice(0, MAX_RECORDS_PER_WRITE).map(({ id, json }) => ({ key: id, value: json }));
+    if (!this.#write(turn, ops)) this.#writeAt = turn.now + RETRY_MS;
+    else if (ops.length === missing.length) this.#storedVersion = version;
+  }
+
+  /** @returns false if the write was rejected */
+  #write(turn: Turn, ops: { key: string; value: string | null }[]): boolean {
     if (ops.length > 0) turn.emit({ kind: 'internalWrite', write: { bucket: TRUST_BUCKET, ops } });
-    // The write is synchronous, so a record that is still missing was rejected.
-    if (records.some(isMissing)) this.#writeAt = turn.now + RETRY_MS;
-    else this.#storedCount += records.length;
+    // The write is synchronous, so its result can be read at once.
+    for (const { key, value } of ops) {
+      const stored = turn.get(this.#bucket, key)[0]?.value ?? null;
+      if (stored !== value) return false;
+      if (value === null) this.#inBucket.delete(key);
+    }
+    return true;
+  }
+
+  /**
+   * A temporary peer only reads the records. Its own admissions of other peers stay local. `TrustExchange`
+   * sends the records of a peer with the role `member`.
+   */
+  get #mayWrite(): boolean {
+    return !this.#core.options.temporary && !this.#trustStore.state.isRestricted;
+  }
+
+  get #nextWriteAt(): number {
+    const isOutdated = this.#storedVersion !== this.#trustStore.version;
+    return isOutdated && this.#mayWrite ? this.#writeAt : Infinity;
   }
 
   nextWakeAt(): number {
-    // A temporary peer only reads the records. Its own admissions of other peers stay local.
-    // `TrustExchange` sends the records of a peer with the role `member`.
-    if (this.#core.options.temporary || this.#trustStore.state.isRestricted) return Infinity;
-    return this.#storedCount < this.#trustStore.records.length ? this.#writeAt : Infinity;
+    return Math.min(this.#sweepAt, this.#nextWriteAt);
   }
 }
