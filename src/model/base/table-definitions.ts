@@ -82,6 +82,10 @@ export const CAPACITIES = {
     subject: 'watches and feeds',
     remedy: 'end the unused watches, or spread the clients over more peers',
   },
+  vector_intervals: {
+    subject: 'the version vectors of all buckets of this peer',
+    remedy: 'delete buckets, or place some of them on other peers',
+  },
   writers: {
     subject: 'the writer ids of one bucket',
     remedy: 'export the bucket, and import it into a new one',
