@@ -54,6 +54,7 @@ const PROGRAMS = {
       'dist/test/simulation/transactions/main.js',
       'transactions across leader buckets under faults, and their mutants',
     ],
+    departed: ['dist/test/simulation/departed/main.js', '10,000 replacements of permanent peers'],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },
   torture: {
@@ -76,6 +77,7 @@ const PROGRAMS = {
       'every feature and operator action, at random and under faults',
     ],
     mesh: ['dist/test/torture/mesh/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
+    soak: ['dist/test/torture/soak/main.js', '45 minutes of deploys, in which resource usage must level off'],
   },
   generate: {
     'api-docs': ['node_modules/typedoc/bin/typedoc', 'the API reference, in docs/api'],

@@ -191,7 +191,7 @@ const gossip = section(
     evictAfterMs: integerField(
       1000,
       365 * DAY_MS,
-      'How long tombstone garbage collection waits for a member that has stopped announcing its writes, in milliseconds. Must be at least durableWatermarkIntervalMs.',
+      'How long tombstone garbage collection waits for a member that has stopped announcing its writes, in milliseconds. It is also the retention time, which decides when the records of departed peers and other unused records are deleted. Use the same value at all peers. Must be at least durableWatermarkIntervalMs.',
     ).default(7 * DAY_MS),
   },
   'Peer discovery, replication and failure detection.',

@@ -12,6 +12,8 @@ const MAX_FAILURES_OUTSIDE_DNS = 3;
 const MAX_DOUBLINGS = 20;
 /** Jitter shortens a backoff to no less than this share. */
 const MIN_BACKOFF_SHARE = 0.25;
+/** Removed addresses may fill this share of the address book. Beyond it, the oldest removals are dropped. */
+const MAX_REMOVED_SHARE = 0.5;
 
 /**
  * A stored address. If `removed` is set, the address and its peer are blocked until the address is added
@@ -39,6 +41,8 @@ export interface KnownAddress {
   dialing: boolean;
   /** The number of failed attempts since the last successful connection. */
   failures: number;
+  /** When the first of those attempts failed, unless the peer has been linked since. */
+  failingSince?: number | undefined;
   /** Why the last attempt failed, unless the peer has been linked since. */
   lastFailure?: FailedLink | undefined;
   /** When to dial next, in milliseconds. */
@@ -86,6 +90,7 @@ export class AddressBook {
   isResolved = false;
   readonly #addresses = new Map<string, KnownAddress>();
   readonly #options: AddressBookOptions;
+  readonly #configured: readonly string[];
   readonly #random: Random;
   #changed = false;
   /** The pinned peers, by the reason for the pin. Their addresses are never dropped (see `pin`). */
@@ -98,6 +103,7 @@ export class AddressBook {
     random: Random,
   ) {
     this.#options = options;
+    this.#configured = configured;
     this.#random = random;
     for (const record of stored) {
       // Skip stored addresses that came from the config, because the next loop adds the addresses that the
@@ -258,6 +264,7 @@ export class AddressBook {
     if (!address) return;
     address.dialing = false;
     address.failures++;
+    address.failingSince ??= now;
     const countedFailures = this.isPinned(address.record.id) ? 1 : address.failures;
     address.dueAt = now + this.#computeBackoff(countedFailures);
   }
@@ -268,6 +275,7 @@ export class AddressBook {
     if (!address) return;
     address.dialing = false;
     address.failures = 0;
+    address.failingSince = undefined;
     address.isVerified = true;
     address.session = session;
     if (address.record.id === undefined) address.isUnannounced = true;
@@ -300,6 +308,7 @@ export class AddressBook {
     const countedFailures = refused ? MAX_DOUBLINGS : 1;
     for (const address of this.active()) {
       const presumedPeer = address.record.id ?? address.claimedBy?.peer;
+      if (presumedPeer === id) address.failingSince = undefined;
       if (!refused && presumedPeer === id) address.lastFailure = undefined;
       if (address.record.id === id) address.dueAt = now + this.#computeBackoff(countedFailures);
     }
@@ -342,8 +351,27 @@ export class AddressBook {
     const named = targets.map(
       (url) => this.#addresses.get(url) ?? this.#insert({ url, source: 'added', ...identity }),
     );
-    for (const address of [...ofPeer, ...named]) address.record = { ...address.record, removed: true };
+    const removed = new Set([...ofPeer, ...named]);
+    for (const address of removed) {
+      address.record = { ...address.record, removed: true };
+      // Reinserting the address keeps the removals ordered by age, also in the store.
+      this.#addresses.delete(address.record.url);
+      this.#addresses.set(address.record.url, address);
+    }
+    this.#dropOldestRemovals(removed.size);
     this.#changed = true;
+  }
+
+  /** Keeps removals from filling the address book, which could then learn no new peer. */
+  #dropOldestRemovals(minKept: number): void {
+    const records = [...this.#addresses.values()].map(({ record }) => record);
+    const removals = records.filter(({ removed }) => removed);
+    const kept = Math.max(minKept, Math.ceil(MAX_REMOVED_SHARE * this.#options.capacity));
+    for (const { url, source } of removals.slice(0, -kept)) {
+      // The config or DNS would add the address again.
+      if (this.#configured.includes(url) || source === 'dns') continue;
+      this.#addresses.delete(url);
+    }
   }
 
   /**

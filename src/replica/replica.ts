@@ -115,7 +115,7 @@ export class Replica {
     registerCoreTables(core, settings);
     this.raftGroups = consensus.groups;
     this.#overlay = new Overlay(core);
-    this.#membership = new Membership(core, stored.members);
+    this.#membership = new Membership(core, stored.members, () => this.#listVoters());
     this.#components = new ComponentHost([
       this.#overlay,
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
@@ -141,6 +141,11 @@ export class Replica {
       ...createTrustReplication(core),
     ]);
     this.#receiver = new MessageReceiver(core, this.#components);
+  }
+
+  #listVoters(): PeerId[] {
+    const voters = [...this.raftGroups.values()].flatMap(({ context }) => context.log.voters);
+    return voters.map(({ peer }) => peer);
   }
 
   /** The cluster members. Garbage collection of tombstones waits for these peers. */

@@ -132,6 +132,10 @@ export type ReplicaEvent =
   | { readonly kind: 'membersDiffer'; readonly link: Link }
   /** An operator has evicted `peer` (`banned`), or has added it back (`readmitted`). */
   | { readonly kind: 'banned' | 'readmitted'; readonly peer: PeerId }
+  /** This peer has refused a link to the banned `peer`. */
+  | { readonly kind: 'banEnforced'; readonly peer: PeerId }
+  /** The member record of the departed `peer` has expired. Components drop what they keep about it. */
+  | { readonly kind: 'forgotten'; readonly peer: PeerId }
   /** The trust store of a secure cluster has new records. */
   | { readonly kind: 'trustChanged' }
   /** A component requests a local write on its own behalf. No caller waits for the result. */

@@ -217,12 +217,23 @@ export class MemberTable {
     this.#replace(turn, record, { ...record, evictedUpTo: record.number });
   }
 
+  /** Stores a record that this peer has changed. */
+  update(turn: Turn, record: MemberRecord): void {
+    this.#replace(turn, this.#records.get(record.peer), record);
+  }
+
+  /** Deletes the record of a departed member. */
+  forget(turn: Turn, record: MemberRecord): void {
+    this.#remove(turn, record);
+    turn.emit({ kind: 'forgotten', peer: record.peer });
+  }
+
   /** Bans or readmits a peer for the whole cluster. The peer need not be a member yet. */
   setBanStamp(turn: Turn, record: MemberRecord, field: 'bannedAt' | 'readmittedAt'): MemberRecord {
     const lastChange = maxStamp(record.bannedAt, record.readmittedAt);
     const clusterTime = turn.wall + getClockOffset(this.#core, turn);
     const updated = { ...record, [field]: nextStamp(lastChange, clusterTime) };
-    this.#replace(turn, this.#records.get(record.peer), updated);
+    this.update(turn, updated);
     return updated;
   }
 
@@ -312,7 +323,9 @@ export class MemberTable {
     const hasUnusedNumber = incoming.number > this.#maxOwnNumber;
     const isAltered =
       incoming.number === own?.number && formatAnnouncement(incoming) !== formatAnnouncement(own);
-    const isForged = hasUnusedNumber || isAltered;
+    // Other peers drop the vectors of an announcement that an eviction has cancelled.
+    const isCancelled = incoming.number <= incoming.evictedUpTo;
+    const isForged = hasUnusedNumber || (isAltered && !isCancelled);
     if (isForged) {
       this.#log.forged(turn, link, incoming);
       turn.reportViolation(link, 'an announcement that this peer never made', FORGERY_WEIGHT);
@@ -413,10 +426,14 @@ export class MemberTable {
   }
 
   #displace(turn: Turn, victim: MemberRecord, winner: MemberRecord): void {
-    this.#drop(victim);
-    this.#version++;
-    turn.removeMember(victim.peer);
+    this.#remove(turn, victim);
     this.#log.forgotten(turn, victim, winner);
+  }
+
+  #remove(turn: Turn, record: MemberRecord): void {
+    this.#drop(record);
+    this.#version++;
+    turn.removeMember(record.peer);
   }
 }
 

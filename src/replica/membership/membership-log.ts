@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import { stampMillis } from '../../model/timestamp.js';
+import { STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { LogThrottle } from '../core/rate-limits.js';
@@ -48,6 +48,8 @@ export class MembershipLog {
     if (before === after) return;
     // This peer knows that it is up, so only its eviction is worth logging.
     if (next.peer === this.#self && after !== 'evicted') return;
+    // A new peer receives the records of members that left before it joined.
+    if (!before && after === 'evicted' && next.number > STAMP_ZERO) return;
     const name = `member ${next.name}`;
     const fields = { peer: next.peer, number: stampMillis(next.number) };
     const pickWarningLevel = (): 'warn' | 'debug' => this.#logThrottle.level(next.peer, after, turn.now);

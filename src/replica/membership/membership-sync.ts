@@ -11,6 +11,7 @@ import {
 import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MemberTable } from './member-table.js';
+import type { DepartedMembers } from './departed-members.js';
 import type { Turn } from '../core/turn.js';
 import { acceptsAnnouncement, limitStamps } from '../core/restricted-links.js';
 import { measureVector } from '../../protocol/vector-parts.js';
@@ -75,19 +76,25 @@ interface LinkState {
 export class MembershipSync {
   readonly #core: ReplicaCore;
   readonly #members: MemberTable;
+  readonly #departed: DepartedMembers;
   readonly #states = new Map<LinkId, LinkState>();
   /** The link on which this peer is waiting for a response. */
   #pendingLink: LinkId | undefined;
   #deadline = 0;
 
-  constructor(core: ReplicaCore, members: MemberTable) {
+  constructor(core: ReplicaCore, members: MemberTable, departed: DepartedMembers) {
     this.#core = core;
     this.#members = members;
+    this.#departed = departed;
   }
 
   linkDown(turn: Turn, link: LinkId): void {
     this.#states.delete(link);
     this.#finishRequest(turn, link);
+  }
+
+  forget(peer: PeerId): void {
+    for (const { remoteVersions } of this.#states.values()) remoteVersions.delete(peer);
   }
 
   #getState({ now }: Turn, link: Link): LinkState {
@@ -157,6 +164,7 @@ export class MembershipSync {
       recordRemoteVersion(state, version);
       this.#members.mergeVersion(turn, link, limitStamps(this.#core, link, version));
     }
+    if (full) this.#departed.onFullRoster(turn, link, remoteVersions);
     // A request costs the requester far less than the response costs this peer. To prevent abuse, do not
     // respond to a peer that has stopped reading from the link or has exceeded its rate limit.
     const hasBudget = budget.readyAt(turn.now) <= turn.now;
@@ -184,6 +192,7 @@ export class MembershipSync {
     for (const record of message.records) {
       recordRemoteVersion(state, record);
       const limited = limitStamps(this.#core, link, record);
+      if (this.#departed.isObsolete(turn, limited)) continue;
       if (acceptsAnnouncement(this.#core, link, record)) this.#members.mergeRecord(turn, link, limited);
       else this.#members.mergeVersion(turn, link, limited);
     }

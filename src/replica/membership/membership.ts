@@ -1,3 +1,4 @@
+import type { PeerId } from '../../model/base/ids.js';
 import { createStamp } from '../../model/timestamp.js';
 import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { getClockOffset } from '../core/clock-offset.js';
@@ -10,6 +11,7 @@ import {
   withReply,
 } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
+import { DepartedMembers } from './departed-members.js';
 import { DurableWatermarkPublisher } from './durable-watermark-publisher.js';
 import { evict, ANNOUNCEMENTS_BEFORE_EVICTION, MemberTable } from './member-table.js';
 import { MembershipSync } from './membership-sync.js';
@@ -19,6 +21,8 @@ import { TombstoneCollector } from './tombstone-collector.js';
 
 /** The maximum interval between checks for stale announcements. */
 const CHECK_MS = 60_000;
+/** The maximum delay of the first check. With a longer one, peers that restart daily would never evict. */
+const FIRST_CHECK_MS = 3_600_000;
 
 /**
  * The component for membership and tombstone collection. It keeps each tombstone until every member has
@@ -34,16 +38,19 @@ export class Membership implements Component {
   #checkAt: number | undefined;
   readonly #collector: TombstoneCollector;
   readonly #replaced: ReplacedMembers;
+  readonly #departed: DepartedMembers;
   readonly handlers: MessageHandlers;
   readonly inputs: InputHandlers;
   readonly on: EventListeners;
 
-  constructor(core: ReplicaCore, stored: readonly MemberRecord[]) {
+  /** @param listVoters lists the voters of all local leader buckets */
+  constructor(core: ReplicaCore, stored: readonly MemberRecord[], listVoters: () => PeerId[]) {
     const members = new MemberTable(core, stored, {
       markedDown: (turn, record) => sync.publishVersion(turn, record),
       contradicted: (turn) => publisher.refute(turn.now),
     });
-    const sync = new MembershipSync(core, members);
+    this.#departed = new DepartedMembers(core, members, listVoters);
+    const sync = new MembershipSync(core, members, this.#departed);
     const publisher = new DurableWatermarkPublisher(core, members, sync);
     const retirement = new Retirement(core, members, sync);
     this.#core = core;
@@ -90,6 +97,8 @@ export class Membership implements Component {
       trustChanged: (turn) => retirement.onTrustChanged(turn),
       membersDiffer: (turn, { link }) => sync.requestSync(turn, link),
       down: (turn, { peer }) => members.markDown(turn, peer),
+      forgotten: (_turn, { peer }) => sync.forget(peer),
+      banEnforced: (turn, { peer }) => this.#departed.onBanEnforced(turn, peer),
       readmitted: (turn, { peer }) => {
         const record = members.get(peer);
         if (!record || !isBanned(record)) return;
@@ -107,13 +116,13 @@ export class Membership implements Component {
     if (this.#core.isRecovered) this.#collector.wake(turn);
   }
 
-  /** Evicts the members that have announced nothing for `evictAfterMs`. */
+  /** Evicts the members that have announced nothing for `evictAfterMs`, and reclaims their records later. */
   #evictStale(turn: Turn): void {
     const { evictAfterMs, maxClockDriftMs } = this.#core.options;
     const intervalMs = evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
     // Delay the first check, because a peer that has just started has not received the latest announcements
     // yet.
-    this.#checkAt ??= turn.now + intervalMs;
+    this.#checkAt ??= turn.now + Math.min(FIRST_CHECK_MS, intervalMs);
     if (turn.now < this.#checkAt) return;
     this.#checkAt = turn.now + Math.min(CHECK_MS, intervalMs);
     // Do not evict members while the local clock is wrong, because a wrong clock could make every
@@ -126,6 +135,7 @@ export class Membership implements Component {
       if (this.members.isSelfOrLinked(record.peer)) continue;
       this.members.evict(turn, record);
     }
+    this.#departed.sweep(turn);
   }
 
   /** Returns whether every neighbour has sent its member records or timed out. */

@@ -2,7 +2,7 @@ import type { Entry } from '../../model/entry.js';
 import { isRelease, EPHEMERAL_RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
-import { WRITERS_BUCKET } from '../../model/base/ids.js';
+import { isSystemBucket, WRITERS_BUCKET } from '../../model/base/ids.js';
 import { isPlaceholder, PLACEHOLDER_RETENTION_MS } from '../../model/consensus/load-placeholder.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
 import { toRemoval } from '../../model/removal.js';
@@ -196,7 +196,8 @@ export class TombstoneCollector {
         continue;
       }
       dropped++;
-      turn.editRemovals(bucket).add(toRemoval(row, expiresAt));
+      // Only change feeds and loads read the history, and system buckets have neither.
+      if (!isSystemBucket(bucket.name)) turn.editRemovals(bucket).add(toRemoval(row, expiresAt));
       if (row.stamp > upTo) upTo = row.stamp;
     }
     if (dropped > 0) {

@@ -113,7 +113,7 @@ export class TransientBroadcast implements Component {
   #get(turn: Turn, id: PeerSessionId): Sender | undefined {
     let sender = this.#senders.get(id);
     if (sender) return sender;
-    if (this.#senders.size >= MAX_TRACKED_SENDERS) this.#evictIdleSenders(turn);
+    this.#evictIdleSenders(turn);
     if (this.#senders.size >= MAX_TRACKED_SENDERS) return undefined;
     sender = createSender(turn.now);
     this.#senders.set(id, sender);
@@ -123,8 +123,12 @@ export class TransientBroadcast implements Component {
   #evictIdleSenders({ now }: Turn): void {
     if (now < this.#forgetAt) return;
     this.#forgetAt = now + COMPARE_MS;
+    const { self, options } = this.#core;
+    const isFull = this.#senders.size >= MAX_TRACKED_SENDERS;
+    // While there is room, an idle sender keeps its tree until its process has probably ended.
+    const ttlMs = isFull ? SENDER_TTL_MS : Math.max(SENDER_TTL_MS, options.evictAfterMs);
     for (const [id, { at }] of this.#senders) {
-      if (now - at > SENDER_TTL_MS) this.#senders.delete(id);
+      if (id !== self.session && now - at > ttlMs) this.#senders.delete(id);
     }
   }
 

@@ -19,6 +19,8 @@ const RENEW_MS = 60_000;
  * removed after a single failure.
  */
 const MAX_VERIFIED_FAILURES = 3;
+/** In a full mesh, an address is dialled for at least this long before it counts as abandoned. */
+const MIN_ABANDONED_MS = 3_600_000;
 
 /** Explains why the last attempt to link to an address failed, if it did. */
 export function explainLastFailure(
@@ -160,6 +162,20 @@ export class Dialer {
     if (!address) return;
     const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;
     const hasFailedTooOften = this.#core.isPartialView && address.failures >= maxFailures;
-    if (address.record.temporary || hasFailedTooOften) addresses.forget(url);
+    if (address.record.temporary || hasFailedTooOften || this.#isAbandoned(address, now))
+      addresses.forget(url);
+  }
+
+  /** Whether an address belongs to no member, and has been unreachable for a long time. */
+  #isAbandoned({ record, failingSince, isVerified }: KnownAddress, now: number): boolean {
+    const { members, options } = this.#core;
+    const failingMs = now - (failingSince ?? now);
+    if (failingMs < MIN_ABANDONED_MS) return false;
+    if (isVerified && failingMs < options.evictAfterMs) return false;
+    // An isolated peer needs every address to rejoin.
+    if (activeLinks(this.#core).every(({ hello }) => hello?.temporary)) return false;
+    // The address of a member is dropped together with its record.
+    if (record.id && members.get(record.id)) return false;
+    return !members.listActive().some(({ url }) => url === record.url);
   }
 }

@@ -3,8 +3,9 @@ import type { KnownAddress } from '../../protocol/address-book.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_ADDRESSES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
+import { isEvicted } from '../../protocol/member-records.js';
 import type { PeerAddress, Hello } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore, findLink, linkedPeers } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { isReachableFrom } from '../core/remote-host.js';
 import { trySpend } from '../core/rate-limits.js';
@@ -22,9 +23,11 @@ const SHARED_ADDRESSES = 16;
  */
 const BATCH_DELAY_MS = 50;
 const MAX_ADDRESSES_PER_MESSAGE = 256;
+/** The address of a peer that is not a member is no longer shared after this many failed dials. */
+const MAX_SHARED_FAILURES = 10;
 
 /**
- * Exchanges peer addresses with the neighbours: all addresses in a full mesh, and a sample in a partial view.
+ * Exchanges peer addresses with the neighbours: all live ones in a full mesh, and a sample in a partial view.
  */
 export class Discovery {
   readonly #core: ReplicaCore;
@@ -89,8 +92,17 @@ export class Discovery {
       const passive = this.samplePassive(SHARED_ADDRESSES / 2);
       return [...neighbours, ...passive];
     }
-    const all = [...this.#core.addresses.active()].flatMap(toPeerAddresses);
-    return all.filter(({ id }) => id !== peer);
+    const shareable = [...this.#core.addresses.active()].filter((address) => this.#isShareable(address));
+    return shareable.flatMap(toPeerAddresses).filter(({ id }) => id !== peer);
+  }
+
+  /** Requires a sign of life. Each new peer would otherwise pass all dead addresses on to the next one. */
+  #isShareable({ record: { id }, hasAnswered, failures }: KnownAddress): boolean {
+    if (id === undefined) return false;
+    if (findLink(this.#core, id)) return true;
+    const member = this.#core.members.get(id);
+    if (member) return !isEvicted(member);
+    return hasAnswered === true && failures < MAX_SHARED_FAILURES;
   }
 
   /** Picks up to `count` random neighbours among those that can be dialled, and returns their addresses. */

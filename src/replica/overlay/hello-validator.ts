@@ -113,9 +113,11 @@ export class HelloValidator {
       const isReadmitted = addresses.identify(link.url, hello.peer, hello.name);
       if (isReadmitted) turn.emit({ kind: 'readmitted', peer: hello.peer });
     }
-    if (addresses.isRemoved(hello.url, hello.peer) || members.isBanned(hello.peer)) {
+    if (members.isBanned(hello.peer)) {
+      turn.emit({ kind: 'banEnforced', peer: hello.peer });
       return rejectRemoved(this.#core.options.name);
     }
+    if (addresses.isRemoved(hello.url, hello.peer)) return rejectRemoved(this.#core.options.name);
     const banMs = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);
     if (banMs > 0) {
       const reason = `this peer or its host is temporarily banned for abuse; try again in ${Math.ceil(banMs / 1000)} s`;

@@ -150,6 +150,7 @@ export class Overlay implements Component {
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => this.#onBanned(turn, peer),
+      forgotten: (_turn, { peer }) => this.#forgetPeer(peer),
     } satisfies EventListeners);
     core.tables.register('links', core.options.links, () => activeLinks(core).length);
   }
@@ -182,8 +183,13 @@ export class Overlay implements Component {
     }
   }
 
-  #onBanned(turn: Turn, peer: PeerId): void {
+  #forgetPeer(peer: PeerId): void {
     this.#core.addresses.forgetPeer(peer);
+    this.lastSeen.delete(peer);
+  }
+
+  #onBanned(turn: Turn, peer: PeerId): void {
+    this.#forgetPeer(peer);
     for (const link of this.#core.links.values()) {
       if (link.hello?.peer === peer && !link.closing) {
         this.#refuse(
@@ -357,7 +363,8 @@ export class Overlay implements Component {
       return;
     }
     const isUsual = this.#core.isPartialView && PARTIAL_VIEW_GOODBYES.has(link.goodbye ?? '');
-    if (!isUsual && !hello.temporary) {
+    const mayReturn = !hello.temporary && !this.#core.members.isBanned(hello.peer);
+    if (!isUsual && mayReturn) {
       this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
     }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);

@@ -1,6 +1,6 @@
 import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
-import type { Component } from '../core/component.js';
+import type { Component, EventListeners } from '../core/component.js';
 import { FrameUpdate } from '../core/frame-update.js';
 import type { ChangeSource } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
@@ -18,6 +18,11 @@ export type DeliveryCounts = Readonly<Record<ChangeSource['via'], number>>;
 export class DeliveryStats implements Component {
   readonly name = 'stats';
   readonly #counts = new QuickLRU<PeerId, Record<ChangeSource['via'], number>>({ maxSize: MIN_TRACKED });
+  readonly on: EventListeners = {
+    forgotten: (_turn, { peer }) => {
+      this.#counts.delete(peer);
+    },
+  };
 
   get(peer: PeerId): DeliveryCounts | undefined {
     return this.#counts.get(peer);

@@ -48,7 +48,7 @@ export function findPeerWithWrites(
 }
 
 /** Whether a member may return with its data. Only a ban, or a new peer in its place, rules that out. */
-function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolean {
+export function mayReturn({ self, members }: ReplicaCore, record: MemberRecord): boolean {
   if (record.peer === self.peer || isBanned(record)) return false;
   if (!isEvicted(record) || record.url === null) return true;
   const hasSuccessor = members

@@ -27,6 +27,7 @@ const CATEGORIES_BY_LEVEL: Readonly<Record<Config['audit']['level'], readonly Au
  * skipped, and the caller's next line reports how many were skipped.
  */
 const BASE_CATEGORY_RATE = { burst: 60, perMs: 1 / 1000 };
+const SWEEP_INTERVAL_MS = 60_000;
 
 /** The action that a client attempted, and its target. An event never contains a stored value or a secret. */
 export interface AuditEvent {
@@ -48,6 +49,7 @@ export class AuditLog {
     maxSize: 16_384,
   });
   readonly #clock: () => number;
+  #sweepAt = 0;
 
   constructor({ audit, dataDir }: Config, { clock, onLog }: SecurityHooks) {
     this.#clock = clock;
@@ -81,6 +83,7 @@ export class AuditLog {
 
   #applyRateLimit(category: AuditCategory, line: AuditRecord): AuditRecord | undefined {
     const now = performance.now();
+    this.#dropIdleRateLimits(now);
     // Each administrative action has its own limit, so that a flood of one cannot hide another.
     const scope = category === 'administration' ? line.act : category;
     const caller = `${scope} ${line.id} ${toAddressKey(line.from)}`;
@@ -100,6 +103,15 @@ export class AuditLog {
     rateLimit.lines.spend(now, 1);
     rateLimit.skipped = 0;
     return skipped > 0 ? { ...line, skipped } : line;
+  }
+
+  /** A rate limiter that has refilled and has nothing to report is the same as a new one. */
+  #dropIdleRateLimits(now: number): void {
+    if (now < this.#sweepAt) return;
+    this.#sweepAt = now + SWEEP_INTERVAL_MS;
+    for (const [caller, { lines, skipped }] of this.#rateLimits) {
+      if (skipped === 0 && lines.isFull(now)) this.#rateLimits.delete(caller);
+    }
   }
 
   /** Records peer admissions and failed peer authentications. */

@@ -243,3 +243,15 @@ describe('gossiped addresses', () => {
     expect(activeUrls(book)).toEqual([url('a'), url('b'), url('d')]);
   });
 });
+
+test('removals never fill the address book, and that of a configured address stays', () => {
+  const book = createBook(['seed']);
+  book.remove([url('seed')], undefined);
+  for (const letter of 'abcdefgh') {
+    expect(book.learn(url(letter), peer(letter), letter)).toBe(true);
+    book.remove([], peer(letter));
+  }
+  expect(book.isRemoved(url('seed'), peer('z'))).toBe(true);
+  expect(book.isRemoved(null, peer('h'))).toBe(true);
+  expect(book.isRemoved(null, peer('a'))).toBe(false);
+});

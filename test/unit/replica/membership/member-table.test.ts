@@ -161,7 +161,7 @@ describe('a flood of fake members', () => {
 
   test('drops a member that was evicted long ago to admit an active one', () => {
     const subject = new TestReplica({ evictAfterMs: 1000 });
-    fillTable(subject, (n) => n - 5000, evicted);
+    fillTable(subject, (n) => n - 3000, evicted);
     const link = subject.connect('A');
     // Neither is active: B is evicted, and C has been silent for longer than `evictAfterMs`.
     receiveMembers(subject, link, evicted(member('B', 0)), member('C', -2000));
