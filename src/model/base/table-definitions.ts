@@ -21,7 +21,7 @@ const EVICT_LOST_MEMBERS = 'evict the members that will not return, with `remove
 export const CAPACITIES = {
   addresses: {
     subject: 'peer addresses',
-    remedy: 'remove the peers that are gone with `removePeer`, or raise `limits.addresses`',
+    remedy: 'remove the peers that are gone with `removePeer --evict`, or raise `limits.addresses`',
   },
   catalog_statements: {
     subject: 'catalog statements',
@@ -60,7 +60,10 @@ export const CAPACITIES = {
     remedy: 'release locks sooner, or spread them over more leader buckets',
   },
   member_intervals: { subject: 'the version vectors of all members', remedy: EVICT_LOST_MEMBERS },
-  members: { subject: 'members', remedy: EVICT_LOST_MEMBERS },
+  members: {
+    subject: 'members',
+    remedy: 'lower `gossip.evictAfterMs`, so that the records of departed members expire sooner',
+  },
   pulled_feeds: {
     subject: 'watches of shards, and of buckets on other peers',
     remedy: 'share one watch among several readers, or spread the clients over more peers',

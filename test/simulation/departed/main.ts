@@ -27,7 +27,8 @@ async function findMutants(): Promise<void> {
       process.exitCode = 1;
     } catch (error) {
       if (!(error instanceof AssertionError)) throw error;
-      console.log(`found: ${name} (${error.message})`);
+      const [summary] = error.message.split('\n');
+      console.log(`found: ${name} (${summary})`);
     }
   }
 }

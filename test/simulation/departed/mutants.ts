@@ -91,4 +91,9 @@ export const MUTANTS: readonly DepartedMutant[] = [
     foundBy: 'peerRestartsOften',
     patch: ['replica/membership/membership', 'Math.min(FIRST_CHECK_MS, intervalMs)', 'intervalMs'],
   },
+  {
+    name: 'keeps idle senders',
+    foundBy: 'senderReturns',
+    patch: ['replica/messaging/transient-broadcast', 'options.evictAfterMs', 'Infinity'],
+  },
 ];

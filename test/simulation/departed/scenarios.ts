@@ -205,6 +205,21 @@ function peerRestartsOften(seed: number): void {
   cluster.expectSoon('the silent member is evicted', isAlone, 2 * HOUR_MS);
 }
 
+function senderReturns(seed: number): void {
+  const cluster = new ChurningCluster(seed);
+  const countSendersAfter = (sender: SimPeer): number | undefined => {
+    sender.take({ kind: 'publish', topic: 'news', message: '1' });
+    cluster.wait(1_000);
+    const tables = cluster.hub.replica.core.tables.read();
+    return tables.find(({ name }) => name === 'message_senders')?.size;
+  };
+  const old = cluster.join();
+  assert.equal(countSendersAfter(old), 1, 'expected that the message arrives');
+  cluster.wait(EXPIRY_MS);
+  assert.equal(countSendersAfter(cluster.join()), 1, 'expected that the idle sender is dropped');
+  assert.equal(countSendersAfter(old), 2, 'expected that its next message arrives');
+}
+
 export const SCENARIOS = {
   oldPeerReturns,
   oldPeerHasSlowClock,
@@ -217,4 +232,5 @@ export const SCENARIOS = {
   syncSourceDeparts,
   inMemoryPeerDeparts,
   peerRestartsOften,
+  senderReturns,
 };

@@ -11,6 +11,7 @@ const TOKEN_TTL_MS = 60_000;
 const CONNECTIONS_PER_TOKEN = 2;
 const MAX_ATTEMPTS = 5;
 const RETRY_DELAY_MS = 1_000;
+const DELAY_CODES: ReadonlySet<string> = new Set(['TIMEOUT', 'OUTCOME_UNKNOWN', 'PEER_UNREACHABLE']);
 
 /** The actions of the soak test. None of them adds live data. */
 export class SoakWorkload {
@@ -119,5 +120,5 @@ export class SoakWorkload {
 
 function isTransient(error: unknown): boolean {
   if (!(error instanceof RumeurError)) return false;
-  return error.retryable || error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN';
+  return error.retryable || DELAY_CODES.has(error.code);
 }
