@@ -54,6 +54,10 @@ const PROGRAMS = {
       'dist/test/simulation/transactions/main.js',
       'transactions across leader buckets under faults, and their mutants',
     ],
+    writers: [
+      'dist/test/simulation/writers/main.js',
+      'the reuse of writer ids over two years, and its mutants',
+    ],
     departed: ['dist/test/simulation/departed/main.js', '10,000 replacements of permanent peers'],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },

@@ -29,7 +29,7 @@ interface Rows {
  * restart.
  */
 export class SimMemoryStore implements SimStore, StoreView {
-  readonly initial: StoredState;
+  initial: StoredState;
   readonly #buckets = new Map<BucketName, Rows>();
 
   constructor(ids: { readonly peerId: PeerId; readonly writerId: WriterId }) {

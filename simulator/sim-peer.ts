@@ -183,6 +183,7 @@ export class SimPeer {
   }
 
   #openStore(): SimStore {
+    if (this.options.openStore) return this.options.openStore();
     const random = this.#random;
     const newId = (): string => random.id();
     if (this.options.light) {

@@ -43,6 +43,7 @@ import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 import { handOver } from '../services/lifecycle/handover.js';
+import { releaseWriterIds } from '../services/sessions/departures.js';
 import type { ReadableStore } from '../storage/store-types.js';
 
 /**
@@ -288,6 +289,7 @@ export class PeerNode {
   async #close(): Promise<void> {
     this.ownAddress.remember();
     this.services.status.markStopping();
+    this.#engine.enqueue({ kind: 'stopLending' });
     if (this.#connectorHost) await this.#connectorHost.close();
     if (this.#backupScheduler) await this.#backupScheduler.close();
     // These clients have no other peer to move to, so their last calls may still need the router.
@@ -296,10 +298,12 @@ export class PeerNode {
     await this.services.ephemeral.close();
     const handoverError = await this.#handOver();
     const leavesForGood = this.config.temporary || this.config.storage === 'memory';
-    if (leavesForGood && !handoverError) {
+    const departs = leavesForGood && !handoverError;
+    if (departs) {
       this.#refuseWrites();
       await this.services.sessions.depart();
     }
+    await releaseWriterIds(this.#engine, departs);
     const { supervisor } = this.#engine;
     await supervisor.leave();
     await Promise.all([supervisor.stop(), this.#http.close()]);

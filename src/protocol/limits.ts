@@ -1,8 +1,8 @@
 import { MAX_CAUSAL_INTERVALS } from '../model/policies/causal-merge.js';
 
 /** The lowest and highest protocol version that this build supports. */
-export const PROTOCOL_MIN = 13;
-export const PROTOCOL_MAX = 13;
+export const PROTOCOL_MIN = 14;
+export const PROTOCOL_MAX = 14;
 
 /**
  * The limits in this file apply to data received from other peers. The `limits` section of the config
@@ -91,6 +91,8 @@ export const DELTA_WINDOW_CHUNKS = 8;
 export const MAX_EXACT_INTERVALS = 4096;
 /** The maximum number of writer ids in a version vector. A store gets a new writer id after each crash. */
 export const MAX_WRITER_IDS = 2 ** 16;
+/** The maximum number of unused writer ids that a peer keeps for lending. */
+export const MAX_POOLED_WRITER_IDS = 1024;
 /** The maximum number of intervals that an honest peer's version vector can have. */
 export const MAX_REMOTE_INTERVALS = MAX_WRITER_IDS + 2 * MAX_EXACT_INTERVALS;
 /** The maximum number of intervals in the vectors of all buckets, in one member record or `vectors` message. */

@@ -34,6 +34,8 @@ export interface MemberRecord {
   readonly labels?: readonly string[];
   /** Set while the member hands over its shards, before it is decommissioned. */
   readonly isVacating?: boolean;
+  /** Set if the member has borrowed a writer id. Other peers made its writes up to this timestamp. */
+  readonly borrowedUpTo?: Stamp;
   /**
    * The highest announcement number that was cancelled by evicting the member, or 0 if the member was never
    * evicted. All announcements up to this number are cancelled, including those that have not been received
@@ -166,9 +168,10 @@ export function formatAnnouncement({
   copies,
   labels,
   isVacating,
+  borrowedUpTo,
 }: MemberRecord): string {
   const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
-  return JSON.stringify([name, url, writerIds, rows, copies, labels, isVacating]);
+  return JSON.stringify([name, url, writerIds, rows, copies, labels, isVacating, borrowedUpTo?.toString()]);
 }
 
 /**

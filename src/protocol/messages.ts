@@ -155,7 +155,7 @@ const statusStamps = {
 
 const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
   withOptional(
-    record<Omit<MemberRecord, 'copies' | 'labels' | 'isVacating'>>({
+    record<Omit<MemberRecord, 'copies' | 'labels' | 'isVacating' | 'borrowedUpTo'>>({
       peer,
       name: text,
       number: stamp,
@@ -164,7 +164,7 @@ const memberRecord = (idField: Field<WriterId>): Field<MemberRecord> =>
       url: orNull(text),
       ...statusStamps,
     }),
-    { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS), isVacating: flag },
+    { copies: byBucket(copyState), labels: listOf(text, MAX_LABELS), isVacating: flag, borrowedUpTo: stamp },
   );
 
 /** The header of a transient message: the sending peer, its session, a sequence number and a hop count. */
@@ -186,6 +186,8 @@ const graftDots = checked(vectors, (buckets) => {
     }
   }
 });
+
+const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq), reservedFor: orNull(text) });
 
 const traced = record({ bucket, writerId, seq });
 /** The buckets whose whole version vectors one peer must report. */
@@ -378,6 +380,9 @@ export const MESSAGE_TABLE = {
       holders: listOf(peer, MAX_MEMBERS),
     }),
   ],
+  writerOffer: [53, record({ count: orNull(uint) })],
+  writerRequest: [54, record({})],
+  writerTransfer: [55, record({ isReply: flag, writer: orNull(inList(idleWriter)) })],
   vectorPart: [
     63,
     record({ vectors: withWriterIds((idField) => listOf(vectorField(idField), MAX_BUCKETS)) }),
@@ -460,4 +465,10 @@ export type TracedWrite = FieldValue<typeof traced>;
 export type StatusRequest = MessageOfType<'statusRequest'>;
 export type StatusResponse = MessageOfType<'statusResponse'>;
 export type PastWritersMessage = MessageOfType<'pastWriters'>;
+/**
+ * A writer id that no peer uses. None of its writes is later than `stamp`. If a peer with the role `member`
+ * handed it in, `reservedFor` is the key of that peer.
+ */
+export type IdleWriter = FieldValue<typeof idleWriter>;
+export type WriterTransfer = MessageOfType<'writerTransfer'>;
 export type TransientHeader = Pick<AckRequest, keyof typeof transientHeader>;

@@ -5,6 +5,7 @@ import {
   type PeerId,
   type PeerSessionId,
   TRUST_BUCKET,
+  type WriterId,
 } from '../model/base/ids.js';
 import { Random } from '../model/base/random.js';
 import { findLargest, TableRegistry } from '../model/base/table-registry.js';
@@ -47,6 +48,9 @@ import { ScatterGather } from './messaging/scatter-gather.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
 import { PubSub } from './messaging/pubsub.js';
 import { TransientBroadcast } from './messaging/transient-broadcast.js';
+import { mayResumeWriterId } from './core/own-writer-id.js';
+import { WriterHistory } from './state/writer-history.js';
+import { WriterReuse } from './writer-ids/writer-reuse.js';
 import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
 import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
@@ -66,6 +70,8 @@ export interface ReplicaSettings extends ReplicaOptions {
   /** The canonical URLs of the seed peers. */
   readonly peers: readonly string[];
   readonly addresses: number;
+  /** Whether this peer lends and borrows writer ids. The caller must then accept delayed write outcomes. */
+  readonly reusesWriterIds?: boolean;
   /**
    * Creates the broadcast strategy. Default: Plumtree.
    * @param isFullMesh estimates whether all known peers are connected to each other
@@ -89,6 +95,8 @@ export class Replica {
   readonly #membership: Membership;
   readonly #components: ComponentHost;
   readonly #receiver: MessageReceiver;
+  readonly #writerReuse: WriterReuse | undefined;
+  #storedWriterId: WriterId;
 
   /**
    * @param stored the state of the store when it was opened
@@ -116,6 +124,10 @@ export class Replica {
     this.raftGroups = consensus.groups;
     this.#overlay = new Overlay(core);
     this.#membership = new Membership(core, stored.members, () => this.#listVoters());
+    this.#storedWriterId = stored.writerId;
+    const isSuspect = (peer: PeerId): boolean => this.liveness.isSuspect(peer);
+    this.#writerReuse = settings.reusesWriterIds ? new WriterReuse(core, isSuspect) : undefined;
+    const reuseComponents = this.#writerReuse ? [this.#writerReuse] : [];
     this.#components = new ComponentHost([
       this.#overlay,
       // Copies open and close at the end of a turn, which must precede the `end` of the other components.
@@ -130,6 +142,7 @@ export class Replica {
       new Repair(core),
       this.#membership,
       new WritePath(core),
+      ...reuseComponents,
       transient,
       new PubSub(core, transient),
       new HostHeartbeats(core, transient),
@@ -174,6 +187,11 @@ export class Replica {
     return this.core.isPartialView ? { min: minLinks, max: degree } : undefined;
   }
 
+  /** Lists the pooled writer ids of which no write is missing. */
+  listPooledWriterIds(): WriterId[] {
+    return this.#writerReuse?.pool.listComplete() ?? [];
+  }
+
   get peerId(): PeerId {
     return this.core.self.peer;
   }
@@ -196,10 +214,12 @@ export class Replica {
    *   that cannot be isolated (see `Component`). The caller must then discard this replica, and build a new
    *   one from the reopened store.
    */
-  handle(input: ReplicaInput, now: Now): Effects {
+  handle(submitted: ReplicaInput, now: Now): Effects {
     const { core } = this;
+    const input = this.#writerReuse?.gate.admit(submitted, now.mono) ?? submitted;
     // The effects include these three values only if this input changes them.
-    const { writerId: oldWriterId, generation: oldGeneration } = core;
+    const oldWriterId = this.#storedWriterId;
+    const oldGeneration = core.generation;
     const oldClock = core.clock.last;
     const turn = new Turn(now, core.view, core.counters, this.#components.emit);
     core.pauses.beforeInput(now.mono);
@@ -214,9 +234,11 @@ export class Replica {
     this.#components.end(turn);
     const wakeAt = this.#components.nextWakeAt(now.mono);
     core.pauses.afterInput(wakeAt);
+    this.#storedWriterId = core.writerId;
     return turn.finish(wakeAt, {
       clock: core.clock.last === oldClock ? undefined : core.clock.last,
       writerId: core.writerId === oldWriterId ? undefined : core.writerId,
+      writerHistory: core.writerHistory.takeChanges(core.writerId),
       generation: core.generation === oldGeneration ? undefined : core.generation,
       addresses: core.addresses.takeChanges(),
     });
@@ -271,6 +293,7 @@ function openCore(
     typeof voters === 'object' ? voters : [],
   );
   const inviters = settings.trustStore?.inviters ?? [];
+  const writerId = mayResumeWriterId(settings, stored, view) ? stored.writerId : (random.id() as WriterId);
   return {
     options: settings,
     self: {
@@ -295,7 +318,10 @@ function openCore(
     counters: createCounters(),
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
-    writerId: stored.writerId,
+    writerId,
+    writerHistory: new WriterHistory(stored, writerId),
+    awaitsWriterId: false,
+    hasReleasedWriterId: false,
     writerRetiredReason: undefined,
     generation: stored.generation,
     refusedPeers: [],

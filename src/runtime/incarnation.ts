@@ -73,6 +73,7 @@ export function createReplica(
     usesDns: config.peers.some(isDnsEntry),
     trustStore,
     version: VERSION,
+    reusesWriterIds: true,
     durable: config.storage !== 'memory' && !config.temporary,
     // The URL is a getter because a shared HTTP server may start listening later. Links that open after the
     // server has started then advertise its URL.

@@ -25,6 +25,7 @@ export type ReplicaRequest = Unnumbered<ReplicaInput>;
 interface ReplyKinds {
   changeBucket: 'bucketChanged';
   verify: 'verified';
+  releaseWriterIds: 'released';
   confirm: 'confirmed';
   salvage: 'salvaged';
   recoverQuorum: 'quorumRecovered';

@@ -360,6 +360,9 @@ export class ReplicaLoop {
    * been performed.
    */
   async leave(): Promise<void> {
+    // The replica may be delaying writes.
+    const applied = this.whenApplied();
+    if (applied) await applied;
     if (this.#failure) return;
     await new Promise<void>((resolve) => {
       this.#whenIdle = resolve;

@@ -31,6 +31,7 @@ export function* loadStoredState(
   return {
     peerId: peer,
     writerId,
+    ...(state.writerHistory && { writerHistory: state.writerHistory }),
     clock: state.clock,
     ...(state.generation && { generation: state.generation }),
     buckets,

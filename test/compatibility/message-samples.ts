@@ -33,6 +33,7 @@ const placedMember = {
   copies: [['orders@k3x9ab000', 'leaving']],
   labels: ['shop=lyon'],
   isVacating: true,
+  borrowedUpTo: '018bcfe568000000',
 };
 const history = {
   removals: [{ writerId: WRITER, seq: 2, stamp: '018bcfe568000003', key: 'k', expiredAt: 9 }],

@@ -161,7 +161,7 @@ const STORED_TYPES = {
     'EncodedVectorPatch',
   ],
   'replica/core/raft-hard-state': ['HardState', 'StoredRaftLog', 'RaftLogChange'],
-  'replica/state/store-interface': ['StoredCopy'],
+  'replica/state/store-interface': ['StoredCopy', 'StoredWriterHistory'],
   'protocol/address-book': ['AddressRecord'],
   'protocol/generation': ['Generation'],
   'protocol/bootstrap-config': ['BootstrapConfig', 'Voter'],

@@ -81,6 +81,9 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   trust: 50,
   bootstrapQuery: 51,
   bootstrapReply: 52,
+  writerOffer: 53,
+  writerRequest: 54,
+  writerTransfer: 55,
   vectorPart: 63,
 };
 

@@ -1,8 +1,9 @@
 /** Identifies a peer. It stays the same across restarts. */
 export type PeerId = string & { readonly __brand: 'PeerId' };
 /**
- * Identifies a store as the author of writes. Sequence numbers are counted separately for each writer id. A
- * store gets a new writer id after it is restored or copied, or after a crash.
+ * Identifies the author of writes. Sequence numbers are counted separately for each writer id. A
+ * store gets a new writer id after it is restored or copied, or after a crash. A peer that leaves passes its
+ * id on, so several peers may hold one id in turn.
  */
 export type WriterId = string & { readonly __brand: 'WriterId' };
 /** Identifies a peer's process. It changes on every restart. */
@@ -40,8 +41,8 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 
-/** The key in `WRITERS_BUCKET` of a writer's departure record. See `services/sessions/departures.ts`. */
-export const toDepartureKey = (writerId: string): string => `departed:${writerId}`;
+/** The key in `WRITERS_BUCKET` of a witness's departure record. See `services/sessions/departures.ts`. */
+export const toDepartureKey = (witness: string): string => `departed:${witness}`;
 
 /** The internal bucket that stores the definitions of buckets. See docs/internals/placement.md. */
 export const CATALOG_BUCKET = 'rumeur-catalog' as BucketName;

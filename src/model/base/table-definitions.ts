@@ -91,7 +91,8 @@ export const CAPACITIES = {
   },
   writers: {
     subject: 'the writer ids of one bucket',
-    remedy: 'export the bucket, and import it into a new one',
+    remedy:
+      'stop peers cleanly, because each crash uses up an id; then export the bucket, and import it into a new one',
   },
 } satisfies Record<string, CapacityDefinition>;
 
@@ -125,6 +126,7 @@ type CacheName =
   | 'links'
   | 'logins'
   | 'message_senders'
+  | 'pooled_writer_ids'
   | 'starting_watches'
   | 'suspicions'
   | 'tag_index_bytes';

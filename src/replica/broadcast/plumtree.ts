@@ -34,6 +34,8 @@ export interface BroadcastStrategy {
   prune(id: TreeId, link: LinkId): void;
   /** Makes the link eager again for this writer id. Called when the peer at either end has missed a write. */
   graft(id: TreeId, link: LinkId): void;
+  /** Makes all links eager. Called when this peer becomes the writer of a tree that led to another peer. */
+  reset?(id: TreeId): void;
 }
 
 /**
@@ -169,6 +171,10 @@ export class Plumtree implements BroadcastStrategy {
 
   prune(id: TreeId, link: LinkId): void {
     if (this.#links.has(link)) this.#getTree(id).lazy.add(link);
+  }
+
+  reset(id: TreeId): void {
+    this.#trees.delete(id);
   }
 
   graft(id: TreeId, link: LinkId): void {

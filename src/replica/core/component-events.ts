@@ -3,7 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { Hello, RepairStart } from '../../protocol/messages.js';
+import type { Hello, IdleWriter, RepairStart } from '../../protocol/messages.js';
 import type { BucketState } from './bucket-state.js';
 import type { RepairReport } from './repair-result.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
@@ -40,11 +40,10 @@ export type ReplicaEvent =
    */
   | { readonly kind: 'bucketOpened'; readonly bucket: BucketState }
   | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
-  /**
-   * This peer has opened a bucket again, after it wiped a copy with its own writes. It must take a
-   * new writer id, because it no longer knows its last sequence number.
-   */
-  | { readonly kind: 'ownWritesWiped' }
+  /** This peer now writes under an id that another peer has used. */
+  | { readonly kind: 'writerIdBorrowed' }
+  /** This peer has taken a new writer id, because it lacks earlier writes of `writer`. */
+  | { readonly kind: 'writerIdAbandoned'; readonly writer: IdleWriter }
   /** `bucket.copy` has changed. */
   | { readonly kind: 'copyChanged'; readonly bucket: BucketState }
   /**

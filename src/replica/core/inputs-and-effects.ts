@@ -9,7 +9,13 @@ import type { StoreBatch } from '../state/store-interface.js';
 import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type { TracedWrite, VectorSelection, StatusResponse, StatusRequest } from '../../protocol/messages.js';
+import type {
+  IdleWriter,
+  TracedWrite,
+  VectorSelection,
+  StatusResponse,
+  StatusRequest,
+} from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -151,6 +157,10 @@ export type ReplicaInput =
   | { readonly kind: 'memory'; readonly state: MemoryState }
   /** The time in the last `Effects.wakeAt` has been reached. */
   | { readonly kind: 'wake' }
+  /** Asks the neighbours to hand no more writer ids to this peer, which will stop soon. */
+  | { readonly kind: 'stopLending' }
+  /** Hands the pooled writer ids to a neighbour, and optionally this peer's own. No write may be pending. */
+  | { readonly kind: 'releaseWriterIds'; readonly request: number; readonly includesOwn: boolean }
   /** The peer is shutting down. */
   | { readonly kind: 'leave' };
 
@@ -180,6 +190,8 @@ export type RequestOutcome =
   | { readonly kind: 'verified'; readonly comparisons: readonly VerifyResult[] }
   | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
+  /** `ended` lists the writer ids that no neighbour has taken. */
+  | { readonly kind: 'released'; readonly ended: readonly IdleWriter[] }
   /** The new definition, or the last definition of a deleted bucket. */
   | { readonly kind: 'bucketChanged'; readonly definition: BucketDefinition }
   /** `members` is the cluster size on which the quorum is based. */
@@ -316,7 +328,10 @@ export interface Effects {
   readonly closes: readonly { readonly link: LinkId; readonly reason: string }[];
   readonly dials: readonly string[];
   readonly replies: readonly ReplicaReply[];
-  /** The outcome of each write, in order. Set only for a `ReplicaInput` of kind `writes`. */
+  /**
+   * The outcome of each write in the oldest unanswered `ReplicaInput` of kind `writes`, in order. That is the
+   * current input, unless `WriteGate` has delayed writes.
+   */
   readonly writeOutcomes: readonly WriteOutcome[] | undefined;
   /** The changes that readers can notice, in order. */
   readonly changes: readonly (CellUpdate | ChangeList)[];

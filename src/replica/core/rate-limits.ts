@@ -27,6 +27,9 @@ const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
   'statusRequest',
   'copyQuery',
   'copyReport',
+  'writerOffer',
+  'writerRequest',
+  'writerTransfer',
 ]);
 
 /**

@@ -12,6 +12,7 @@ import type { HybridClock } from './hybrid-clock.js';
 import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
 import type { StoreView } from '../state/store-interface.js';
+import type { WriterHistory } from '../state/writer-history.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { Labels } from '../../model/placement/selectors.js';
@@ -186,8 +187,13 @@ export interface ReplicaCore {
   readonly idempotency: IdempotencyTable;
   /** Components register their variable-size tables here, so that the metrics can report their sizes. */
   readonly tables: TableRegistry;
-  /** The current writer id of this peer. */
+  /** The current writer id of this peer. Only `switchWriterId` changes it. */
   writerId: WriterId;
+  readonly writerHistory: WriterHistory;
+  /** Whether this peer is looking for a writer id to borrow. A write would use up a new id, so it should wait. */
+  awaitsWriterId: boolean;
+  /** Whether this peer has given up its writer id, because it leaves for good. A write would use up a new id. */
+  hasReleasedWriterId: boolean;
   /**
    * Why the writer id must be replaced. It is set when this peer finds that its writer id was reused. The
    * replica switches to a new writer id before it handles the next `ReplicaInput`.

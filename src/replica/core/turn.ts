@@ -53,7 +53,7 @@ const LARGE_CELL_ENTRIES = 64;
  */
 const MAX_QUEUED = 256;
 
-type UntrackedChanges = Pick<StoreBatch, 'clock' | 'writerId' | 'generation' | 'addresses'>;
+type UntrackedChanges = Pick<StoreBatch, 'clock' | 'writerId' | 'writerHistory' | 'generation' | 'addresses'>;
 
 /** Dispatches an event to the components. */
 export type Emit = (turn: Turn, event: ReplicaEvent) => void;
@@ -531,7 +531,8 @@ export class Turn {
       this.#copies,
     ];
     const isIdle = changed.every((collection) => collection === undefined);
-    const untrackedChange = more.clock ?? more.writerId ?? more.generation ?? more.addresses;
+    const untrackedChange =
+      more.clock ?? more.writerId ?? more.writerHistory ?? more.generation ?? more.addresses;
     if (isIdle && untrackedChange === undefined) return undefined;
     const members: MemberRecord[] = [];
     const removedMembers: PeerId[] = [];
@@ -558,6 +559,7 @@ export class Turn {
       removedMembers,
       clock: more.clock,
       writerId: more.writerId,
+      writerHistory: more.writerHistory,
       generation: more.generation,
       addresses: more.addresses,
       raftLogChanges: this.#raftLogChanges,

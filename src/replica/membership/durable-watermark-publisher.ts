@@ -197,6 +197,7 @@ export class DurableWatermarkPublisher {
     const validRecord = isFromFuture ? undefined : own;
     const latestInRecord = validRecord ? getLatestStamp(validRecord) : STAMP_ZERO;
     const last = maxStamp(this.#getPreviousNumber(turn), latestInRecord);
+    const { borrowedUpTo } = this.#core.writerHistory;
     const record: MemberRecord = {
       peer: this.#core.self.peer,
       name: this.#core.options.name,
@@ -207,6 +208,7 @@ export class DurableWatermarkPublisher {
       ...(flushed.copies.length > 0 && { copies: flushed.copies }),
       ...(this.#labels.length > 0 && { labels: this.#labels }),
       ...(this.#core.isVacating && { isVacating: true }),
+      ...(borrowedUpTo !== undefined && { borrowedUpTo }),
       ...pickStatusStamps(validRecord ?? NO_STATUS_STAMPS),
     };
     if (isTooLarge(record)) {

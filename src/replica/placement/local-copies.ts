@@ -1,5 +1,4 @@
-import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { highest } from '../../model/base/intervals.js';
+import type { BucketName } from '../../model/base/ids.js';
 import { type ConfigBucket, needsDefinition } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import { toUserName } from '../../model/placement/stored-names.js';
@@ -19,11 +18,6 @@ export class LocalCopies {
   readonly #records = new Map<BucketName, StoredCopy>();
   /** The stored buckets that are not open, such as a bucket that was removed from the config. */
   readonly #closed = new Map<BucketName, StoredBucket>();
-  /**
-   * This peer's writer id at the time when it dropped each copy. If the copy opens again under that id, the
-   * peer takes a new one. Taking one at each drop would create hundreds of ids during a rebalance.
-   */
-  readonly #wiped = new Map<BucketName, WriterId>();
 
   /** Adds the stored copies to `core.buckets`. Create it before the components that read that map. */
   constructor(core: ReplicaCore, state: PlacementState, { buckets, isPartial }: StoredState) {
@@ -34,7 +28,6 @@ export class LocalCopies {
       if (copy) this.#records.set(name, copy);
       if (copy?.state === 'dropped') {
         core.buckets.delete(name);
-        this.#wiped.set(name, core.writerId);
       } else if (copy) {
         // The catalog may lack the definition, for example while a corrupt store is being recovered.
         const bucket = core.buckets.get(name) ?? openBucket(name, copy.policy, stored);
@@ -71,12 +64,8 @@ export class LocalCopies {
     const bucket = openBucket(name, policy, this.#closed.get(name));
     this.#closed.delete(name);
     bucket.copy = copy;
-    bucket.ownSeq = highest(bucket.vector.get(this.#core.writerId));
-    bucket.ownSeqAtOpen = bucket.ownSeq;
     this.#record(turn, name, { policy, state: toStoredState(copy), epoch });
     addBucket(this.#core, turn, bucket);
-    if (this.#wiped.get(name) === this.#core.writerId) turn.emit({ kind: 'ownWritesWiped' });
-    this.#wiped.delete(name);
     this.#report(turn, name, undefined, copy);
   }
 
@@ -92,7 +81,8 @@ export class LocalCopies {
   drop(turn: Turn, bucket: BucketState): void {
     this.#close(turn, bucket);
     this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));
-    if (bucket.ownSeq > 0) this.#wiped.set(bucket.name, this.#core.writerId);
+    // The writer id continues after this number if the bucket returns.
+    this.#core.writerHistory.recordAbsentCopy(bucket.name, bucket.ownSeq);
   }
 
   /** Records that this peer has no copy in an epoch. The marker also keeps a config bucket closed. */
@@ -105,7 +95,7 @@ export class LocalCopies {
     const bucket = this.#core.buckets.get(name);
     if (bucket) this.#close(turn, bucket);
     this.#records.delete(name);
-    this.#wiped.delete(name);
+    this.#core.writerHistory.forget(name);
     this.#closed.delete(name);
     turn.putCopy({ bucket: name, state: 'deleted' });
   }
@@ -120,6 +110,8 @@ export class LocalCopies {
     if (current?.state === record.state && current.epoch === record.epoch) return;
     this.#records.set(name, record);
     turn.putCopy({ bucket: name, ...record });
+    // A marker without a stored history would look like one of an earlier version.
+    if (record.state === 'dropped') this.#core.writerHistory.recordAbsentCopy(name, 0);
   }
 
   #report(turn: Turn, bucket: BucketName, before: CopyState | undefined, after: CopyState | undefined): void {

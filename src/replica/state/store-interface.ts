@@ -103,6 +103,8 @@ export interface StoreBatch {
   readonly clock?: Stamp | undefined;
   /** The new writer id, if it changed. */
   readonly writerId?: WriterId | undefined;
+  /** The new history of the writer id, if it changed. */
+  readonly writerHistory?: StoredWriterHistory | undefined;
   /** The generation that the peer has joined, if it changed. */
   readonly generation?: Generation | undefined;
   /** The whole address book, if it changed. It has at most a few hundred rows. */
@@ -188,10 +190,22 @@ export interface RemovalChange {
   readonly forgotten: ForgottenRemovals | undefined;
 }
 
+/** The last sequence number of a writer id in each bucket to which it has written. */
+export type LastSeqs = readonly (readonly [bucket: BucketName, seq: number])[];
+
+/** The stored form of `WriterHistory`. */
+export interface StoredWriterHistory {
+  /** `lastSeqs` applies only while the store has this writer id. */
+  readonly writerId: WriterId;
+  readonly lastSeqs: LastSeqs;
+  readonly borrowedUpTo?: string;
+}
+
 /** The state of a store when it is opened. */
 export interface StoredState {
   readonly peerId: PeerId;
   readonly writerId: WriterId;
+  readonly writerHistory?: StoredWriterHistory | undefined;
   readonly clock: Stamp;
   readonly generation?: Generation | undefined;
   readonly buckets: ReadonlyMap<BucketName, StoredBucket>;

@@ -1,4 +1,5 @@
 import { RumeurError } from '../../model/base/errors.js';
+import { CAPACITIES } from '../../model/base/table-definitions.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { atMost, highest } from '../../model/base/intervals.js';
 import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
@@ -95,7 +96,7 @@ export function findWriterLimitError(
     return findTotalLimitError(core, bucket);
   }
   const message = `bucket '${toUserName(bucket.name)}' is read-only, because it has reached its limit of writer ids`;
-  return new RumeurError('INVALID_STATE', message, { hint: 'export the data to a new cluster' });
+  return new RumeurError('LIMIT_REACHED', message, { hint: CAPACITIES.writers.remedy });
 }
 
 /**

@@ -64,8 +64,10 @@ export class TrustExchange implements Component {
       const { identity, hello, closing } = link;
       if (!identity || !hello || closing) continue;
       const hasRestrictedEnd = state.isRestricted || state.getRole(identity.key) === 'member';
+      // A peer that has handed in its writer id no longer writes to the trust bucket.
+      const needsExchange = hasRestrictedEnd || (this.#core.hasReleasedWriterId && this.#core.isRetiring);
       // An exchange that has started continues even if a role changes.
-      if (!hasRestrictedEnd && !this.#outboxes.has(link)) continue;
+      if (!needsExchange && !this.#outboxes.has(link)) continue;
       const outbox = this.#fillOutbox(link);
       const records = takeBatch(outbox);
       if (records.length > 0) turn.send(link, { type: 'trust', records });

@@ -3,7 +3,7 @@ import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
 import { getSweepIntervalMs } from '../../model/security/retention.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
-import type { ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Component, EventListeners } from '../core/component.js';
 import { listChanges } from '../core/frame-update.js';
 import type { Turn } from '../core/turn.js';
@@ -146,10 +146,21 @@ export class TrustReplication implements Component {
 
   /**
    * A temporary peer only reads the records. Its own admissions of other peers stay local. `TrustExchange`
-   * sends the records of a peer with the role `member`.
+   * sends the records of a peer with the role `member`, and of one that has handed in its writer id.
    */
   get #mayWrite(): boolean {
-    return !this.#core.options.temporary && !this.#trustStore.state.isRestricted;
+    const { options, hasReleasedWriterId, awaitsWriterId } = this.#core;
+    if (options.temporary || this.#trustStore.state.isRestricted || hasReleasedWriterId) return false;
+    // A write would use up a new writer id, before this peer can borrow one.
+    return !awaitsWriterId && !this.#mayBeJoining;
+  }
+
+  /** Whether this peer has had no link yet, and shows no sign of running on its own. */
+  get #mayBeJoining(): boolean {
+    if (this.#bucket.vector.size > 0 || activeLinks(this.#core).length > 0) return false;
+    const { records, state, self } = this.#trustStore;
+    const hasOnlyOwnId = records.length <= 1;
+    return hasOnlyOwnId || [...state.members.keys()].some((key) => key !== self);
   }
 
   get #nextWriteAt(): number {

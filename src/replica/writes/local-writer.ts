@@ -1,7 +1,7 @@
 import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
-import { type WriterId, isSystemBucket, toDepartureKey, WRITERS_BUCKET } from '../../model/base/ids.js';
+import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
 import {
   buildRenewalDependencies,
   type CausalMeta,
@@ -11,13 +11,7 @@ import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
-import {
-  fromAscending,
-  highest,
-  type Intervals,
-  NO_INTERVALS,
-  subtract,
-} from '../../model/base/intervals.js';
+import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { filterVisible, withLiveHosts } from '../../model/ttl.js';
@@ -30,6 +24,7 @@ import { isExhausted } from '../core/hybrid-clock.js';
 import { getClockOffset, findClockError } from '../core/clock-offset.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
+import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.js';
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
@@ -73,32 +68,14 @@ export class LocalWriter {
    * a retry would then apply the write twice.
    */
   readonly #awaitingFlush: { readonly mark: number; readonly fresh: NewEntries }[] = [];
-  /** The stored writer id, if a departure record states that it makes no more writes. */
-  readonly #departedId: WriterId | undefined;
 
   constructor(core: ReplicaCore) {
     this.#core = core;
-    const hasDeparted =
-      core.buckets.has(WRITERS_BUCKET) &&
-      core.view.get(WRITERS_BUCKET, toDepartureKey(core.writerId)).length > 0;
-    this.#departedId = hasDeparted ? core.writerId : undefined;
-    for (const bucket of core.buckets.values()) this.onBucketOpened(bucket);
-  }
-
-  onBucketOpened(bucket: BucketState): void {
-    bucket.ownSeq = highest(bucket.vector.get(this.#core.writerId));
-    bucket.ownSeqAtOpen = bucket.ownSeq;
+    for (const bucket of core.buckets.values()) resumeSeq(core, bucket);
   }
 
   onBucketClosed(bucket: BucketState): void {
     for (const { fresh } of this.#awaitingFlush) fresh.delete(bucket);
-  }
-
-  /** A retired writer id is left to `replaceRetiredWriter`, which must reissue its writes. */
-  onOwnWritesWiped(turn: Turn): void {
-    if (this.#core.writerRetiredReason === undefined) {
-      this.#changeWriterId(turn, 'this peer holds a bucket again that it had dropped', 'info');
-    }
   }
 
   /**
@@ -123,9 +100,7 @@ export class LocalWriter {
     if (!rejection && trustsWallClock && clock.ranAhead(turn.wall)) {
       this.#changeWriterId(turn, 'the wall clock ran ahead and was corrected');
     }
-    if (this.#core.writerId === this.#departedId) {
-      this.#changeWriterId(turn, 'this peer has returned after it left the cluster', 'info');
-    }
+    if (!rejection) this.#requireOwnWrites(turn, writes);
     // An internal write runs in an event listener, where an exception would not stop the replica.
     const mayWriteBlind = hasCaller && !rejection;
     const outcomes = mayWriteBlind ? writeBlind(this.#core, turn, writes) : [];
@@ -141,6 +116,19 @@ export class LocalWriter {
     if (delayed.size === 0) return;
     for (const [bucket, entries] of delayed) cover(turn, bucket, entries);
     this.#awaitingFlush.push({ mark: turn.requestFlush(this.#core), fresh: delayed });
+  }
+
+  /** Takes a new writer id if a write would build on earlier writes of the current id that are missing. */
+  #requireOwnWrites(turn: Turn, writes: readonly LocalWrite[]): void {
+    const incomplete = findIncompleteBucket(this.#core, writes);
+    if (!incomplete) return;
+    const writer = describeOwnWriter(this.#core);
+    this.#changeWriterId(
+      turn,
+      `the earlier writes of the id in '${incomplete.name}' have not arrived`,
+      'info',
+    );
+    turn.emit({ kind: 'writerIdAbandoned', writer });
   }
 
   /** Broadcasts the writes that were waiting for this flush. */
@@ -456,12 +444,8 @@ export class LocalWriter {
 
   #changeWriterId(turn: Turn, reason: string, level: 'warn' | 'info' = 'warn'): void {
     const former = this.#core.writerId;
-    this.#core.writerId = this.#core.random.id() as WriterId;
+    switchWriterId(this.#core, this.#core.random.id() as WriterId);
     if (this.#core.clock.ranAhead(turn.wall)) this.#core.clock.restart(turn.wall);
-    for (const bucket of this.#core.buckets.values()) {
-      bucket.ownSeq = 0;
-      bucket.ownSeqAtOpen = 0;
-    }
     turn.log(level, 'writer-id-changed', `switched to a new writer id: ${reason}`, {
       former,
       writerId: this.#core.writerId,

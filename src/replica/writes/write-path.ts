@@ -1,6 +1,7 @@
 import type { Link } from '../../protocol/link-state.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
+import { resumeSeq } from '../core/own-writer-id.js';
 import type { Turn } from '../core/turn.js';
 import { RollbackDetector } from './rollback-detector.js';
 import { RecordRetention } from './idempotency.js';
@@ -63,7 +64,7 @@ export class WritePath implements Component {
     };
     this.on = {
       bucketOpened: (turn, { bucket }) => {
-        writer.onBucketOpened(bucket);
+        resumeSeq(core, bucket);
         this.#records.loadBucket(turn, bucket.name);
       },
       bucketClosed: (_turn, { bucket }) => {
@@ -71,7 +72,6 @@ export class WritePath implements Component {
         rollbackDetector.clearOfflineWrites(bucket);
         core.idempotency.removeBucket(bucket.name);
       },
-      ownWritesWiped: (turn) => writer.onOwnWritesWiped(turn),
       internalWrite: (turn, { write }) => writer.write(turn, [write], 'internal'),
       wrote: (_turn, { bucket, entries, wasDelayed }) => {
         const first = entries[0];
@@ -84,7 +84,9 @@ export class WritePath implements Component {
         this.#records.update(turn, bucket.name, key, cell);
         const [rule] = cell;
         if (!rule || !isRuleKey(key) || !bucket.policy.hasAmendments) return;
-        if (rule.writerId !== core.writerId) turn.deliver({ bucket: bucket.name, rule });
+        // An earlier holder of this peer's writer id may have stored the rule.
+        const isRemote = rule.writerId !== core.writerId || turn.source !== undefined;
+        if (isRemote) turn.deliver({ bucket: bucket.name, rule });
       },
       remoteVector: (turn, { link, bucket, covered }) =>
         rollbackDetector.onRemoteVector(turn, link, bucket, covered),

@@ -14,6 +14,8 @@ import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
 import type { MemoryState } from '../../model/memory-state.js';
+import type { Stamp } from '../../model/timestamp.js';
+import { createAuthorLookup } from './create-author-lookup.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -123,6 +125,34 @@ export class ReplicaInspector {
     return this.#replica.core.writerId;
   }
 
+  get isDurable(): boolean {
+    return this.#replica.core.options.durable;
+  }
+
+  /** How long the cluster keeps the records of a peer that has left, in milliseconds. */
+  get retentionMs(): number {
+    return this.#replica.core.options.evictAfterMs;
+  }
+
+  /** The id that names this peer in the coarse row of a scan. A peer that only reads may yet borrow a writer id. */
+  get scanWitness(): string {
+    return this.isDurable ? this.writerId : this.#replica.core.self.session;
+  }
+
+  /** Whether the serving copies have all writes of the current writer id, including those of earlier holders. */
+  hasOwnWrites(): boolean {
+    const { buckets, writerHistory, writerId } = this.#replica.core;
+    return [...writerHistory.lastSeqs.keys()].every((name) => {
+      const bucket = buckets.get(name);
+      return !bucket || isSystemBucket(name) || !writerHistory.isIncomplete(bucket, writerId);
+    });
+  }
+
+  /** Lists the pooled writer ids of which no write is missing. */
+  listPooledWriterIds(): WriterId[] {
+    return this.#replica.listPooledWriterIds();
+  }
+
   get generation(): Generation | undefined {
     return this.#replica.core.generation;
   }
@@ -178,14 +208,9 @@ export class ReplicaInspector {
     return { id, name: address?.record.name ?? members.get(id)?.name ?? null };
   }
 
-  /** Returns the peer that owns a writer id, or `null` if no known peer has announced that id. */
-  identifyWriter(writerId: WriterId): PeerRef | null {
-    const { core, members } = this.#replica;
-    if (writerId === core.writerId) return { id: core.self.peer, name: core.options.name };
-    for (const { peer, name, writerIds } of members.all()) {
-      if (writerIds.includes(writerId)) return { id: peer, name };
-    }
-    return null;
+  /** Returns a function that finds the peer that made the write of this id with a given timestamp, if known. */
+  identifyWriter(writerId: WriterId): (stamp: Stamp) => PeerRef | null {
+    return createAuthorLookup(this.#replica.core, writerId);
   }
 
   /** Whether the last link to a peer has closed, and dialling that peer has failed. */
@@ -432,13 +457,17 @@ export class ReplicaInspector {
       // A peer with the role `member` shares no system bucket.
       if (trust?.isRestricted && isSystemBucket(name)) return [];
       let dots = vector.clone();
-      for (const [{ peer, writerIds, copies }, announced] of members.listAnnouncedVectors(name)) {
+      for (const [{ peer, writerIds, copies, borrowedUpTo }, announced] of members.listAnnouncedVectors(
+        name,
+      )) {
         if (peer === core.self.peer) continue;
         if (among === 'linked' && !findLink(core, peer)) continue;
         // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.
         // `copies` lists only such copies.
         if (copies?.some(([bucket]) => bucket === name)) continue;
-        const madeByMember = new VersionVector(writerIds.map((id) => [id, vector.get(id)]));
+        // A member has not made all writes of an id that it has borrowed, or that has passed to this peer.
+        const ownedIds = borrowedUpTo === undefined ? writerIds.filter((id) => id !== core.writerId) : [];
+        const madeByMember = new VersionVector(ownedIds.map((id) => [id, vector.get(id)]));
         dots = dots.minus(announced).minus(madeByMember);
       }
       return dots.size > 0 ? { bucket: name, dots } : [];

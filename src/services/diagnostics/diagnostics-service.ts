@@ -1,6 +1,7 @@
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Explanation } from '../../contract/types/explain-key-result.js';
 import type { WriterId } from '../../model/base/ids.js';
+import { STAMP_ZERO, stampFromText } from '../../model/timestamp.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -67,9 +68,10 @@ export class DiagnosticsService implements EngineListener {
     });
   }
 
-  /** Returns the name of the peer that used a writer id, or `undefined` if no member has announced it. */
-  getWriterName(writerId: WriterId): string | undefined {
-    return this.#dependencies.engine.inspector.identifyWriter(writerId)?.name ?? undefined;
+  /** Returns a function that names the author of a write of this id by its timestamp, if the author is known. */
+  createAuthorNamer(writerId: WriterId): (timestamp: string) => string | undefined {
+    const findAuthor = this.#dependencies.engine.inspector.identifyWriter(writerId);
+    return (timestamp) => findAuthor(stampFromText(timestamp) ?? STAMP_ZERO)?.name ?? undefined;
   }
 
   onChanges(list: ChangeList, at: number): void {

@@ -133,7 +133,7 @@ export class Explainer {
       ...formatWriteId(entry),
       time: usesConsensus ? null : stampMillis(entry.stamp),
       writerId: entry.writerId,
-      peer: this.#names.identifyWriter(entry.writerId),
+      peer: this.#names.identifyWriter(entry.writerId)(entry.stamp),
       received: arrival ? this.#describeArrival(arrival, localVia) : null,
     };
   }

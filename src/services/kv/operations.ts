@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { parseDotWriterId } from '../../model/vector/dot.js';
 import {
   AMOUNT,
@@ -452,12 +453,12 @@ function createEntryFormat(
   options: Options,
 ): RowFormat<EntriesRow<'json'>> {
   // Cache the writers' names, because a scan returns many rows from only a few writers.
-  const writers = new Map<string, string | undefined>();
+  const writers = new Map<string, (timestamp: string) => string | undefined>();
   const format = ({ key, value, ...rest }: Row): EntriesRow<'json'> => {
     const writerId = parseDotWriterId(rest.version);
-    if (!writers.has(writerId)) writers.set(writerId, services.diagnostics.getWriterName(writerId));
+    const nameAuthor = getOrCreate(writers, writerId, () => services.diagnostics.createAuthorNamer(writerId));
     const valueFields = rest.omitted === undefined ? codec.decodeListed(value, options) : undefined;
-    return { key, ...valueFields, ...rest, by: writers.get(writerId) };
+    return { key, ...valueFields, ...rest, by: nameAuthor(rest.timestamp) };
   };
   return { keysOnly: false, format };
 }

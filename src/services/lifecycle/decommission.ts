@@ -26,7 +26,7 @@ import {
 } from './decommission-checks.js';
 import type { DecommissionState } from './decommission-state.js';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
-import { recordDeparture } from '../sessions/departures.js';
+import { recordDeparture, releaseWriterIds } from '../sessions/departures.js';
 import { handOver } from './handover.js';
 import { planVoterChanges } from './voter-changes.js';
 import { pollUntil } from '../../contract/poll-until.js';
@@ -168,7 +168,7 @@ async function handOverAll({ engine, state }: DecommissionDependencies): Promise
   // A replica that restarted after a disk failure would acknowledge its own writes again.
   engine.enqueue({ kind: 'retire' });
   await handOver(engine, { members: 'linked', withinMs: MAX_STEP_WAIT_MS });
-  await recordDeparture(engine);
+  await recordDeparture(engine, engine.peerId);
   await state.enter('handed-over');
 }
 
@@ -179,6 +179,8 @@ async function announceEviction({
   state,
   admissions,
 }: DecommissionDependencies): Promise<void> {
+  // The neighbours accept nothing from this peer after its eviction.
+  await releaseWriterIds(engine, true);
   const evictsKey =
     admissions !== undefined && !cluster.removal.isKeyShared(admissions.ownKey, engine.peerId);
   const evictions: Promise<unknown>[] = [engine.request({ kind: 'evictSelf', evictsKey })];

@@ -22,13 +22,15 @@ interface DiskConfirmation {
  * @throws RumeurError `QUORUM_NOT_REACHED`, only with `onDisk`. `details.atRisk` counts the unconfirmed writes.
  */
 export async function handOver(engine: Engine, onDisk?: DiskConfirmation): Promise<void> {
+  await engine.whenApplied();
   await waitForNeighbour(engine);
   if (onDisk) await waitForDisk(engine, onDisk);
 }
 
 async function waitForNeighbour(engine: Engine): Promise<void> {
   const { inspector } = engine;
-  if (inspector.counters.writes === 0) return;
+  // The round trip also shows a lender which neighbours are stopping too, and cannot take its pool.
+  if (inspector.counters.writes === 0 && inspector.listPooledWriterIds().length === 0) return;
   const deadline = performance.now() + MAX_NEIGHBOUR_WAIT_MS;
   while (inspector.linkCount > 0 && performance.now() < deadline) {
     // A link delivers messages in order, so a response also confirms the writes that were sent earlier.

@@ -97,7 +97,8 @@ export class CoarseBarriers {
   #isWitness(row: SessionRow): boolean {
     const { peerId, inspector } = this.#engine;
     if (isPruned(row)) return listWitnesses(row).includes(toShortId(peerId));
-    return row.writerId === toShortId(inspector.writerId);
+    if (row.writerId === toShortId(inspector.writerId)) return inspector.hasOwnWrites();
+    return row.writerId === toShortId(inspector.scanWitness);
   }
 
   /** Whether this peer has all writes that a witness announced after the pruning. That saves most queries. */

@@ -10,6 +10,7 @@ import {
   toShortId,
 } from '../../model/base/session-token.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
+import { isEvicted } from '../../protocol/member-records.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
@@ -39,21 +40,21 @@ export class RowEvidence {
     this.#hasAllMembers = engine.inspector.members().every(({ id }) => this.#answered.has(id));
     this.#writers.set(ALL_WRITERS, () => silent.length === 0);
     // After a crash, only other peers may have the last writes of a former writer id.
-    for (const { peer, writerIds } of engine.inspector.listAnnouncements()) {
-      if (this.#answered.has(peer)) {
-        for (const id of writerIds) this.#writers.set(toShortId(id), () => this.#hasAllMembers);
-      }
+    for (const record of engine.inspector.listAnnouncements()) {
+      if (!this.#answered.has(record.peer)) continue;
+      // A member that is leaving may have handed its last id in.
+      const writerIds = isEvicted(record) ? record.writerIds.slice(1) : record.writerIds;
+      for (const id of writerIds) this.#writers.set(toShortId(id), () => this.#hasAllMembers);
     }
     for (const response of responses) this.#addResponse(response);
   }
 
   #addResponse(response: PeerResponse): void {
-    if (response.writerId !== undefined) {
-      this.#writers.set(
-        toShortId(response.writerId),
-        (bucket) => isServing(response, bucket) || this.#hasAllHolders(bucket),
-      );
-    }
+    // No other peer can write under an id that this peer uses or has in its pool.
+    const { writerId, witnesses = [] } = response;
+    const hasWrites: CoverageCheck = (bucket) => isServing(response, bucket) || this.#hasAllHolders(bucket);
+    if (writerId !== undefined) this.#writers.set(toShortId(writerId), hasWrites);
+    for (const id of witnesses) this.#writers.set(toShortId(id), hasWrites);
     for (const [name, vector] of response.vectors) {
       if (isSystemBucket(name)) continue;
       getOrCreate(this.vectors, name as BucketName, () => new VersionVector()).merge(vector);
@@ -89,10 +90,7 @@ export class RowEvidence {
         witnesses.some((response) => isServing(response, bucket)) || this.#hasAllHolders(bucket);
     }
     // A decommissioned witness has handed its writes to the other members.
-    const records = this.#engine.inspector.listAnnouncements().filter(({ peer }) => ids.has(toShortId(peer)));
-    const checks = records
-      .flatMap(({ writerIds }) => writerIds.slice(0, 1))
-      .map((id) => this.#checkDeparted(id));
+    const checks = Array.from(ids, (id) => this.#checkDeparted(id));
     return (bucket) => checks.some((check) => check(bucket));
   }
 

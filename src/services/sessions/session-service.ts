@@ -200,11 +200,11 @@ export class SessionService implements EngineListener {
     const holders = new Set(copies.map(({ peer }) => peer));
     const records = inspector.listAnnouncements().filter(({ peer }) => holders.has(peer));
     const holderWriterIds = records.flatMap((record) => record.writerIds.slice(0, 1));
-    const writerIds = [inspector.writerId, ...holderWriterIds];
+    const witnesses = [inspector.scanWitness, ...holderWriterIds];
     this.#hasCoveredScan = true;
     // A random id makes the row unique, so that no peer reuses its cached result for an earlier scan.
     const id = randomInt(1, MAX_COARSE_ID);
-    const row = createCoarseRow(`${toUserName(bucket)}@*`, writerIds.map(toShortId), [id, id]);
+    const row = createCoarseRow(`${toUserName(bucket)}@*`, witnesses.map(toShortId), [id, id]);
     const { session } = this.#parse(token);
     return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [row]));
   }
@@ -217,12 +217,11 @@ export class SessionService implements EngineListener {
     return this.#format(session, { auth: { isAllowed: () => true } }, MAX_TOKEN_LENGTH);
   }
 
-  /** Keeps the coarse tokens that name this peer usable after it has left. Refuse new writes first. */
+  /** Keeps the tokens of this peer's scans usable after it has left. Refuse new writes first. */
   async depart(): Promise<void> {
     const { inspector } = this.#engine;
-    const hasWritten = this.#engine.buckets().some(({ vector }) => vector.get(inspector.writerId).length > 0);
-    const mayBeWitness = hasWritten || this.#hasCoveredScan;
-    if (mayBeWitness && inspector.linkCount > 0) await recordDeparture(this.#engine);
+    if (!this.#hasCoveredScan || inspector.linkCount === 0) return;
+    await recordDeparture(this.#engine, inspector.scanWitness);
   }
 
   onChanges(list: ChangeList): void {

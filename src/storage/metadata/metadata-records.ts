@@ -6,7 +6,12 @@ import type { AddressRecord } from '../../protocol/address-book.js';
 import type { Generation } from '../../protocol/generation.js';
 import { type MemberRecord, STATUS_FIELDS, type StatusStamps } from '../../protocol/member-records.js';
 import type { RaftLogChange, StoredRaftLog } from '../../replica/core/raft-hard-state.js';
-import type { CopyRow, StoredCopy, SyncTarget } from '../../replica/state/store-interface.js';
+import type {
+  CopyRow,
+  StoredCopy,
+  StoredWriterHistory,
+  SyncTarget,
+} from '../../replica/state/store-interface.js';
 
 /*
  * The metadata of log records. It is JSON so that other tools can read a log. docs/internals/log-format.md
@@ -63,6 +68,7 @@ export interface ChangeMetadata {
    */
   clock?: string;
   writerId?: WriterId;
+  writerHistory?: StoredWriterHistory;
   generation?: Generation;
   addresses?: readonly AddressRecord[];
   members?: readonly EncodedMember[];
@@ -94,6 +100,7 @@ export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 
   readonly url: string | null;
   readonly number: string;
   readonly writerIds: readonly WriterId[];
+  readonly borrowedUpTo?: string;
   readonly vectors: readonly (readonly [BucketName, EncodedVector])[];
   /** The timestamps of the cluster member's status changes. An omitted timestamp means 0. */
   readonly status?: EncodedStatus;
@@ -123,6 +130,7 @@ export interface Checkpoint {
   readonly format: number;
   readonly peer: PeerId;
   readonly writerId: WriterId;
+  readonly writerHistory?: StoredWriterHistory | undefined;
   /** The inode of this segment file. Used to detect that the file was copied. */
   readonly inode: string;
   readonly clock: string;
@@ -179,6 +187,7 @@ export const encodeMember = (record: MemberRecord, getBase: BaseVectors): Encode
   ...(record.copies && { copies: record.copies }),
   ...(record.labels && { labels: record.labels }),
   ...(record.isVacating && { isVacating: true }),
+  ...(record.borrowedUpTo !== undefined && { borrowedUpTo: stampToText(record.borrowedUpTo) }),
   vectors: record.vectors.map(([bucket, vector]) => [bucket, encodeVector(vector, getBase(bucket))]),
   status: encodeStatus(record),
 });
@@ -204,10 +213,11 @@ function decodeStatus(status: EncodedStatus): StatusStamps {
  * that a neighbour's copy of the record replaces it the next time the peers exchange member lists.
  */
 export function decodeMember(
-  { vectors, number, status = {}, ...rest }: EncodedMember,
+  { vectors, number, status = {}, borrowedUpTo, ...rest }: EncodedMember,
   getBase: BaseVectors,
 ): MemberRecord {
-  const record = { ...rest, vectors: [], number: parseStamp(number), ...decodeStatus(status) };
+  const loan = borrowedUpTo === undefined ? {} : { borrowedUpTo: parseStamp(borrowedUpTo) };
+  const record = { ...rest, ...loan, vectors: [], number: parseStamp(number), ...decodeStatus(status) };
   const decoded: [BucketName, VersionVector][] = [];
   for (const [bucket, encoded] of vectors) {
     const base = getBase(bucket);

@@ -9,6 +9,7 @@ import {
   type CopyRow,
   type StoreBatch,
   type StoredCopy,
+  type StoredWriterHistory,
   type SyncTarget,
   wipesBucket,
 } from '../../replica/state/store-interface.js';
@@ -69,6 +70,7 @@ export class StoreMetadata {
   cluster: string | undefined;
   generation: Generation | undefined;
   writerId: WriterId | undefined;
+  writerHistory: StoredWriterHistory | undefined;
   addresses: readonly AddressRecord[] = [];
 
   bucket(name: BucketName): BucketMetadata {
@@ -162,6 +164,7 @@ export class StoreMetadata {
     }
     if (clock !== undefined && clock !== this.clock) metadata.clock = stampToText(clock);
     if (writerId !== undefined) metadata.writerId = writerId;
+    if (batch.writerHistory) metadata.writerHistory = batch.writerHistory;
     if (batch.generation) metadata.generation = batch.generation;
     if (addresses !== undefined) metadata.addresses = addresses;
     if (members.length > 0) {
@@ -227,6 +230,7 @@ export class StoreMetadata {
     }
     if (metadata.clock !== undefined) this.clock = parseStamp(metadata.clock);
     if (metadata.writerId !== undefined) this.writerId = metadata.writerId;
+    if (metadata.writerHistory) this.writerHistory = metadata.writerHistory;
     if (metadata.generation) this.generation = metadata.generation;
     if (metadata.addresses !== undefined) this.addresses = metadata.addresses;
     for (const peer of metadata.removedMembers ?? []) this.members.delete(peer);
@@ -236,11 +240,15 @@ export class StoreMetadata {
     }
   }
 
-  toCheckpoint(): Pick<Checkpoint, 'clock' | 'cluster' | 'generation' | 'buckets' | 'addresses' | 'members'> {
+  toCheckpoint(): Pick<
+    Checkpoint,
+    'clock' | 'cluster' | 'generation' | 'writerHistory' | 'buckets' | 'addresses' | 'members'
+  > {
     return {
       clock: stampToText(this.clock),
       cluster: this.cluster,
       generation: this.generation,
+      writerHistory: this.writerHistory,
       buckets: Array.from(this.buckets, ([name, bucket]) => encodeBucket(name, bucket)),
       addresses: this.addresses,
       members: this.#encodeAllMembers(),
@@ -262,6 +270,7 @@ export class StoreMetadata {
     this.cluster = checkpoint.cluster;
     this.generation = checkpoint.generation;
     this.writerId = checkpoint.writerId;
+    this.writerHistory = checkpoint.writerHistory;
     this.addresses = checkpoint.addresses;
   }
 

@@ -129,9 +129,9 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'this.putMarker(turn, bucket.name, bucket.policy.name, this.getEpoch(bucket.name));',
     '',
   ]),
-  mutant('new writer id: a peer keeps its writer id after a drop', /reused version|lost|logged/, 13, [
+  mutant('last seq: a peer forgets its last sequence number at a drop', /reused version|lost|logged/, 13, [
     COPIES,
-    "turn.emit({ kind: 'ownWritesWiped' });",
+    'this.#core.writerHistory.recordAbsentCopy(bucket.name, bucket.ownSeq);',
     ';',
   ]),
   mutant('voters stay: the copy of a voter starts leaving', /unavailable/, 97, [

@@ -304,6 +304,19 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
     answered: fc.array(peer),
     holders: fc.array(peer),
   }),
+  writerOffer: messageOf('writerOffer', { count: fc.option(count) }),
+  writerRequest: messageOf('writerRequest', {}),
+  writerTransfer: messageOf('writerTransfer', {
+    isReply: fc.boolean(),
+    writer: fc.option(
+      fc.record({
+        writerId,
+        stamp,
+        lastSeqs: fc.uniqueArray(fc.tuple(bucket, seq), { selector: ([name]) => name }),
+        reservedFor: fc.option(text),
+      }),
+    ),
+  }),
   copyQuery: messageOf('copyQuery', { bucket, round: count }),
   copyReport: messageOf('copyReport', { bucket, round: count, isServing: fc.boolean(), vector }),
   trust: messageOf('trust', { records: fc.array(fc.json(), { maxLength: 3 }) }),

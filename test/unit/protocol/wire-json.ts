@@ -72,7 +72,7 @@ function reviveFrame(described: unknown): Frame {
 
 const VECTORS = new Set(['vector', 'gcWatermark', 'claims', 'context', 'dots']);
 const HASHES = new Set(['vectorHash', 'stateHash', 'membersHash', 'sum', 'hash', 'base', 'payload']);
-const STAMPS = new Set(['stamp', 'number', 'seenUpTo', ...STATUS_FIELDS]);
+const STAMPS = new Set(['stamp', 'number', 'seenUpTo', 'borrowedUpTo', ...STATUS_FIELDS]);
 
 function revive(name: string, value: unknown): unknown {
   if (VECTORS.has(name)) return reviveVector(value);

@@ -56,7 +56,7 @@ test('a rebalance under load adds no writer id, and needs few announcements', ()
   expect(announcementNumbers.size).toBeLessThan(15);
 }, 60_000);
 
-test('a peer that has restarted takes a new writer id before it holds a dropped bucket again', () => {
+test('a peer that has restarted continues its writer id when it holds a dropped bucket again', () => {
   const cluster = new CatalogCluster();
   const a = cluster.add({ settings: { labels: { at: 'a' } } });
   const b = cluster.add({ settings: { labels: { at: 'b' } } });
@@ -74,8 +74,9 @@ test('a peer that has restarted takes a new writer id before it holds a dropped 
   expect(a.replica.core.writerId).toBe(writerId);
   cluster.change(b, { do: 'update', name, id, on: ['at=a'] });
   cluster.run(10_000);
-  expect(a.replica.core.writerId).not.toBe(writerId);
-  expect(a.logEvents.filter(({ event }) => event === 'writer-id-changed')).toMatchObject([{ level: 'info' }]);
+  const stored = toStoredName({ name, id });
+  a.write(stored, { key: 'k', value: '2' });
+  expect(a.view.get(stored, 'k')).toMatchObject([{ writerId, seq: 2 }]);
 });
 
 test('verify compares the holders of every shard, and reports the shards that it cannot reach', async () => {

@@ -82,7 +82,7 @@ export class PairedPeer {
     this.inTurn((turn) => {
       removeBucket(this.replica.core, turn, bucket);
       turn.putCopy({ bucket: ORDERS, state: 'deleted' });
-      if (bucket.ownSeq > 0) turn.emit({ kind: 'ownWritesWiped' });
+      this.replica.core.writerHistory.recordAbsentCopy(ORDERS, bucket.ownSeq);
     });
   }
 

@@ -48,7 +48,7 @@ describe('when only the reserve of writer ids is left', () => {
   test.each([1, 2])('refuses a local write of %i keys', (count) => {
     const { subject } = createAtLimit(RESERVE);
     const ops = Array.from({ length: count }, (_, i) => [`k${i}`, 'v'] as const);
-    expect(subject.write(...ops)).toMatchObject({ code: 'INVALID_STATE' });
+    expect(subject.write(...ops)).toMatchObject({ code: 'LIMIT_REACHED' });
     expect(subject.data).toEqual({ b: 'b' });
   });
 
@@ -63,7 +63,7 @@ describe('when only the reserve of writer ids is left', () => {
     const subject = new TestReplica();
     subject.write(['early', 'v']);
     fill(subject.bucket, RESERVE);
-    expect(subject.write(['late', 'v'])).toMatchObject({ code: 'INVALID_STATE' });
+    expect(subject.write(['late', 'v'])).toMatchObject({ code: 'LIMIT_REACHED' });
   });
 
   test('reports that writes would fail, and not earlier', () => {
@@ -71,7 +71,7 @@ describe('when only the reserve of writer ids is left', () => {
     const conditions = { core: subject.replica.core, storeError: undefined, now: 0, wall: EPOCH };
     expect(findWriteError(conditions, BUCKET, undefined)).toBeUndefined();
     subject.write(['last', 'v']);
-    expect(findWriteError(conditions, BUCKET, undefined)?.code).toBe('INVALID_STATE');
+    expect(findWriteError(conditions, BUCKET, undefined)?.code).toBe('LIMIT_REACHED');
   });
 });
 

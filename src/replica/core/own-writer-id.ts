@@ -1,0 +1,69 @@
+/** Reads and replaces the writer id of this peer. See "Writer ids" in docs/internals/replication.md. */
+import { type BucketName, toDepartureKey, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
+import { highest, prefix } from '../../model/base/intervals.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
+import type { IdleWriter } from '../../protocol/messages.js';
+import type { LastSeqs, StoredState, StoreView } from '../state/store-interface.js';
+import { buildsOnOwnWrites } from '../state/writer-history.js';
+import type { BucketState } from './bucket-state.js';
+import type { LocalWrite } from './inputs-and-effects.js';
+import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
+
+/** Whether a starting peer may continue with the writer id of its store. */
+export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, view: StoreView): boolean {
+  // This disk may be an image from before the peer handed the id in.
+  if (options.temporary) return false;
+  // Earlier versions did not store the last sequence number of a dropped copy.
+  const hasDroppedCopy = [...stored.buckets.values()].some(({ copy }) => copy?.state === 'dropped');
+  if (hasDroppedCopy && !stored.writerHistory) return false;
+  if (!stored.buckets.has(WRITERS_BUCKET)) return true;
+  // A departure record states that the id makes no more writes.
+  return view.get(WRITERS_BUCKET, toDepartureKey(stored.writerId)).length === 0;
+}
+
+/** Makes the next local write in a bucket follow all earlier writes of the writer id. */
+export function resumeSeq({ writerId, writerHistory }: ReplicaCore, bucket: BucketState): void {
+  const stored = bucket.vector.get(writerId);
+  const recordedSeq = writerHistory.lastSeqs.get(bucket.name) ?? 0;
+  bucket.ownSeq = Math.max(highest(stored), recordedSeq);
+  bucket.ownSeqAtOpen = bucket.ownSeq;
+  if (prefix(stored) >= recordedSeq) writerHistory.forget(bucket.name);
+}
+
+/** Continues under another writer id, which has reached `lastSeqs`. */
+export function switchWriterId(core: ReplicaCore, writerId: WriterId, lastSeqs: LastSeqs = []): void {
+  core.writerId = writerId;
+  core.writerHistory.reset(lastSeqs);
+  for (const bucket of core.buckets.values()) resumeSeq(core, bucket);
+}
+
+/** Omits the deleted buckets, whose stored names never return. */
+export const omitDeletedBuckets = ({ placement }: ReplicaCore, lastSeqs: LastSeqs): LastSeqs =>
+  lastSeqs.filter(([name]) => !placement.catalog.isDeleted(parseStoredName(name)));
+
+/** Returns what another peer needs to continue the current writer id. */
+export function describeOwnWriter(core: ReplicaCore): IdleWriter {
+  const seqs = new Map<BucketName, number>(core.writerHistory.lastSeqs);
+  for (const { name, ownSeq } of core.buckets.values()) {
+    if (ownSeq > 0) seqs.set(name, ownSeq);
+  }
+  const lastSeqs = omitDeletedBuckets(core, [...seqs]);
+  return { writerId: core.writerId, stamp: core.clock.last, lastSeqs, reservedFor: null };
+}
+
+/** Returns a bucket in which one of the writes needs earlier writes of the writer id that have not arrived. */
+export function findIncompleteBucket(
+  core: ReplicaCore,
+  writes: readonly LocalWrite[],
+): BucketState | undefined {
+  const { writerHistory, writerId, buckets } = core;
+  if (writerHistory.lastSeqs.size === 0) return undefined;
+  let checked: BucketName | undefined;
+  for (const { bucket: name, ops } of writes) {
+    if (name === checked || ops.length === 0) continue;
+    checked = name;
+    const bucket = buckets.get(name);
+    if (bucket && buildsOnOwnWrites(bucket) && writerHistory.isIncomplete(bucket, writerId)) return bucket;
+  }
+  return undefined;
+}

@@ -1,0 +1,133 @@
+import { type BucketName, isSystemBucket, type WriterId } from '../../model/base/ids.js';
+import { highest, prefix } from '../../model/base/intervals.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
+import { MAX_POOLED_WRITER_IDS } from '../../protocol/limits.js';
+import type { IdleWriter } from '../../protocol/messages.js';
+import { omitDeletedBuckets } from '../core/own-writer-id.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
+
+/** The maximum number of writer ids that a peer keeps for one key with the role `member`. */
+const MAX_RESERVED_WRITER_IDS = 16;
+/** The minimum interval between checks for the missing writes of pooled ids. */
+const RECHECK_MS = 100;
+
+/** Whether this peer knows a write of the id beyond its last sequence numbers. Another peer then uses the id. */
+export function hasLaterWrites({ buckets }: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
+  const seqs = new Map(lastSeqs);
+  for (const { name, vector } of buckets.values()) {
+    const lastSeq = seqs.get(name) ?? 0;
+    if (highest(vector.get(writerId)) > lastSeq) return true;
+  }
+  return false;
+}
+
+/**
+ * The writer ids that this peer holds and does not use.
+ *
+ * The pool is never stored. A crash therefore loses it, and no copy, backup or snapshot of the disk can lend
+ * an id a second time.
+ */
+export class WriterPool {
+  readonly #core: ReplicaCore;
+  /** The ids that this peer may lend, oldest first. */
+  #ready: IdleWriter[] = [];
+  /** The ids whose writes have not all arrived, or whose clock is ahead. A borrower could not use them yet. */
+  #waiting: IdleWriter[] = [];
+  #recheckAt = 0;
+  /** Increases whenever the ids that this peer may lend change. */
+  version = 0;
+
+  constructor(core: ReplicaCore) {
+    this.#core = core;
+    core.tables.register('pooled_writer_ids', MAX_POOLED_WRITER_IDS, () => this.#listAll(null).length);
+  }
+
+  #listAll(key: string | null): IdleWriter[] {
+    return [...this.#waiting, ...this.#ready].filter(({ reservedFor }) => reservedFor === key);
+  }
+
+  /** @param key the key of a borrower with the role `member`, or `null` for any other borrower */
+  countReady(key: string | null): number {
+    return this.#ready.filter(({ reservedFor }) => reservedFor === key).length;
+  }
+
+  isWaiting(writer: IdleWriter): boolean {
+    return this.#waiting.includes(writer);
+  }
+
+  add(turn: Turn, writer: IdleWriter): void {
+    const { writerId, reservedFor } = writer;
+    const share = this.#listAll(reservedFor);
+    // Only a snapshot of a running machine, or modified code, hands an id in twice.
+    if (writerId === this.#core.writerId || share.some((held) => held.writerId === writerId)) return;
+    const limit = reservedFor === null ? MAX_POOLED_WRITER_IDS : MAX_RESERVED_WRITER_IDS;
+    // The id that has waited longest goes first, because its writes may be lost.
+    const displaced = share.length >= limit ? share[0] : undefined;
+    this.#discard((held) => held === displaced || this.#isForDepartedKey(held));
+    this.#classify(turn, writer);
+  }
+
+  #isForDepartedKey({ reservedFor }: IdleWriter): boolean {
+    return reservedFor !== null && !this.#core.options.trustStore?.state.isMember(reservedFor);
+  }
+
+  #discard(matches: (writer: IdleWriter) => boolean): void {
+    this.#ready = this.#ready.filter((writer) => !matches(writer));
+    this.#waiting = this.#waiting.filter((writer) => !matches(writer));
+    this.version++;
+  }
+
+  /** Removes an id for a borrower. It takes the newest, so that few ids have totals in each counter. */
+  take(key: string | null): IdleWriter | undefined {
+    const writer = this.#ready.findLast(({ reservedFor }) => reservedFor === key);
+    if (!writer) return undefined;
+    this.#discard((held) => held === writer);
+    return hasLaterWrites(this.#core, writer) ? this.take(key) : writer;
+  }
+
+  takeAll(): IdleWriter[] {
+    const all = [...this.#waiting, ...this.#ready];
+    this.#discard(() => true);
+    return all;
+  }
+
+  recheck(turn: Turn): void {
+    if (this.#waiting.length === 0 || turn.now < this.#recheckAt) return;
+    this.#recheckAt = turn.now + RECHECK_MS;
+    for (const writer of this.#waiting.splice(0)) this.#classify(turn, writer);
+  }
+
+  #classify(turn: Turn, writer: IdleWriter): void {
+    const isAhead = this.#core.clock.isBeyondHorizon(writer.stamp, turn.wall);
+    if (isAhead || !this.#hasAllWrites(writer)) {
+      this.#waiting.push(writer);
+      return;
+    }
+    this.#ready.push(writer);
+    this.version++;
+  }
+
+  /** Lists the ids of which this peer can confirm that no write is missing. It does not trust a `member`. */
+  listComplete(): WriterId[] {
+    const complete = this.#listAll(null).filter((writer) => this.#hasAllWrites(writer));
+    return complete.map(({ writerId }) => writerId);
+  }
+
+  #hasAllWrites({ writerId, lastSeqs }: IdleWriter): boolean {
+    return omitDeletedBuckets(this.#core, lastSeqs).every(([name, lastSeq]) => {
+      // No write builds on these, and some of them are not replicated.
+      if (isSystemBucket(name)) return true;
+      return this.#listVectors(name).some((vector) => prefix(vector.get(writerId)) >= lastSeq);
+    });
+  }
+
+  /** Returns the local version vector if this peer serves the bucket, and those of its holders otherwise. */
+  #listVectors(name: BucketName): VersionVector[] {
+    const { buckets, members } = this.#core;
+    const bucket = buckets.get(name);
+    if (bucket?.copy === 'serving') return [bucket.vector];
+    const announced = members.listActive().flatMap(({ vectors }) => vectors);
+    return announced.filter(([held]) => held === name).map(([, vector]) => vector);
+  }
+}

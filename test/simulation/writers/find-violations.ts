@@ -1,0 +1,22 @@
+import { getErrorMessage, getViolationKind } from '../violation.js';
+import { runFaults } from './run-faults.js';
+import { SCENARIOS } from './scenarios.js';
+
+interface Failure {
+  readonly run: string;
+  readonly kind: string;
+  readonly message: string;
+}
+
+/** Runs the scenarios and then a range of seeds, and yields each failure. */
+export function* findViolations(from: number, seeds: number): Generator<Failure> {
+  const runs = Object.entries<() => unknown>(SCENARIOS);
+  for (let seed = from; seed < from + seeds; seed++) runs.push([`seed ${seed}`, () => runFaults(seed)]);
+  for (const [run, perform] of runs) {
+    try {
+      perform();
+    } catch (thrown) {
+      yield { run, kind: getViolationKind(thrown), message: getErrorMessage(thrown) };
+    }
+  }
+}

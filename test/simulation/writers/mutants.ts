@@ -1,0 +1,92 @@
+import type { SourcePatch } from '../source-patches.js';
+
+export interface WriterMutant {
+  readonly name: string;
+  /** The kinds of violation that reveal it. */
+  readonly expected: RegExp;
+  readonly patches: readonly SourcePatch[];
+}
+
+const mutant = (name: string, expected: RegExp, ...patches: SourcePatch[]): WriterMutant => ({
+  name,
+  expected,
+  patches,
+});
+
+const POOL = 'replica/writer-ids/writer-pool';
+const REUSE = 'replica/writer-ids/writer-reuse';
+const BORROWER = 'replica/writer-ids/borrower';
+const GATE = 'replica/writer-ids/write-gate';
+const OWN = 'replica/core/own-writer-id';
+
+export const MUTANTS: readonly WriterMutant[] = [
+  mutant('one holder: a lender keeps the id', /reused/, [
+    POOL,
+    'this.#discard((held) => held === writer);',
+    'if (hasLaterWrites(this.#core, writer)) this.#discard((held) => held === writer);',
+  ]),
+  mutant('one holder: the disk of a member keeps the id', /reused/, [
+    REUSE,
+    'switchWriterId(core, core.random.id() as WriterId);',
+    '',
+  ]),
+  mutant('one holder: a temporary peer resumes its stored id', /reused/, [
+    OWN,
+    'if (options.temporary) return false;',
+    '',
+  ]),
+  mutant('last seqs: a borrower relies on its vector', /reused/, [
+    BORROWER,
+    'switchWriterId(core, writerId, lastSeqs);',
+    'switchWriterId(core, writerId);',
+  ]),
+  mutant('last seqs: a peer hands in only those of its open buckets', /reused/, [
+    OWN,
+    'new Map<BucketName, number>(core.writerHistory.lastSeqs)',
+    'new Map()',
+  ]),
+  mutant('last seqs: they are not stored', /reused/, [
+    'replica/state/writer-history',
+    'if (!this.#hasChanged) return undefined;',
+    'return { writerId, lastSeqs: [] };',
+  ]),
+  mutant('clock: a borrower keeps its own', /stamp/, [BORROWER, 'core.clock.observe(stamp);', '']),
+  mutant('own writes: a borrower counts without them', /total/, [
+    'replica/writes/local-writer',
+    'if (!incomplete) return;',
+    'return;',
+  ]),
+  mutant('own writes: a lender does not check them', /lent/, [
+    POOL,
+    'isAhead || !this.#hasAllWrites(writer)',
+    'isAhead',
+  ]),
+  mutant('catch-up: an old disk counts at once', /total/, [
+    BORROWER,
+    'if (!this.#catchUp) return false;',
+    'return false;',
+  ]),
+  mutant('delay: the first write does not wait', /piled up/, [
+    GATE,
+    'if (this.#core.awaitsWriterId) return true;',
+    '',
+  ]),
+  mutant('delay: the search has no deadline', /hang/, [BORROWER, 'turn.now + SEARCH_TIMEOUT_MS', 'Infinity']),
+  mutant('pools: a stopping lender drops its ids', /piled up/, [REUSE, 'this.pool.takeAll()', '[]']),
+  mutant('pools: they are not balanced', /piled up/, [REUSE, 'this.#balance(turn);', '']),
+  mutant('tree: a borrower keeps the tree of the last holder', /not pushed/, [
+    BORROWER,
+    "turn.emit({ kind: 'writerIdBorrowed' });",
+    '',
+  ]),
+  mutant('role member: it borrows any id', /piled up/, [
+    REUSE,
+    'this.pool.take(this.#getRestrictedKey(link))',
+    'this.pool.take(null)',
+  ]),
+  mutant('role member: its ids go to any peer', /piled up/, [
+    REUSE,
+    '{ ...writer, reservedFor: restrictedKey }',
+    'writer',
+  ]),
+];

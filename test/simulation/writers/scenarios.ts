@@ -1,0 +1,170 @@
+/** Cases that random faults rarely reach, or in which the number of writer ids is exact. Each throws a `Violation`. */
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { STAMP_ZERO } from '../../../src/model/timestamp.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import { MAX_POOLED_WRITER_IDS } from '../../../src/protocol/limits.js';
+import type { PeerMessage } from '../../../src/protocol/messages.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
+import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { authenticate, invite } from '../security/secure-world.js';
+import { Violation } from '../violation.js';
+import { COUNTS, WriterWorld } from './writer-world.js';
+
+const SETTLE_MS = 300;
+const NO_DISCOVERY = { discovery: false };
+
+function expectIds({ checks: { writerIds } }: WriterWorld, limit: number): void {
+  if (writerIds.size > limit) throw new Violation('piled up', `${writerIds.size} writer ids, not ${limit}`);
+}
+
+/** Starts the peers, lets them write at once, and stops them. */
+function deploy(world: WriterWorld, ...pods: SimPeer[]): void {
+  for (const pod of pods) {
+    if (!pod.running) pod.start();
+    world.writeAll(pod);
+  }
+  for (const pod of pods) world.finishWrites(pod);
+  world.advance(SETTLE_MS);
+  for (const pod of pods) world.stop(pod);
+  world.advance(SETTLE_MS);
+}
+
+/** Returns a member with one pooled id, and the stopped peer that has handed it in. */
+function startWithPool(): { world: WriterWorld; lender: SimPeer; pod: SimPeer } {
+  const world = new WriterWorld(1);
+  const lender = world.add([]);
+  const pod = world.addTemporary([lender]);
+  deploy(world, pod);
+  return { world, lender, pod };
+}
+
+function startSecure() {
+  const world = new WriterWorld(1);
+  world.network.authenticate = authenticate;
+  const lender = world.add([], { settings: { trustStore: createTrustStore('lender') } });
+  const admit = (role: 'admin' | 'member', temporary: boolean): SimPeer => {
+    const trustStore = createTrustStore(`peer ${world.peers.length}`);
+    invite(lender, trustStore, { ...REDEEMER, getAccess: () => ({ role, labels: {} }) });
+    return world.add([lender], { settings: { trustStore, temporary } });
+  };
+  return { world, lender, admit };
+}
+
+function forge(world: WriterWorld, from: SimPeer, message: PeerMessage): void {
+  for (const link of from.replica.core.links.keys()) world.network.send(from, link, encodeMessage(message));
+}
+
+export const SCENARIOS: Readonly<Record<string, () => void>> = {
+  'peers that start together find the ids at all members'() {
+    const world = new WriterWorld(1);
+    const seed = world.add([]);
+    world.add([seed]);
+    world.add([seed]);
+    world.advance(SETTLE_MS);
+    const pods = Array.from({ length: 6 }, () => world.addTemporary([seed], { durable: false }));
+    for (let i = 0; i < 5; i++) deploy(world, ...pods);
+    // A peer may miss an id that is moving between two members.
+    expectIds(world, pods.length + 2);
+  },
+
+  'ids return to a member that has restarted'() {
+    const world = new WriterWorld(1);
+    const lender = world.add([], NO_DISCOVERY);
+    world.add([lender], NO_DISCOVERY);
+    const pod = world.addTemporary([lender], NO_DISCOVERY);
+    for (let i = 0; i < 5; i++) {
+      deploy(world, pod);
+      world.stop(lender);
+      lender.start();
+      world.advance(6_000);
+    }
+    expectIds(world, 2);
+  },
+
+  'an old disk does not revive a deleted counter'() {
+    const { world, lender, pod } = startWithPool();
+    const deleter = world.addTemporary([lender]);
+    world.advance(SETTLE_MS);
+    // Without offers, the delete gets another writer id than the total.
+    world.network.partition(deleter, lender);
+    world.advance(SETTLE_MS);
+    deleter.write(COUNTS, { key: 'key', value: null });
+    world.finishWrites(deleter);
+    world.network.heal();
+    world.advance(60_000);
+    deploy(world, pod);
+    expectIds(world, 2);
+    world.checkFinalState();
+  },
+
+  'a write does not wait for a frozen lender'() {
+    const { world, lender, pod } = startWithPool();
+    pod.start();
+    world.advance(SETTLE_MS);
+    lender.stop(10_000);
+    world.writeAll(pod);
+    world.advance(2_001);
+    if (world.checks.isWriting(pod)) throw new Violation('hang', 'the write still waits');
+  },
+
+  'a peer that cannot sync sets values under the borrowed id, and counts under a new one'() {
+    const { world, lender } = startWithPool();
+    const pod = world.addTemporary([lender]);
+    const carriesWrites = (bytes: Uint8Array): boolean => ['chunk', 'push'].includes(getMessageType(bytes));
+    world.network.tamper = (_from, to, bytes) => (to === pod && carriesWrites(bytes) ? undefined : bytes);
+    pod.set('key', 'value');
+    world.finishWrites(pod);
+    expectIds(world, 1);
+    deploy(world, pod);
+    world.network.tamper = undefined;
+    deploy(world, pod, world.addTemporary([lender]));
+    expectIds(world, 2);
+  },
+
+  'an id with lost writes is not lent'() {
+    const { world, lender, pod } = startWithPool();
+    pod.start();
+    world.advance(SETTLE_MS);
+    world.network.tamper = (_from, _to, bytes) => (getMessageType(bytes) === 'push' ? undefined : bytes);
+    world.writeAll(pod);
+    world.stop(pod);
+    world.network.tamper = undefined;
+    world.advance(SETTLE_MS);
+    deploy(world, world.addTemporary([lender]));
+    if (world.checks.loans > 1) throw new Violation('lent', 'a peer has borrowed an id that it cannot use');
+  },
+
+  'a borrower pushes its writes, although it has received those of the last holder'() {
+    const world = new WriterWorld(1);
+    const first = world.add([]);
+    const second = world.add([first], { durable: false });
+    const leaver = world.add([first], { durable: false });
+    world.advance(SETTLE_MS);
+    deploy(world, leaver);
+    world.writeAll(second);
+    world.finishWrites(second);
+    expectIds(world, 1);
+    if (second.replica.core.counters.pushesSent === 0)
+      throw new Violation('not pushed', 'all links are lazy');
+  },
+
+  'a peer with the role member can neither drain, fill nor poison the pool'() {
+    const { world, admit } = startSecure();
+    const attacker = admit('member', false);
+    const pod = admit('admin', true);
+    deploy(world, pod);
+    forge(world, attacker, { type: 'writerRequest' });
+    pod.start();
+    world.advance(SETTLE_MS);
+    forge(world, attacker, { type: 'writerOffer', count: 1_000 });
+    for (let i = 0; i <= MAX_POOLED_WRITER_IDS; i++) {
+      const writerId = world.random.id() as WriterId;
+      const writer = { writerId, stamp: STAMP_ZERO, lastSeqs: [], reservedFor: null };
+      forge(world, attacker, { type: 'writerTransfer', isReply: i % 2 === 0, writer });
+    }
+    world.advance(SETTLE_MS);
+    deploy(world, pod);
+    expectIds(world, 1);
+  },
+};

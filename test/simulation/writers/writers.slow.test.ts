@@ -1,0 +1,47 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { expect, test } from '@jest/globals';
+import { isLong, longTest } from '../../tools/long.js';
+import { patchSources } from '../source-patches.js';
+import { MUTANTS } from './mutants.js';
+import { runChurn } from './run-churn.js';
+import { runFaults } from './run-faults.js';
+import { SCENARIOS } from './scenarios.js';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const SEEDS = isLong ? 200 : 1;
+const TIMEOUT_MS = 1_200_000;
+
+test.each(Object.entries(SCENARIOS))('%s', (_name, run) => {
+  expect(run).not.toThrow();
+});
+
+test('only a crash uses up a writer id', () => {
+  const { writerIds, crashes } = runChurn(50);
+  expect(writerIds).toBe(crashes + 1);
+});
+
+test(
+  'versions stay unique and counters exact under faults',
+  () => {
+    let loans = 0;
+    for (let seed = 1; seed <= SEEDS; seed++) loans += runFaults(seed).loans;
+    expect(loans).toBeGreaterThan(5 * SEEDS);
+  },
+  TIMEOUT_MS,
+);
+
+test.each(MUTANTS)('the patches of the mutant "$name" match the source', ({ patches }) => {
+  expect(patchSources(ROOT, patches).size).toBeGreaterThan(0);
+});
+
+longTest(
+  'every mutant is detected',
+  async () => {
+    const argv = ['dist/test/simulation/writers/main.js', '--mutants'];
+    const { stdout } = await promisify(execFile)(process.execPath, argv, { cwd: ROOT });
+    expect(stdout.trim().split('\n')).toHaveLength(MUTANTS.length);
+  },
+  TIMEOUT_MS,
+);
