@@ -63,7 +63,7 @@ export function createReplica(
     buckets: {
       ...config.buckets,
       [WRITERS_BUCKET]: { policy: 'lww' as const },
-      [CATALOG_BUCKET]: { policy: 'fww' as const },
+      [CATALOG_BUCKET]: { policy: 'lww' as const },
     },
     // Cap idempotency records at 1/16 of the heap. Deletes also create idempotency records, so there must
     // still be room for the records when memory pressure is `critical`.

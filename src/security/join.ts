@@ -1,5 +1,5 @@
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
-import { toQualifiedName } from '../model/placement/stored-names.js';
+import { Catalog } from '../model/placement/catalog.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
 import { dialMember } from './dial-member.js';
@@ -64,12 +64,9 @@ function mustStayAdmin({ trustStore, config }: Keyring, hasWrites: boolean): boo
   const { state } = trustStore;
   if (state.isRestricted) return false;
   if (hasWrites || state.members.size > 0) return true;
-  const deletes = state.catalog.filter(({ kind }) => kind === 'delete');
-  const deleted = new Set(deletes.map(toQualifiedName));
+  const definitions = new Catalog(state.catalog).list();
   // A bucket from the config has the same id at every peer, so the admins' definition of it takes over.
-  const created = state.catalog.filter(({ name }) => !Object.hasOwn(config.buckets, name));
-  const remaining = created.filter((statement) => !deleted.has(toQualifiedName(statement)));
-  return remaining.length > 0;
+  return definitions.some(({ name }) => !Object.hasOwn(config.buckets, name));
 }
 
 const UNREACHABLE_HINT =

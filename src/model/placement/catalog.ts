@@ -1,35 +1,40 @@
 import { getOrCreate } from '../base/collections.js';
 import type { BucketName } from '../base/ids.js';
-import {
-  type BucketDefinition,
-  type CatalogStatement,
-  type ShardLayout,
-  toCanonicalText,
-} from './statements.js';
+import { parseBucketNumber } from './bucket-ids.js';
+import { DeletedSerials } from './deleted-serials.js';
+import type { BucketDefinition, CatalogStatement, DeletionSummary, ShardLayout } from './statements.js';
 import { type BucketRef, parseStoredName, toQualifiedName } from './stored-names.js';
+import { supersedes } from './supersedes.js';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
 
 /** The winning statement of each kind about one bucket. */
-interface LatestStatements {
+interface LatestStatements extends BucketRef {
   define?: BucketDefinition;
   layout?: ShardLayout;
   settle?: Extract<CatalogStatement, { kind: 'settle' }>;
 }
 
-export type ReadonlyCatalog = Omit<Catalog, 'add' | 'clear'>;
+export type ReadonlyCatalog = Omit<Catalog, 'add' | 'clear' | 'deleted'>;
 
 /**
  * The bucket definitions of a cluster, computed from a set of statements. The result does not depend on the
  * order of the statements, so peers with the same statements agree.
  */
 export class Catalog {
+  /** The deletions in the summaries. */
+  readonly deleted = new DeletedSerials();
   /** The definitions that are not deleted, by qualified name. */
   readonly #definitions = new Map<string, BucketDefinition>();
   readonly #latest = new Map<string, LatestStatements>();
-  readonly #deleted = new Set<string>();
+  /** The qualified names in the `delete` statements. */
+  readonly #deletedNames = new Set<string>();
   readonly #byName = new Map<string, readonly BucketDefinition[]>();
   #version = 0;
+
+  constructor(statements: readonly CatalogStatement[] = []) {
+    for (const statement of statements) this.add(statement);
+  }
 
   /** Increases whenever the catalog changes. */
   get version(): number {
@@ -38,23 +43,44 @@ export class Catalog {
 
   /** Returns whether the statement changed the catalog. */
   add(statement: CatalogStatement): boolean {
+    const hasChanged = this.#apply(statement);
+    if (hasChanged) this.#version++;
+    return hasChanged;
+  }
+
+  #apply(statement: CatalogStatement): boolean {
+    if (statement.kind === 'summary') return this.#applySummary(statement);
+    if (this.isDeleted(statement)) return false;
     const key = toQualifiedName(statement);
-    if (this.#deleted.has(key)) return false;
-    const latest = getOrCreate(this.#latest, key, (): LatestStatements => ({}));
     if (statement.kind === 'delete') {
-      this.#deleted.add(key);
-      this.#latest.delete(key);
-    } else if (supersedes(statement, latest[statement.kind])) {
-      Object.assign(latest, { [statement.kind]: statement });
-    } else {
-      return false;
+      this.#deletedNames.add(key);
+      this.#remove(statement);
+      return true;
     }
-    const definition = statement.kind === 'delete' ? undefined : toDefinition(latest);
+    const { name, id, kind } = statement;
+    const latest = getOrCreate(this.#latest, key, (): LatestStatements => ({ name, id }));
+    const current = latest[kind];
+    if (current && !supersedes(statement, current)) return false;
+    Object.assign(latest, { [kind]: statement });
+    const definition = toDefinition(latest);
     if (definition) this.#definitions.set(key, definition);
-    else this.#definitions.delete(key);
     this.#updateNameIndex(statement, definition);
-    this.#version++;
     return true;
+  }
+
+  #applySummary(summary: DeletionSummary): boolean {
+    if (!this.deleted.add(summary)) return false;
+    for (const bucket of this.#latest.values()) {
+      if (bucket.id.startsWith(summary.page) && this.isDeleted(bucket)) this.#remove(bucket);
+    }
+    return true;
+  }
+
+  #remove(bucket: BucketRef): void {
+    const key = toQualifiedName(bucket);
+    this.#latest.delete(key);
+    this.#definitions.delete(key);
+    this.#updateNameIndex(bucket, undefined);
   }
 
   #updateNameIndex({ name, id }: BucketRef, definition: BucketDefinition | undefined): void {
@@ -67,7 +93,8 @@ export class Catalog {
 
   /** Forgets all statements. The eviction of a key can invalidate statements that it has signed. */
   clear(): void {
-    for (const table of [this.#latest, this.#definitions, this.#deleted, this.#byName]) table.clear();
+    const tables = [this.#latest, this.#definitions, this.deleted, this.#deletedNames, this.#byName];
+    for (const table of tables) table.clear();
     this.#version++;
   }
 
@@ -95,7 +122,9 @@ export class Catalog {
   }
 
   isDeleted(bucket: BucketRef): boolean {
-    return this.#deleted.has(toQualifiedName(bucket));
+    const number = parseBucketNumber(bucket.id);
+    if (number && this.deleted.has(number)) return true;
+    return this.#deletedNames.has(toQualifiedName(bucket));
   }
 }
 
@@ -106,14 +135,4 @@ function toDefinition({ define, settle }: LatestStatements): BucketDefinition | 
   const settled = { ...define };
   delete settled.formerOn;
   return settled;
-}
-
-/** The higher revision wins. The content breaks a tie, so that all peers choose the same statement. */
-function supersedes(
-  next: { readonly revision: number },
-  current: { readonly revision: number } | undefined,
-): boolean {
-  if (!current) return true;
-  if (next.revision !== current.revision) return next.revision > current.revision;
-  return toCanonicalText(next) > toCanonicalText(current);
 }

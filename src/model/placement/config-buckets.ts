@@ -1,7 +1,8 @@
 /** Relates the buckets of a config file to the catalog. See "Config files" in docs/internals/placement.md. */
 import type { PolicyName } from '../policies/policy.js';
+import { createBucketId } from './bucket-ids.js';
 import type { PlacementView } from './placement-view.js';
-import { createBucketId, DEFAULT_REPLICAS } from './statements.js';
+import { DEFAULT_REPLICAS } from './statements.js';
 import { type BucketRef, CONFIG_ID } from './stored-names.js';
 
 export interface ConfigBucket {

@@ -1,8 +1,10 @@
 import * as z from 'zod';
 import { digest128, toHex, utf8 } from '../base/bytes.js';
 import { isBucketName, isId, isSystemBucket, type PeerId } from '../base/ids.js';
+import { type Intervals, isIntervals } from '../base/intervals.js';
 import { isJson } from '../base/is-json.js';
-import { POLICIES, type PolicyName } from '../policies/policy.js';
+import { POLICIES } from '../policies/policy.js';
+import { createBucketId, SERIES } from './bucket-ids.js';
 import { MAX_SELECTORS, SELECTOR, SELECTOR_FORMAT } from './selectors.js';
 import { BUCKET_ID, CONFIG_ID, MAX_SHARDS } from './stored-names.js';
 
@@ -16,21 +18,6 @@ const ref = {
 const revision = z.int().positive();
 const selectors = z.array(z.string().regex(SELECTOR, `expected ${SELECTOR_FORMAT}`)).max(MAX_SELECTORS);
 const peer = z.custom<PeerId>(isId);
-
-/** A bucket id consists of digits and lowercase letters, and starts with a random prefix. */
-export const ID_RADIX = 36;
-export const ID_PREFIX_LENGTH = 6;
-
-/**
- * Returns the id of a definition. Its last three characters encode the policy and the shard count. No
- * revision can therefore change them, in whatever order the statements arrive.
- * @param prefix up to 9 characters from `a-z 0-9`
- */
-export function createBucketId(prefix: string, policy: PolicyName, shards = 0): string {
-  const policyDigit = POLICIES.indexOf(policy).toString(ID_RADIX);
-  const shardDigits = shards.toString(ID_RADIX).padStart(2, '0');
-  return prefix + policyDigit + shardDigits;
-}
 
 const define = z
   .object({
@@ -58,6 +45,8 @@ const define = z
     /** The peer that starts the first, empty copies. It does so once for each `epoch`. */
     initialHolder: peer,
     epoch: revision,
+    /** Set if an admin has signed the definition again after an eviction. Any other revision replaces it. */
+    isFallback: z.literal(true).optional(),
   })
   .refine(({ id, policy, shards }) => {
     if (id === CONFIG_ID) return shards === undefined;
@@ -76,17 +65,28 @@ const layout = z.object({
   holders: z.array(z.array(z.int().nonnegative()).max(MAX_REPLICAS)).max(MAX_SHARDS),
 });
 
+/** Deletes the buckets with these serials permanently. Each series starts with the character `page`. */
+export const deletionSummary = z
+  .object({
+    kind: z.literal('summary'),
+    page: z.string().regex(/^[a-z0-9]$/),
+    serials: z.array(z.tuple([z.string().regex(SERIES), z.custom<Intervals>(isIntervals)])),
+  })
+  .refine(({ page, serials }) => serials.every(([series]) => series.startsWith(page)));
+
 /** A statement of the bucket catalog. */
 export const catalogStatement = z.discriminatedUnion('kind', [
   define,
   layout,
-  /** Deletes a definition permanently. */
+  deletionSummary,
+  /** Deletes a definition permanently. It is stored only if no summary can list the id. */
   z.object({ kind: z.literal('delete'), ...ref }),
   /** Ends the `formerOn` of a definition, up to this revision. */
   z.object({ kind: z.literal('settle'), ...ref, revision }),
 ]);
 
 export type CatalogStatement = z.output<typeof catalogStatement>;
+export type DeletionSummary = z.output<typeof deletionSummary>;
 export type ShardLayout = z.output<typeof layout>;
 export type BucketDefinition = Extract<CatalogStatement, { kind: 'define' }>;
 

@@ -15,12 +15,12 @@ import { type BucketName, CONNECTORS_BUCKET } from '../base/ids.js';
 
 /** The id of an unsharded bucket that a config file declares. Its stored name has no suffix. */
 export const CONFIG_ID = 'config';
-export const BUCKET_ID = /^[a-z0-9]{1,12}$/;
+export const BUCKET_ID = /^[a-z0-9]{1,20}$/;
 export const MAX_SHARDS = 256;
 
 const NAME = '[a-z0-9][a-z0-9_-]{0,63}';
 /** Any id except `config`. */
-const ID = '(?!config\\b)[a-z0-9]{1,12}';
+const ID = '(?!config\\b)[a-z0-9]{1,20}';
 /** A number without leading zeros. */
 const SHARD = '0|[1-9]\\d{0,2}';
 /** Matches `name`, `name@id` and `name@id.shard`, and captures the three parts. */

@@ -48,6 +48,8 @@ export class TrustState {
   readonly catalogRecords: readonly SignedRecord<StatementOf<'catalog'>>[];
   /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
   readonly evictions: readonly StatementOf<'evict'>[];
+  /** The valid evictions, as they were signed. */
+  readonly evictionRecords: readonly EvictionRecord[];
   /** The key from which this peer counts seniority. It is undefined until the first admission. */
   readonly root: ClusterRoot | undefined;
   readonly #self: string;
@@ -81,6 +83,7 @@ export class TrustState {
     // This second walk skips the admissions that the evictions have voided.
     this.#reached = this.#walk(self);
     this.#admins = this.#listAdmins(this.#reached);
+    this.evictionRecords = evictions;
     this.evictions = evictions.map(({ statement }) => this.#dropUnknownKeys(statement));
     for (const [key, admission] of this.#reached) {
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);

@@ -140,6 +140,10 @@ export class Turn {
     this.emit({ kind: 'violation', link, what, weight });
   }
 
+  hasWrittenTo(bucket: BucketName): boolean {
+    return this.#puts?.has(bucket) ?? false;
+  }
+
   /** Returns the current writes of a key, including those made during the current `Replica.handle` call. */
   get(bucket: BucketState, key: string): Cell {
     const change = this.#puts?.get(bucket.name)?.find(key);

@@ -1,6 +1,7 @@
 /** Validates the requests to create, update and delete buckets, and converts them to catalog statements. */
 import { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
+import type { BucketIds } from '../../model/placement/bucket-ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
 import { matchesSelectors, MAX_SELECTORS, selectsMember } from '../../model/placement/selectors.js';
@@ -8,10 +9,7 @@ import {
   type BucketDefinition,
   type CatalogStatement,
   catalogStatement,
-  createBucketId,
   DEFAULT_REPLICAS,
-  ID_PREFIX_LENGTH,
-  ID_RADIX,
 } from '../../model/placement/statements.js';
 import { type BucketRef, CONFIG_ID, listStoredNames } from '../../model/placement/stored-names.js';
 import { getPolicy } from '../../model/policies/get-policy.js';
@@ -41,9 +39,14 @@ export interface PlannedChange {
 
 /**
  * @throws RumeurError `FORBIDDEN`, `READ_ONLY`, `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
- *   `INVALID_STATE`
+ *   `INVALID_STATE`, `LIMIT_REACHED`
  */
-export function planChange(core: ReplicaCore, wall: number, change: BucketChange): PlannedChange {
+export function planChange(
+  core: ReplicaCore,
+  wall: number,
+  change: BucketChange,
+  ids: BucketIds,
+): PlannedChange {
   const { trustStore, temporary } = core.options;
   trustStore?.checkAdmin();
   if (trustStore && temporary) {
@@ -60,14 +63,20 @@ export function planChange(core: ReplicaCore, wall: number, change: BucketChange
     const { name, id } = change;
     return { statement: { kind: 'delete', name, id }, definition: getDefinition(core, change) };
   }
-  const definition = change.do === 'create' ? planCreate(core, wall, change) : planUpdate(core, wall, change);
+  const definition =
+    change.do === 'create' ? planCreate(core, wall, change, ids) : planUpdate(core, wall, change);
   validate(definition);
   return { statement: definition, definition };
 }
 
-function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): BucketDefinition {
+function planCreate(
+  core: ReplicaCore,
+  wall: number,
+  change: Change<'create'>,
+  ids: BucketIds,
+): BucketDefinition {
   const { name, policy, shards } = change;
-  const { placement, random } = core;
+  const { placement } = core;
   if (placement.findBuckets(name).length > 0) {
     throw new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists`, {
       hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
@@ -81,9 +90,7 @@ function planCreate(core: ReplicaCore, wall: number, change: Change<'create'>): 
       { hint: 'delete a bucket, or use fewer shards' },
     );
   }
-  const pickDigit = (): string => random.integer(0, ID_RADIX - 1).toString(ID_RADIX);
-  const prefix = Array.from({ length: ID_PREFIX_LENGTH }, pickDigit).join('');
-  return createDefinition(core, wall, { ...change, id: createBucketId(prefix, policy, shards) });
+  return createDefinition(core, wall, { ...change, id: ids.peek(policy, shards) });
 }
 
 /** Returns the first revision of a definition. */
@@ -127,6 +134,7 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
     replicas,
     ...(formerOn && { formerOn }),
   };
+  delete next.isFallback;
   if (!change.recover) return next;
   const hasCompleteCopy = (stored: BucketName): boolean =>
     core.placement.listCopies(stored).some(({ state }) => state !== 'joining');

@@ -1,11 +1,10 @@
 import type { PeerId } from '../../model/base/ids.js';
+import { toLayoutSeed } from '../../model/placement/bucket-ids.js';
 import { computeLayout } from '../../model/placement/layout.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
   DEFAULT_REPLICAS,
-  ID_PREFIX_LENGTH,
-  ID_RADIX,
   type ShardLayout,
 } from '../../model/placement/statements.js';
 import { type BucketRef, listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
@@ -23,14 +22,8 @@ const MAX_FALLBACKS = 10;
  * may have member records that have not arrived yet.
  */
 const DISAGREEMENT_DELAY_MS = 20_000;
-/** That delay doubles with each correction, so that a lasting disagreement cannot fill the catalog. */
+/** That delay doubles with each correction, so that a lasting disagreement moves few shards. */
 const MAX_DOUBLINGS = 12;
-/**
- * Signed records are never removed, and a member can cause a layout at will by vacating. After a burst, a secure
- * cluster therefore gives a bucket one layout per interval, unless an operator changes its definition.
- */
-const LAYOUT_BURST = 100;
-const LAYOUT_INTERVAL_MS = 600_000;
 
 /** When to check one bucket next, and what this peer knew when it decided that. */
 interface Check {
@@ -39,8 +32,6 @@ interface Check {
   readonly layout: string;
   /** The number of times that this peer has published since `inputs` last changed. */
   published: number;
-  /** When the rate limiter has its full burst again. Each layout adds `LAYOUT_INTERVAL_MS`. */
-  readonly refilledAt: number;
   dueAt: number;
 }
 
@@ -96,9 +87,7 @@ export class CatalogUpkeep {
     if (hasSameInputs && hasSameLayout) return last;
 
     const published = hasSameInputs ? last.published : 0;
-    let refilledAt = Math.max(last?.refilledAt ?? now, now);
-    if (this.#core.options.trustStore && !hasSameLayout) refilledAt += LAYOUT_INTERVAL_MS;
-    const check = { inputs, layout, published, refilledAt, dueAt: now };
+    const check = { inputs, layout, published, dueAt: now };
     // A peer without a record or a role may still be a member. This peer then lets the others decide first.
     const holders = current?.peers ?? [];
     const hasUnknownHolder = holders.some((peer) => !state.isKnown(peer));
@@ -108,11 +97,8 @@ export class CatalogUpkeep {
     const needsNewLayout = !current || hasSeenChange;
     const mayActFirst = needsNewLayout && !hasUnknownHolder;
     const ownDelayMs = mayActFirst ? FIRST_DELAY_MS : getCorrectionDelayMs(published);
-    // The rate limiter allows a layout once `refilledAt` is at most `LAYOUT_BURST` intervals away.
-    const nextAllowedAt = refilledAt - LAYOUT_BURST * LAYOUT_INTERVAL_MS;
-    const rateLimitDelayMs = Math.max(0, nextAllowedAt - now);
     const fallbackDelayMs = FALLBACK_DELAY_MS * this.#getRank();
-    check.dueAt += rateLimitDelayMs + ownDelayMs + fallbackDelayMs;
+    check.dueAt += ownDelayMs + fallbackDelayMs;
     // Inputs that keep changing must not postpone the check forever.
     if (hasSameLayout) check.dueAt = Math.min(check.dueAt, last.dueAt);
     return check;
@@ -160,7 +146,7 @@ export class CatalogUpkeep {
     const candidates = this.#state.listShardCandidates(definition);
     if (shards === undefined || candidates.length === 0) return [];
     const previous = listStoredNames(definition).map((stored) => this.#state.listAssigned(stored));
-    const seed = parseInt(id.slice(0, ID_PREFIX_LENGTH), ID_RADIX);
+    const seed = toLayoutSeed(id);
     const next = computeLayout({ previous, candidates, replicas, seed });
     if (JSON.stringify(next) === JSON.stringify(previous)) return [];
     const peers = [...new Set(next.flat())].sort();

@@ -1,4 +1,5 @@
 import { toRumeurError } from '../../model/base/errors.js';
+import { BucketIds } from '../../model/placement/bucket-ids.js';
 import { describeConfigDifference } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
 import { createConflictError } from '../../model/placement/conflict-error.js';
@@ -30,6 +31,7 @@ export class Placement implements Component {
   readonly #state: PlacementState;
   readonly #core: ReplicaCore;
   readonly #catalog: CatalogReplication;
+  readonly #ids: BucketIds;
   readonly #seeding: ConfigSeeding;
   readonly #upkeep: CatalogUpkeep;
   readonly #lifecycle: CopyLifecycle;
@@ -50,7 +52,8 @@ export class Placement implements Component {
     const handover = new Handover(core, state, copies, queries);
     this.#core = core;
     this.#state = state;
-    this.#catalog = new CatalogReplication(core, state, bucket);
+    this.#catalog = new CatalogReplication(core, state.catalog, bucket);
+    this.#ids = new BucketIds(core.random);
     this.#upkeep = new CatalogUpkeep(core, state);
     this.#seeding = new ConfigSeeding(core, state, bucket);
     this.#lifecycle = new CopyLifecycle(core, copies, queries, handover);
@@ -76,13 +79,14 @@ export class Placement implements Component {
 
   #change(turn: Turn, request: number, change: BucketChange): void {
     try {
-      const { statement, definition } = planChange(this.#core, turn.wall, change);
+      const { statement, definition } = planChange(this.#core, turn.wall, change, this.#ids);
       if (change.do === 'delete' && change.dryRun) {
         turn.reply(request, { kind: 'bucketChanged', definition });
         return;
       }
       const error = this.#catalog.add(turn, statement);
       if (error) throw error;
+      if (change.do === 'create') this.#ids.advance();
       this.#upkeep.onChanged(definition);
       this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });
     } catch (error) {
@@ -99,6 +103,7 @@ export class Placement implements Component {
   }
 
   wake(turn: Turn): void {
+    this.#catalog.wake(turn);
     for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)]) {
       this.#catalog.add(turn, statement);
     }
@@ -134,7 +139,7 @@ export class Placement implements Component {
   }
 
   nextWakeAt(now: number): number {
-    if (this.#catalog.isOutdated) return now;
+    if (this.#catalog.hasWork) return now;
     return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt, this.#upkeep.nextWakeAt);
   }
 }

@@ -44,7 +44,7 @@ export class PlacementCluster {
   constructor(seed: number, trace?: (line: string) => void) {
     const lost = seed % 4 === 0 ? { push: 0.2 } : {};
     const network = { delayMs: [1, 12], lost, coalesces: seed % 10 !== 0 } as const;
-    this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'fww' }, network });
+    this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'lww' }, network });
     this.#trace = trace;
   }
 

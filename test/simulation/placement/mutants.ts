@@ -39,8 +39,8 @@ const NO_FRESH_PURGE: SourcePatch = [
 
 export const MUTANTS: readonly PlacementMutant[] = [
   mutant('unique ids: two definitions of a name get the same id', /mixed/, 3, [
-    'replica/placement/bucket-changes',
-    'random.integer(0, ID_RADIX - 1)',
+    'model/placement/bucket-ids',
+    'this.#random.integer(0, RADIX - 1)',
     '(0)',
   ]),
   mutant('durable catalog: a change is acknowledged before the flush', /lost|deleted bucket/, 60, [
@@ -50,8 +50,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 5, [
     'model/placement/catalog',
-    'if (this.#deleted.has(key)) return false;',
-    'this.#deleted.delete(key);',
+    'if (this.isDeleted(statement)) return false;',
+    'if (this.isDeleted(statement)) this.deleted.clear();',
   ]),
   mutant('wipe: a deleted bucket stays in the store', /not wiped/, 3, [
     COPIES,

@@ -14,7 +14,7 @@ export class CatalogCluster {
   #lastRequest = 1_000;
 
   constructor(seed = 1) {
-    this.world = new World(seed, { policies: { default: 'lww', [CATALOG_BUCKET]: 'fww' } });
+    this.world = new World(seed, { policies: { default: 'lww', [CATALOG_BUCKET]: 'lww' } });
     this.world.observer.handled = (_peer, _input, { replies }) => {
       for (const { request, outcome } of replies) this.#replies.set(request, outcome);
     };

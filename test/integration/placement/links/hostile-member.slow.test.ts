@@ -48,7 +48,7 @@ class HeadOffice {
       trustStore: this.trust,
       durable: true,
       labels: { role: 'hq' },
-      buckets: { [BUCKET]: lww, [WRITERS_BUCKET]: lww, [CATALOG_BUCKET]: { policy: 'fww' } },
+      buckets: { [BUCKET]: lww, [WRITERS_BUCKET]: lww, [CATALOG_BUCKET]: { policy: 'lww' } },
     });
     this.subject.advance(10);
     this.lyon = this.#create('lyon');

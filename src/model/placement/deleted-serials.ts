@@ -1,0 +1,82 @@
+import { getOrCreate } from '../base/collections.js';
+import { equal, has, intersect, type Intervals, NO_INTERVALS, subtract, union } from '../base/intervals.js';
+import type { BucketNumber } from './bucket-ids.js';
+import type { DeletionSummary } from './statements.js';
+
+/**
+ * The maximum number of ranges in a summary, which must fit into one value. Further deletions in its page take
+ * one statement each.
+ */
+export const MAX_SUMMARY_RANGES = 32_768;
+
+/** The deletions are divided into 36 pages, so that a deletion rewrites only a small part of them. */
+export const toPage = (series: string): string => series.charAt(0);
+
+/** The union of some deletion summaries. */
+export class DeletedSerials {
+  /** The serials by page and series. */
+  readonly #pages = new Map<string, Map<string, Intervals>>();
+
+  constructor(summaries: readonly DeletionSummary[] = []) {
+    for (const summary of summaries) this.add(summary);
+  }
+
+  /** Returns whether the summary has a new deletion. */
+  add({ page, serials }: DeletionSummary): boolean {
+    const rows = getOrCreate(this.#pages, page, () => new Map<string, Intervals>());
+    let hasChanged = false;
+    for (const [series, added] of serials) {
+      const before = rows.get(series) ?? NO_INTERVALS;
+      const after = union(before, added);
+      if (equal(before, after)) continue;
+      rows.set(series, after);
+      hasChanged = true;
+    }
+    return hasChanged;
+  }
+
+  clear(): void {
+    this.#pages.clear();
+  }
+
+  has({ series, serial }: BucketNumber): boolean {
+    return has(this.#get(series), serial);
+  }
+
+  includes({ serials }: DeletionSummary): boolean {
+    return serials.every(([series, ranges]) => subtract(ranges, this.#get(series)).length === 0);
+  }
+
+  /** Returns the part of a summary that this set has too. */
+  intersect(summary: DeletionSummary): DeletionSummary {
+    const common = summary.serials.map(([series, ranges]): [string, Intervals] => [
+      series,
+      intersect(ranges, this.#get(series)),
+    ]);
+    return { ...summary, serials: common.filter(([, ranges]) => ranges.length > 0) };
+  }
+
+  /** Returns a summary with the deletions of `summary`, and those that this set has in the same page. */
+  extend(summary: DeletionSummary): DeletionSummary {
+    const merged = new DeletedSerials([this.#summarize(summary.page), summary]);
+    return merged.#summarize(summary.page);
+  }
+
+  /** Returns one summary for each page. */
+  list(): DeletionSummary[] {
+    return Array.from(this.#pages.keys(), (page) => this.#summarize(page));
+  }
+
+  #summarize(page: string): DeletionSummary {
+    const serials = [...(this.#pages.get(page) ?? [])];
+    serials.sort(([a], [b]) => (a < b ? -1 : 1));
+    return { kind: 'summary', page, serials };
+  }
+
+  #get(series: string): Intervals {
+    return this.#pages.get(toPage(series))?.get(series) ?? NO_INTERVALS;
+  }
+}
+
+export const countRanges = ({ serials }: DeletionSummary): number =>
+  serials.reduce((sum, [, ranges]) => sum + ranges.length / 2, 0);

@@ -1,0 +1,107 @@
+import { CATALOG_BUCKET } from '../../model/base/ids.js';
+import { type Cell, getCellKey } from '../../model/cell.js';
+import { parseBucketNumber } from '../../model/placement/bucket-ids.js';
+import type { Catalog } from '../../model/placement/catalog.js';
+import {
+  countRanges,
+  DeletedSerials,
+  MAX_SUMMARY_RANGES,
+  toPage,
+} from '../../model/placement/deleted-serials.js';
+import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.js';
+import { supersedes } from '../../model/placement/supersedes.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { listChanges } from '../core/frame-update.js';
+import type { LocalWrite } from '../core/inputs-and-effects.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
+
+/** Keeps a batch small. The next statement removes the rest. */
+const REMOVALS_PER_BATCH = 1_000;
+
+/**
+ * The statements in the catalog bucket.
+ *
+ * The batch that adds a statement also deletes the statements that it makes redundant. A batch is atomic, so no
+ * peer receives the deletes without the replacement.
+ */
+export class StoredStatements {
+  /** The deletions in the stored summaries. */
+  readonly deleted = new DeletedSerials();
+  readonly #bucket: BucketState;
+  readonly #catalog: Catalog;
+  readonly #byKey = new Map<string, CatalogStatement>();
+
+  constructor(core: ReplicaCore, catalog: Catalog, bucket: BucketState) {
+    this.#bucket = bucket;
+    this.#catalog = catalog;
+    if (bucket.keys === 0) return;
+    for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(getCellKey(cell), cell);
+  }
+
+  list(): CatalogStatement[] {
+    return [...this.#byKey.values()];
+  }
+
+  /** Returns the statements that this turn has stored. */
+  loadChanges(turn: Turn): CatalogStatement[] {
+    const updates = turn.changes.filter(({ bucket }) => bucket === CATALOG_BUCKET);
+    return listChanges(updates).flatMap(({ entry, cell }) => this.#load(entry.key, cell) ?? []);
+  }
+
+  #load(key: string, cell: Cell): CatalogStatement | undefined {
+    const value = cell[0]?.value;
+    const statement = value ? parseStatement(value) : undefined;
+    if (statement) this.#remember(key, statement);
+    else this.#byKey.delete(key);
+    return statement;
+  }
+
+  #remember(key: string, statement: CatalogStatement): void {
+    this.#byKey.set(key, statement);
+    if (statement.kind === 'summary') this.deleted.add(statement);
+  }
+
+  /** Returns whether the statement was stored. A peer with a wrong clock stores nothing. */
+  add(turn: Turn, added: CatalogStatement): boolean {
+    const statement = this.#fold(added);
+    const entry = toCatalogEntry(statement);
+    const redundant = [...this.#byKey].filter(
+      ([, stored]) => supersedes(statement, stored) || this.#isAboutDeletedBucket(stored, added),
+    );
+    const deletes = redundant.slice(0, REMOVALS_PER_BATCH).map(([key]) => ({ key, value: null }));
+    const isStored = (): boolean => this.read(turn, entry.key) !== undefined;
+    this.write(turn, [entry, ...deletes]);
+    // An entry with a timestamp in the future cannot be deleted yet, which must not block the change.
+    if (!isStored()) this.write(turn, [entry]);
+    if (!isStored()) return false;
+    this.#remember(entry.key, statement);
+    return true;
+  }
+
+  /** Merges a deletion into the stored summaries of its page. Returns any other statement unchanged. */
+  #fold(statement: CatalogStatement): CatalogStatement {
+    if (statement.kind !== 'delete') return statement;
+    const number = parseBucketNumber(statement.id);
+    if (!number) return statement;
+    const { series, serial } = number;
+    const page = toPage(series);
+    const summary = this.deleted.extend({ kind: 'summary', page, serials: [[series, [serial, serial]]] });
+    return countRanges(summary) <= MAX_SUMMARY_RANGES ? summary : statement;
+  }
+
+  #isAboutDeletedBucket(stored: CatalogStatement, added: CatalogStatement): boolean {
+    if (stored.kind === 'summary' || stored.kind === 'delete') return false;
+    // A peer that had not heard of a deletion may have sent an update or a layout afterwards.
+    if (this.#catalog.isDeleted(stored)) return true;
+    return added.kind === 'delete' && added.id === stored.id && added.name === stored.name;
+  }
+
+  read(turn: Turn, key: string): string | undefined {
+    return turn.get(this.#bucket, key)[0]?.value ?? undefined;
+  }
+
+  write(turn: Turn, ops: LocalWrite['ops']): void {
+    turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops } });
+  }
+}
