@@ -59,6 +59,10 @@ const PROGRAMS = {
       'the reuse of writer ids over two years, and its mutants',
     ],
     departed: ['dist/test/simulation/departed/main.js', '10,000 replacements of permanent peers'],
+    buckets: [
+      'dist/test/simulation/buckets/main.js',
+      'years of created and deleted buckets, and the mutants',
+    ],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },
   torture: {

@@ -1,0 +1,137 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
+import { parseBucketNumber } from '../../../src/model/placement/bucket-ids.js';
+import type { BucketDefinition } from '../../../src/model/placement/statements.js';
+import { parseStoredName, toStoredName } from '../../../src/model/placement/stored-names.js';
+import { type BucketCluster, check, getCatalog, listCopies, listStatements } from './bucket-cluster.js';
+import { countStoredRanges } from './scenarios.js';
+
+const LIVE_BUCKETS = 4;
+const RESTART_EVERY_DAYS = 2;
+const REPLACE_EVERY_DAYS = 5;
+/** The fourth peer returns at this interval, which is far beyond the retention time. */
+const RETURN_EVERY_DAYS = 45;
+const PAGES = 36;
+/** A secure peer also keeps the summaries of each key that its trust store has not forgotten yet. */
+const MAX_STATEMENTS = { plain: 2 * PAGES, secure: 40 * PAGES };
+
+/** Creates and deletes buckets day after day, while peers restart, are replaced and return. */
+export class BucketChurn {
+  readonly #cluster: BucketCluster;
+  readonly #peers: SimPeer[];
+  readonly #absent: SimPeer;
+  readonly #permanent: BucketDefinition;
+  readonly #live: BucketDefinition[] = [];
+  readonly #deleted: BucketDefinition[] = [];
+  readonly #series = new Set<string | undefined>();
+  /** The bucket that the absent peer created after it was cut off. */
+  #unsent: BucketDefinition | undefined;
+  #created = 0;
+
+  constructor(cluster: BucketCluster) {
+    this.#cluster = cluster;
+    this.#peers = [cluster.add(), cluster.add(), cluster.add()];
+    this.#absent = cluster.add();
+    this.#permanent = cluster.create(this.#absent, 'permanent');
+    this.#absent.write(toStoredName(this.#permanent), { key: 'k', value: '1' });
+  }
+
+  /** Runs one day, at whose end `deletions` buckets have been deleted in total. */
+  runDay(day: number, deletions: number): void {
+    const cluster = this.#cluster;
+    while (this.#deleted.length < deletions) this.#replaceBucket();
+    cluster.run();
+    if (day % RESTART_EVERY_DAYS === 0) this.#restartPeer();
+    if (day % REPLACE_EVERY_DAYS === 0) this.#replacePeer();
+    if (day % RETURN_EVERY_DAYS === 1) {
+      this.verify();
+      this.#cutOff(day);
+    }
+    cluster.passDays(1);
+  }
+
+  #pickPeer(): SimPeer {
+    return this.#cluster.world.random.pick(this.#peers) as SimPeer;
+  }
+
+  #replaceBucket(): void {
+    const cluster = this.#cluster;
+    const creator = this.#pickPeer();
+    const count = ++this.#created;
+    const bucket = cluster.create(creator, `job${count}`, count % 20 === 0 ? 2 : undefined);
+    for (const stored of listCopies(creator, bucket)) creator.write(stored, { key: 'k', value: '1' });
+    this.#track(count % 7 === 0 ? cluster.update(creator, bucket) : bucket);
+    for (const oldest of this.#live.splice(0, this.#live.length - LIVE_BUCKETS)) {
+      this.#deleted.push(cluster.delete(this.#pickPeer(), oldest));
+    }
+  }
+
+  #track(bucket: BucketDefinition): void {
+    this.#live.push(bucket);
+    this.#series.add(parseBucketNumber(bucket.id)?.series);
+  }
+
+  #restartPeer(): void {
+    const peer = this.#pickPeer();
+    if (this.#cluster.world.random.integer(1, 10) === 1) peer.crash();
+    else peer.leave();
+    peer.start();
+  }
+
+  #replacePeer(): void {
+    const cluster = this.#cluster;
+    const successor = cluster.add();
+    const stored = toStoredName(this.#permanent);
+    cluster.waitForAll('the data survives', (peer) => peer.view.get(stored, 'k').length > 0);
+    // The first peer stays, so that the absent peer knows an address.
+    const [replaced] = this.#peers.splice(1, 1) as [SimPeer];
+    replaced.leave();
+    if (cluster.isSecure) cluster.evictKey(this.#pickPeer(), replaced);
+    replaced.wipe();
+    this.#peers.push(successor);
+  }
+
+  /** The absent peer leaves with an unsent bucket, and with unsent updates of buckets that will be deleted. */
+  #cutOff(day: number): void {
+    const cluster = this.#cluster;
+    cluster.isolate(this.#absent);
+    for (const bucket of this.#live) cluster.update(this.#absent, bucket);
+    this.#unsent = cluster.create(this.#absent, `unsent${day}`);
+    this.#absent.leave();
+    cluster.heal();
+  }
+
+  /** Brings the absent peer back, and checks every bucket that has ever existed at every peer. */
+  verify(): void {
+    const cluster = this.#cluster;
+    if (this.#unsent) {
+      this.#absent.start();
+      this.#track(this.#unsent);
+    }
+    const live = [this.#permanent, ...this.#live];
+    for (const bucket of live) cluster.expectLive(bucket);
+    cluster.waitForAll('each deleted bucket stays deleted', (peer) =>
+      this.#deleted.every((bucket) => getCatalog(peer).isDeleted(bucket)),
+    );
+    for (const peer of cluster.world.running) {
+      const catalog = getCatalog(peer);
+      const copies = [...peer.replica.core.buckets.keys()].map(parseStoredName);
+      check(!copies.some((copy) => catalog.isDeleted(copy)), 'each deleted bucket is wiped');
+      check(catalog.list().length === live.length, 'only the live buckets exist');
+    }
+    cluster.expectStatements(cluster.isSecure ? MAX_STATEMENTS.secure : MAX_STATEMENTS.plain);
+  }
+
+  measure(): Record<string, number> {
+    const [peer] = this.#peers as [SimPeer];
+    const statements = listStatements(peer);
+    return {
+      'deleted buckets': this.#deleted.length,
+      'creating processes': this.#series.size,
+      statements: statements.length,
+      ranges: countStoredRanges(peer),
+      bytes: JSON.stringify(statements).length,
+      tombstones: peer.getBucket(CATALOG_BUCKET).tombstones,
+    };
+  }
+}

@@ -1,0 +1,170 @@
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { World } from '../../../simulator/world.js';
+import { type BucketName, CATALOG_BUCKET } from '../../../src/model/base/ids.js';
+import type { ReadonlyCatalog } from '../../../src/model/placement/catalog.js';
+import type { BucketChange } from '../../../src/model/placement/placement-view.js';
+import {
+  type BucketDefinition,
+  type CatalogStatement,
+  parseStatement,
+} from '../../../src/model/placement/statements.js';
+import { type BucketRef, listStoredNames } from '../../../src/model/placement/stored-names.js';
+import type { PeerRole } from '../../../src/model/security/role.js';
+import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
+import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
+
+export const DAY_MS = 86_400_000;
+/** Longer than the interval at which a peer sends a discarded record again. */
+const MAX_WAIT_MS = 900_000;
+const POLL_MS = 100;
+
+export function check(condition: boolean, expectation: string): void {
+  if (!condition) throw new Error(`expected that ${expectation}`);
+}
+
+export const getCatalog = (peer: SimPeer): ReadonlyCatalog => peer.replica.core.placement.catalog;
+
+export const listCopies = (peer: SimPeer, bucket: BucketDefinition): BucketName[] =>
+  listStoredNames(bucket).filter((name) => peer.replica.core.buckets.has(name));
+
+/** Lists the statements that a peer replicates. */
+export function listStatements(peer: SimPeer): readonly CatalogStatement[] {
+  const { trustStore } = peer.options.settings;
+  if (trustStore) return trustStore.state.all('catalog').map(({ statement }) => statement.subject);
+  const entries = [...peer.view.cells(CATALOG_BUCKET, {})].flat();
+  return entries.flatMap(({ value }) => parseStatement(value ?? '') ?? []);
+}
+
+/** A simulated cluster, with or without security, in which an operator changes buckets one at a time. */
+export class BucketCluster {
+  readonly world: World;
+  readonly isSecure: boolean;
+  readonly #replies = new Map<number, ReplicaReply['outcome']>();
+  #lastRequest = 1_000_000;
+
+  constructor(seed: number, isSecure: boolean) {
+    this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'lww' } });
+    this.isSecure = isSecure;
+    if (isSecure) this.world.network.authenticate = authenticate;
+    this.world.observer.handled = (peer, _input, { replies }) => {
+      for (const { request, outcome } of replies) this.#replies.set(request, outcome);
+      peer.logEvents.length = 0;
+    };
+  }
+
+  /** Adds a peer, and waits until it is a member. */
+  add(role: PeerRole = 'admin'): SimPeer {
+    const { running, peers, time } = this.world;
+    const [inviter] = running;
+    const trustStore = this.isSecure ? createTrustStore(`peer ${peers.length}`) : undefined;
+    const redeemer = { ...REDEEMER, getAccess: () => ({ role, labels: {} }) };
+    if (trustStore && inviter) invite(inviter, trustStore, redeemer, Math.floor(time));
+    const peer = this.world.addPeer({
+      peers: running.map(({ url }) => url),
+      settings: {
+        deltaChunkBytes: 16_384,
+        durableWatermarkIntervalMs: 1_000,
+        ...(trustStore && { trustStore }),
+      },
+    });
+    this.waitForAll('the new peer joins', ({ replica }) => !!replica.members.get(peer.replica.peerId));
+    return peer;
+  }
+
+  run(ms = 3_000): void {
+    this.world.run(this.world.now + ms);
+  }
+
+  /** Lets days pass in steps, so that the running peers do not take each other for departed. */
+  passDays(days: number): void {
+    for (let day = 0; day < days; day++) {
+      this.world.skipTime(DAY_MS);
+      this.run(20_000);
+    }
+  }
+
+  waitForAll(expectation: string, holds: (peer: SimPeer) => boolean, peers = this.world.running): void {
+    const deadline = this.world.now + MAX_WAIT_MS;
+    while (!peers.every(holds)) {
+      check(this.world.now < deadline, expectation);
+      this.run(POLL_MS);
+    }
+  }
+
+  /** @throws the error of the replica */
+  change(peer: SimPeer, change: BucketChange): BucketDefinition {
+    const request = ++this.#lastRequest;
+    peer.take({ kind: 'changeBucket', request, change });
+    this.world.run(this.world.now + MAX_WAIT_MS, () => this.#replies.has(request));
+    const outcome = this.#replies.get(request);
+    this.#replies.clear();
+    if (outcome instanceof Error) throw outcome;
+    if (outcome?.kind !== 'bucketChanged') throw new Error('the replica did not reply');
+    return outcome.definition;
+  }
+
+  create(peer: SimPeer, name: string, shards?: number): BucketDefinition {
+    return this.change(peer, { do: 'create', name, policy: 'lww', shards });
+  }
+
+  update(peer: SimPeer, { name, id }: BucketRef, on: string[] = []): BucketDefinition {
+    this.#waitForBucket(peer, { name, id });
+    return this.change(peer, { do: 'update', name, id, on });
+  }
+
+  delete(peer: SimPeer, { name, id }: BucketRef): BucketDefinition {
+    this.#waitForBucket(peer, { name, id });
+    return this.change(peer, { do: 'delete', name, id });
+  }
+
+  #waitForBucket(peer: SimPeer, bucket: BucketRef): void {
+    this.waitForAll('a live bucket exists', () => getCatalog(peer).get(bucket) !== undefined, [peer]);
+  }
+
+  /** Creates and deletes buckets. */
+  cycle(peer: SimPeer, times: number): void {
+    for (let i = 0; i < times; i++) this.delete(peer, this.create(peer, `job${this.#lastRequest}`));
+  }
+
+  isolate(...peers: SimPeer[]): void {
+    this.world.network.split(new Set(peers));
+  }
+
+  heal(): void {
+    this.world.network.heal();
+    this.run(30_000);
+  }
+
+  evictKey(evictor: SimPeer, evicted: SimPeer): void {
+    const trustStore = getTrustStore(evictor);
+    trustStore.declare(trustStore.state.buildEviction(getKey(evicted)));
+    evictor.take({ kind: 'wake' });
+  }
+
+  /** Makes the running peers forget what they have only in memory. */
+  restartAll(): void {
+    for (const peer of this.world.running) {
+      peer.leave();
+      peer.start();
+    }
+  }
+
+  expectDeleted(bucket: BucketDefinition): void {
+    this.waitForAll(
+      'the bucket stays deleted',
+      (peer) => getCatalog(peer).isDeleted(bucket) && listCopies(peer, bucket).length === 0,
+    );
+  }
+
+  expectLive(bucket: BucketDefinition): void {
+    this.waitForAll('the definition survives', (peer) => {
+      const current = getCatalog(peer).get(bucket);
+      return current?.revision === bucket.revision && current.on.join() === bucket.on.join();
+    });
+  }
+
+  expectStatements(max: number): void {
+    this.waitForAll('few statements remain', (peer) => listStatements(peer).length <= max);
+  }
+}

@@ -1,0 +1,12 @@
+import { expect, test } from '@jest/globals';
+import { patchSources } from '../source-patches.js';
+import { MUTANTS } from './mutants.js';
+import { runScenario, SCENARIO_NAMES } from './scenarios.js';
+
+test.each(SCENARIO_NAMES)('%s', (name) => {
+  expect(runScenario(name, 1)).toBeUndefined();
+});
+
+test('every mutant applies to the source', () => {
+  for (const { patches } of MUTANTS) expect(patchSources(process.cwd(), patches).size).toBe(1);
+});
