@@ -23,10 +23,6 @@ export const CAPACITIES = {
     subject: 'peer addresses',
     remedy: 'remove the peers that are gone with `removePeer --evict`, or raise `limits.addresses`',
   },
-  catalog_statements: {
-    subject: 'catalog statements',
-    remedy: 'delete the buckets that are no longer needed',
-  },
   clients: {
     subject: 'connected clients',
     remedy: 'spread the clients over more peers, or raise `limits.clients`',

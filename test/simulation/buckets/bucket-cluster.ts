@@ -17,6 +17,7 @@ import { authenticate, getKey, getTrustStore, invite } from '../security/secure-
 export const DAY_MS = 86_400_000;
 /** Longer than the interval at which a peer sends a discarded record again. */
 const MAX_WAIT_MS = 900_000;
+const AWAKE_MS = 10_000;
 const POLL_MS = 100;
 
 export function check(condition: boolean, expectation: string): void {
@@ -76,11 +77,11 @@ export class BucketCluster {
     this.world.run(this.world.now + ms);
   }
 
-  /** Lets days pass in steps, so that the running peers do not take each other for departed. */
+  /** The peers are paused for most of each day, because simulating their pings would take too long. */
   passDays(days: number): void {
     for (let day = 0; day < days; day++) {
-      this.world.skipTime(DAY_MS);
-      this.run(20_000);
+      for (const peer of this.world.running) peer.stop(DAY_MS - AWAKE_MS);
+      this.run(DAY_MS);
     }
   }
 

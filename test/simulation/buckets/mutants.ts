@@ -126,4 +126,5 @@ export const MUTANTS: readonly BucketMutant[] = [
     'this.#adopt(turn, stillValid);',
     '',
   ),
+  mutant('discard: local tombstones wait for consent', 'secure: old peer', 'replica/membership/tombstone-collector', 'bucket.name === CATALOG_BUCKET', 'false'),
 ];

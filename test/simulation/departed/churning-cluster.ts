@@ -22,7 +22,7 @@ export class ChurningCluster {
   readonly #settings: SimPeerOptions['settings'];
 
   constructor(seed: number, settings: SimPeerOptions['settings'] = {}) {
-    this.world = new World(seed, { policies: { [BUCKET]: 'lww', [CATALOG_BUCKET]: 'fww' } });
+    this.world = new World(seed, { policies: { [BUCKET]: 'lww', [CATALOG_BUCKET]: 'lww' } });
     this.#settings = { evictAfterMs: EVICT_AFTER_MS, ...settings };
     this.hub = this.world.addPeer({ settings: this.#settings });
   }

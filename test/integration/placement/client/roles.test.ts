@@ -162,7 +162,7 @@ test('an evicted admin keeps its known records, and can neither evict nor promot
   for (const store of [a, b, offline, shop]) {
     receive(store, puppet, thief, b);
     expect(listRoles(store)).toEqual(['admin', 'admin', 'admin', undefined, 'member']);
-    expect(store.state.catalog.map(({ name }) => name)).toEqual(['known']);
+    expect(store.state.catalog).toMatchObject([{ name: 'known' }]);
     expect(store.state.getLabels(shop.self)).toEqual({ shop: 'lyon' });
   }
 });
