@@ -8,6 +8,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
+import { EvictionWatcher } from './eviction-watcher.js';
 
 /** A link gets one message of about this size per interval. */
 const MESSAGE_LENGTH = 2 ** 17;
@@ -31,6 +32,7 @@ export class TrustExchange implements Component {
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
   readonly #outboxes = new Map<Link, Outbox>();
+  readonly #evictions = new EvictionWatcher();
   #sendAt = Infinity;
 
   readonly handlers: MessageHandlers = {
@@ -60,6 +62,7 @@ export class TrustExchange implements Component {
 
   #send(turn: Turn, links: Iterable<Link>): void {
     const { state } = this.#trustStore;
+    if (this.#evictions.hasNew(state)) this.#markCatalogUnsent();
     for (const link of links) {
       const { identity, hello, closing } = link;
       if (!identity || !hello || closing) continue;
@@ -75,6 +78,12 @@ export class TrustExchange implements Component {
     }
   }
 
+  #markCatalogUnsent(): void {
+    for (const { sent } of this.#outboxes.values()) {
+      for (const { id } of this.#trustStore.state.catalogRecords) sent.delete(id);
+    }
+  }
+
   #fillOutbox(link: Link): Outbox {
     const store = this.#trustStore;
     const previous = this.#outboxes.get(link);
@@ -84,6 +93,8 @@ export class TrustExchange implements Component {
       if (!store.has(id)) sent.delete(id);
     }
     const unsent = store.state.listInOrder().filter(({ id }) => !sent.has(id));
+    // The receiver needs the evictions first, to know which catalog records it may discard.
+    unsent.sort((a, b) => Number(isCatalogRecord(a)) - Number(isCatalogRecord(b)));
     const outbox = { version: store.version, sent, unsent };
     this.#outboxes.set(link, outbox);
     return outbox;
@@ -99,6 +110,8 @@ export class TrustExchange implements Component {
     return this.#sendAt;
   }
 }
+
+const isCatalogRecord = ({ statement }: SignedRecord): boolean => statement.kind === 'catalog';
 
 /** Removes the records of one message from the outbox. */
 function takeBatch({ sent, unsent }: Outbox): string[] {

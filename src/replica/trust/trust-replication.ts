@@ -7,6 +7,7 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Component, EventListeners } from '../core/component.js';
 import { listChanges } from '../core/frame-update.js';
 import type { Turn } from '../core/turn.js';
+import { EvictionWatcher } from './eviction-watcher.js';
 
 /** How often to retry writing trust records that were rejected because the local clock is wrong. */
 const RETRY_MS = 1_000;
@@ -27,6 +28,7 @@ export class TrustReplication implements Component {
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
   readonly #bucket: BucketState;
+  readonly #evictions = new EvictionWatcher();
   #hasBegun = false;
   /** The keys of the bucket that have a value. The key of a record is its id. */
   readonly #inBucket = new Set<string>();
@@ -62,14 +64,30 @@ export class TrustReplication implements Component {
       // A repair removes a key without a tombstone.
       if (cell.length === 0 && this.#inBucket.delete(entry.key)) this.#changed.add(entry.key);
       this.#loadCell(cell);
+      if (this.#lacksCatalogRecord(entry.key)) this.#sweepAt = Math.min(this.#sweepAt, turn.now + RETRY_MS);
     }
     const hasNewVersion = this.#appliedVersion !== this.#trustStore.version;
     if (hasNewVersion || this.#changed.size > 0) this.#scheduleSweep(turn);
     if (!hasNewVersion) return;
+    if (this.#evictions.hasNew(this.#trustStore.state)) this.#reloadCatalogRecords(turn);
     this.#appliedVersion = this.#trustStore.version;
     turn.emit({ kind: 'trustChanged' });
     for (const { statement } of this.#trustStore.state.all('peer')) {
       this.#liftInvalidBan(turn, statement.subject as PeerId);
+    }
+  }
+
+  /** A peer that has deleted such a record may use a wrong placement until it is written again. */
+  #lacksCatalogRecord(id: string): boolean {
+    return !this.#inBucket.has(id) && this.#trustStore.get(id)?.statement.kind === 'catalog';
+  }
+
+  /** No other peer sends a discarded record again while the bucket still has it. */
+  #reloadCatalogRecords(turn: Turn): void {
+    for (const id of this.#inBucket) {
+      if (this.#trustStore.has(id)) continue;
+      const json = turn.get(this.#bucket, id)[0]?.value;
+      if (json) this.#trustStore.add(json, (_by, { kind }) => kind === 'catalog');
     }
   }
 

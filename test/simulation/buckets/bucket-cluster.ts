@@ -15,8 +15,7 @@ import { createTrustStore, REDEEMER } from '../security/handshake.js';
 import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
 
 export const DAY_MS = 86_400_000;
-/** Longer than the interval at which a peer sends a discarded record again. */
-const MAX_WAIT_MS = 900_000;
+const MAX_WAIT_MS = 120_000;
 const AWAKE_MS = 10_000;
 const POLL_MS = 100;
 

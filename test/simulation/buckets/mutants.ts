@@ -126,5 +126,32 @@ export const MUTANTS: readonly BucketMutant[] = [
     'this.#adopt(turn, stillValid);',
     '',
   ),
-  mutant('discard: local tombstones wait for consent', 'secure: old peer', 'replica/membership/tombstone-collector', 'bucket.name === CATALOG_BUCKET', 'false'),
+  mutant(
+    'discard: local tombstones wait for consent',
+    'secure: old peer',
+    'replica/membership/tombstone-collector',
+    'bucket.name === CATALOG_BUCKET',
+    'false',
+  ),
+  mutant(
+    'restore: the bucket is not read again',
+    'secure: stolen key',
+    'replica/trust/trust-replication',
+    'this.#reloadCatalogRecords(turn);',
+    ';',
+  ),
+  mutant(
+    'restore: a deleted record waits for the sweep',
+    'secure: peer deceived for days',
+    'replica/trust/trust-replication',
+    'this.#lacksCatalogRecord(entry.key)',
+    'false',
+  ),
+  mutant(
+    'restore: a member receives each record once',
+    'secure: deceived member',
+    'replica/trust/trust-exchange',
+    'this.#markCatalogUnsent();',
+    ';',
+  ),
 ];

@@ -156,6 +156,33 @@ const SECURE: Record<string, Scenario> = {
     cluster.expectLive(deleted);
   },
 
+  'peer deceived for days'(cluster, a, _deceived, thief) {
+    const bucket = cluster.create(thief, 'orders');
+    cluster.run();
+    cluster.isolate(a);
+    cluster.evictKey(a, thief);
+    cluster.delete(thief, bucket);
+    cluster.run();
+    thief.crash();
+    cluster.passDays(2);
+    cluster.heal();
+    cluster.expectLive(bucket);
+  },
+
+  'deceived member'(cluster, a, _b, thief) {
+    const member = cluster.add('member');
+    const bucket = cluster.create(a, 'orders');
+    cluster.run();
+    cluster.isolate(thief);
+    cluster.delete(thief, bucket);
+    thief.crash();
+    for (const { json } of getTrustStore(thief).records) getTrustStore(member).add(json);
+    member.take({ kind: 'wake' });
+    cluster.evictKey(a, thief);
+    cluster.run();
+    cluster.expectLive(bucket);
+  },
+
   'two evictions of one key'(cluster, a, b, evicted) {
     const old = cluster.add();
     const deleted = cluster.create(a, 'deleted');
