@@ -96,4 +96,9 @@ export const MUTANTS: readonly DepartedMutant[] = [
     foundBy: 'senderReturns',
     patch: ['replica/messaging/transient-broadcast', 'options.evictAfterMs', 'Infinity'],
   },
+  {
+    name: 'shares the address of an evicted member',
+    foundBy: 'deploysOverlap',
+    patch: ['replica/overlay/discovery', '!isEvicted(member)', 'true'],
+  },
 ];

@@ -14,14 +14,14 @@ type PhaseCost = Record<'records' | 'addresses' | 'bytesSent' | 'clusterSteps', 
 
 function replace(cluster: ChurningCluster, old: SimPeer): SimPeer {
   const { hub } = cluster;
+  old.leave();
+  if (old.index % REPLACEMENTS_PER_BAN === 0) cluster.ban(old);
   hub.set('latest', old.url);
   const next = cluster.join();
   const isMember = (): boolean => hub.replica.members.get(next.replica.peerId) !== undefined;
   const hasData = (): boolean => next.bucket.stateHash.toText() === hub.bucket.stateHash.toText();
   cluster.expectSoon('the new peer is a member and has the data', () => isMember() && hasData());
   assert(!next.hasLogged('member-refused'), 'expected that the member table has room');
-  old.leave();
-  if (old.index % REPLACEMENTS_PER_BAN === 0) cluster.ban(old);
   // The world keeps every peer, and 10,000 replicas would not fit in memory.
   old.wipe();
   Object.assign(old, { replica: undefined, store: undefined, logEvents: [] });

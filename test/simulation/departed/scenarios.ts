@@ -194,6 +194,19 @@ function inMemoryPeerDeparts(seed: number): void {
   cluster.expectSoon('the address expires again', isForgotten, 2 * HOUR_MS);
 }
 
+/** No peer but the hub runs for long enough to find out that an address is dead. */
+function deploysOverlap(seed: number): void {
+  const cluster = new ChurningCluster(seed);
+  const first = cluster.join();
+  let current = first;
+  while (cluster.world.now < 2 * EVICT_AFTER_MS) {
+    const next = cluster.join();
+    current.leave();
+    current = next;
+  }
+  assert(!hasAddress(current, first), 'expected that a dead address is not passed on');
+}
+
 function peerRestartsOften(seed: number): void {
   const cluster = new ChurningCluster(seed, { ...SLOW_TIMERS, evictAfterMs: 24 * HOUR_MS });
   const { hub, world } = cluster;
@@ -231,6 +244,7 @@ export const SCENARIOS = {
   voterDeparts,
   syncSourceDeparts,
   inMemoryPeerDeparts,
+  deploysOverlap,
   peerRestartsOften,
   senderReturns,
 };

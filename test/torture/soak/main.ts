@@ -10,9 +10,9 @@ import { SoakCluster, type SoakPeer } from './soak-cluster.js';
 import { SoakWorkload } from './soak-workload.js';
 
 const MINUTE_MS = 60_000;
-const INTERVALS_MS = { deploy: 20_000, replacement: 180_000, login: 5_000, bucket: 15_000 };
+const INTERVALS_MS = { deploy: 30_000, replacement: 180_000, login: 5_000, bucket: 15_000 };
 /** It divides no other interval, so that the samples see every phase of the actions. */
-const SAMPLE_INTERVAL_MS = 13_000;
+const SAMPLE_INTERVAL_MS = 23_000;
 
 const { minutes, pace, out, snapshots } = new Command('npm run torture -- soak')
   .description(

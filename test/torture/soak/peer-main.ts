@@ -7,15 +7,15 @@ import { randomInt, randomUUID } from 'node:crypto';
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8';
+import { getHeapCodeStatistics, writeHeapSnapshot } from 'node:v8';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import { DEFAULT_LOG_LIMITS } from '../../../src/storage/log/log.js';
 import type { ResourceUsage } from './samples.js';
 
 const MIB = 2 ** 20;
 /** At this rate, the removal history and the history of `explain` fill within ten minutes. */
-const WRITE_INTERVAL_MS = 500;
-const EXPIRING_KEYS_PER_WRITE = 10;
+const WRITE_INTERVAL_MS = 750;
+const EXPIRING_KEYS_PER_WRITE = 15;
 
 const config = JSON.parse(process.argv[2] as string) as ConfigInput & { dataDir: string };
 const timers = new Set<{ _destroyed?: boolean }>();
@@ -46,8 +46,8 @@ function measureUsage(): ResourceUsage {
   globalThis.gc?.();
   globalThis.gc?.();
   const { heapUsed, arrayBuffers } = process.memoryUsage();
-  const codeSpaces = getHeapSpaceStatistics().filter((space) => space.space_name.startsWith('code_'));
-  const codeBytes = codeSpaces.reduce((sum, space) => sum + space.space_used_size, 0);
+  const code = getHeapCodeStatistics();
+  const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size;
   return {
     heapMiB: (heapUsed + arrayBuffers - codeBytes) / MIB,
     codeMiB: codeBytes / MIB,

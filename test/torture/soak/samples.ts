@@ -4,7 +4,7 @@
 export interface ResourceUsage {
   /** The JavaScript heap and the array buffers, without `codeMiB`. */
   readonly heapMiB: number;
-  /** Machine code, which grows while V8 optimizes the functions that run rarely. */
+  /** Bytecode, machine code and their metadata. They grow while V8 optimizes the functions that run rarely. */
   readonly codeMiB: number;
   /** The whole data directory. */
   readonly diskMiB: number;
