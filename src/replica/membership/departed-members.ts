@@ -105,10 +105,11 @@ export class DepartedMembers {
   /** The vectors are most of a record. They matter only if the member may return with its data. */
   #dropUnusedVectors(turn: Turn, record: MemberRecord): void {
     if (record.vectors.length === 0 || mayReturn(this.#core, record)) return;
-    const { copies: _copies, ...rest } = record;
     // A readmission must not make the incomplete announcement valid again.
     const evictedUpTo = maxStamp(record.evictedUpTo, record.number);
-    this.#members.update(turn, { ...rest, vectors: [], evictedUpTo });
+    const reduced = { ...record, vectors: [], evictedUpTo };
+    delete reduced.copies;
+    this.#members.update(turn, reduced);
   }
 
   /** Lists the voters, seeds and holders of shards. Only its record shows that such a peer has left. */

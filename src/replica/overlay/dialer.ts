@@ -162,8 +162,9 @@ export class Dialer {
     if (!address) return;
     const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;
     const hasFailedTooOften = this.#core.isPartialView && address.failures >= maxFailures;
-    if (address.record.temporary || hasFailedTooOften || this.#isAbandoned(address, now))
+    if (address.record.temporary || hasFailedTooOften || this.#isAbandoned(address, now)) {
       addresses.forget(url);
+    }
   }
 
   /** Whether an address belongs to no member, and has been unreachable for a long time. */
