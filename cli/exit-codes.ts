@@ -1,5 +1,5 @@
 import {
-  ERROR_TABLE,
+  ERROR_STATUSES,
   type ErrorCode,
   EXIT_NOT_FOUND,
   EXIT_REFUSED,
@@ -20,4 +20,4 @@ export const EXIT = {
 
 /** A custom sink can throw a code that the table does not have. */
 export const getExitCode = (code: ErrorCode): number =>
-  code in ERROR_TABLE ? ERROR_TABLE[code].exitCode : EXIT.refused;
+  code in ERROR_STATUSES ? ERROR_STATUSES[code].exitCode : EXIT.refused;

@@ -148,6 +148,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   yield* checkLimits(cluster);
   for (const { name, status } of listRespondingPeers(cluster)) {
     yield* checkDisk(name, status.checkup ?? {});
+    yield* checkJwtKeys(name, status.checkup?.jwtKeys);
     yield* checkExpiry(
       `the certificate of ${name}`,
       'tls.certFile',
@@ -192,6 +193,13 @@ function* checkLimits(cluster: ClusterStatus): Iterable<Finding> {
     const code = usage >= 1 ? 'LIMIT_REACHED' : 'LIMIT_NEAR';
     yield report(code, `${formatList(peers)}: ${message}`, hint);
   }
+}
+
+function* checkJwtKeys(name: string, keys: Status['jwtKeys']): Iterable<Finding> {
+  if (keys?.error === undefined) return;
+  const fix = 'repair the key server or the key file of security.jwt; the peer retries without a restart';
+  if (keys.count === 0) yield report('JWT_KEYS_MISSING', `${name} refuses every JWT: ${keys.error}`, fix);
+  else yield report('JWT_KEYS_STALE', `${name} uses its last known keys for JWTs: ${keys.error}`, fix);
 }
 
 function* checkBackups({ backup, uptimeMs }: Status): Iterable<Finding> {

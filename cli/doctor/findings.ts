@@ -44,6 +44,8 @@ export const CODES = {
   DISK_SLOW: ['disk', 'warning'],
   CERTIFICATE_EXPIRED: ['certificates', 'error'],
   CERTIFICATE_EXPIRING: ['certificates', 'warning'],
+  JWT_KEYS_MISSING: ['certificates', 'error'],
+  JWT_KEYS_STALE: ['certificates', 'warning'],
   PROTOCOL_MISMATCH: ['versions', 'error'],
   VERSIONS_DIFFER: ['versions', 'warning'],
   BUCKET_CONFLICT: ['buckets', 'error'],

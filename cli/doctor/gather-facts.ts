@@ -20,6 +20,7 @@ import { listOwnAddresses } from '../../src/security/ensure-own-certificate.js';
 import { CHECKUP_TIMEOUT_MS } from '../../src/services/diagnostics/checkup.js';
 import { type DiskCheckup, measureDisk } from '../../src/services/diagnostics/measure-disk.js';
 import { checkStoreOpens } from '../../src/storage/offline-maintenance.js';
+import { parsePemKeys } from '../../src/security/jwt/public-keys.js';
 import { fetchClusterStatus } from '../cluster-status.js';
 import type { CliSession } from '../cli-session.js';
 import { buildLocalUrl } from '../target-peer.js';
@@ -91,18 +92,20 @@ export async function gatherFacts(cliSession: CliSession): Promise<Facts> {
 }
 
 async function readLocalFacts(config: Config): Promise<LocalFacts> {
-  const { tls, cluster } = config;
+  const { tls, cluster, security } = config;
   const paths = {
     'tls.certFile': tls.certFile,
     'tls.caFile': tls.caFile,
     'tls.keyFile': tls.keyFile,
     'cluster.secretFile': cluster.secretFile,
+    'security.jwt.keyFile': security.jwt?.keyFile,
   };
   const files: LocalFacts['files'][number][] = [];
   for (const [setting, path] of Object.entries(paths)) {
     if (path === undefined) continue;
     try {
       const text = await readFile(path, 'utf8');
+      if (setting === 'security.jwt.keyFile') parsePemKeys(text);
       // A chain expires when any of its certificates does.
       if (setting === 'tls.certFile') files.push({ setting, expiresAt: Math.min(...listExpiries(text)) });
       // A bundle of CAs may keep an old CA beside its successor.

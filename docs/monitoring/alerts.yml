@@ -244,6 +244,15 @@ groups:
           action: Run `rumeur <config> connector status {{ $labels.connector }}`, correct the cause, then run `connector retry`.
           runbook: docs/guides/connectors.md#fix-a-connector
 
+      - alert: RumeurJwtKeysFailing
+        expr: rumeur_jwt_keys_failing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot load the keys that verify JWTs'
+          action: Run `rumeur <config> doctor`, which prints the error. The peer refuses the tokens of any new key.
+          runbook: docs/guides/security.md#give-each-user-access-to-their-own-keys
+
       - alert: RumeurBackupFailing
         expr: max by (job) (rumeur_backup_failing) == 1
         for: 15m

@@ -9,13 +9,19 @@ const TLS_FIELDS = ['ca', 'cert', 'key', 'agent'];
 /** Matches an unencrypted URL of this machine. */
 const LOOPBACK = /^http:\/\/(localhost|127(\.\d+){3}|\[::1\]):/;
 
+/** Returns a current token, usually a JWT from the application's server. */
+export type TokenFunction = () => string | Promise<string>;
+
 /** The options of `connect`. */
 export interface ConnectOptions {
   /**
-   * A token from `createToken`, for a secure peer. The client sends it only if the connection uses TLS or the
-   * peer is on the same machine.
+   * A token from `createToken` or a JWT, for a secure peer. The client sends it only if the connection uses TLS
+   * or the peer is on the same machine.
+   *
+   * The client calls a function when it connects, and again before each JWT expires. Calls, streams and
+   * ephemeral keys then continue. All JWTs of one client must have the same subject.
    */
-  readonly token?: string | undefined;
+  readonly token?: string | TokenFunction | undefined;
   /** TLS settings, in Node.js only. A browser uses its own trusted certificates. */
   readonly tls?: TlsOptions | undefined;
   /**
@@ -32,7 +38,8 @@ export interface ConnectOptions {
   /**
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
-   * in `details.key` was lost during a disconnection. Default: `console.warn`.
+   * in `details.key` was lost during a disconnection, and `UNAUTHENTICATED` if the `token` function failed
+   * to refresh a token. Default: `console.warn`.
    */
   readonly onWarning?: ((error: RumeurError) => void) | undefined;
 }
@@ -78,7 +85,7 @@ export function checkOptions(
   if (onWarning !== undefined && typeof onWarning !== 'function') {
     throw invalid('option "onWarning" must be a function', 'it receives a RumeurError');
   }
-  if (token !== undefined) checkString(token, 'a token');
+  if (token !== undefined && typeof token !== 'function') checkString(token, 'a token');
   return timeoutMs;
 }
 

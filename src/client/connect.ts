@@ -13,7 +13,7 @@ import { connectPeer } from './remote-database.js';
 
 export { type ErrorBody, type ErrorCode, RumeurError } from '../model/base/errors.js';
 export type { BalanceRule, ClusterDatabase, EndpointInfo, EndpointOptions } from './cluster/options.js';
-export type { ConnectOptions, TlsOptions } from './connect-options.js';
+export type { ConnectOptions, TlsOptions, TokenFunction } from './connect-options.js';
 export type * from '../contract/database.js';
 export type * from '../contract/types/options.js';
 export type * from '../contract/types/locks.js';

@@ -3,7 +3,7 @@
  * peer.
  */
 import { ERROR_CODES, RumeurError } from '../model/base/errors.js';
-import type { ClientPlatform } from './platform/client-platform.js';
+import type { ClientPlatform, ConnectFailure } from './platform/client-platform.js';
 
 /** Overrides for the library's hints. The CLI uses them, because its options have different names. */
 export interface Hints {
@@ -13,20 +13,6 @@ export interface Hints {
   readonly tls?: string;
   readonly connectTimeout?: string;
   readonly replyTimeout?: string;
-}
-
-/**
- * The fields that socket.io-client adds to a `connect_error`. They are untyped and depend on the transport.
- */
-interface ConnectFailure extends Error {
-  /** The error body from the peer's middleware. */
-  readonly data?: unknown;
-  readonly description?: { readonly error?: { readonly code?: string } } | number;
-  readonly context?: {
-    readonly status?: number;
-    readonly responseText?: string;
-    readonly statusText?: { readonly code?: string };
-  };
 }
 
 export const isRecord = (value: unknown): value is Record<string, unknown> =>
@@ -61,15 +47,8 @@ export async function toConnectError(
   platform: ClientPlatform | undefined,
 ): Promise<RumeurError> {
   if (failure.data !== undefined) return parseErrorBody(failure.data, hints);
-  const { description, context = {} } = failure;
-  const { status = 0, responseText = '', statusText: pollingError } = context;
-  const webSocketError = typeof description === 'object' ? description.error : undefined;
-  const cause = webSocketError ?? pollingError;
-  // If a custom HTTP agent fails to verify the peer's identity, its error is already a `RumeurError`.
-  if (cause instanceof RumeurError) return cause;
-  const attempt = { url, code: cause?.code, status, body: responseText, tlsHint: hints.tls };
   try {
-    if (platform) return parseErrorBody(await platform.explainFailure(attempt), hints);
+    if (platform) return parseErrorBody(await platform.explainFailure(url, failure, hints.tls), hints);
   } catch {
     // A browser that is offline cannot load the code that explains the failure.
   }

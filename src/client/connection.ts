@@ -47,7 +47,7 @@ export class Connection {
   readonly socket: Socket;
   readonly #options: ConnectionOptions;
   #opening: Promise<void> | undefined;
-  #cancelOpen: (() => void) | undefined;
+  #settleOpen: ((error: RumeurError) => void) | undefined;
   #isClosed = false;
 
   /**
@@ -95,21 +95,16 @@ export class Connection {
     const { hints = {}, readyEvent = 'connect' } = this.#options;
     const platform = await this.#options.platform;
     if (this.#isClosed) throw this.#buildDisconnectError('the handshake');
-    const sockets = platform?.trackSockets?.(url, this.#options.socket?.agent);
-    if (sockets) {
-      // The typings describe only the browser form of `agent`.
-      socket.io.opts.agent = sockets.agent as never;
-      socket.io.once('close', sockets.release);
-    }
+    platform?.trackSockets?.(socket.io, url, this.#options.socket?.agent);
     return new Promise((resolve, reject) => {
       const settle = (error?: RumeurError): void => {
-        // Ignore a late result, such as an explanation that arrives after the timeout. `#cancelOpen` identifies
+        // Ignore a late result, such as an explanation that arrives after the timeout. `#settleOpen` identifies
         // the current attempt.
-        if (this.#cancelOpen !== onDisconnect) return;
+        if (this.#settleOpen !== settle) return;
         clearTimeout(timer);
         socket.off(readyEvent, onReady).off('connect_error', onError).off('disconnect', onDisconnect);
         this.#opening = undefined;
-        this.#cancelOpen = undefined;
+        this.#settleOpen = undefined;
         if (error) {
           socket.disconnect();
           reject(error);
@@ -122,7 +117,7 @@ export class Connection {
         void toConnectError(url, failure, hints, platform).then(settle);
       const onDisconnect = (): void => settle(this.#buildDisconnectError('the handshake'));
       const timer = setTimeout(() => settle(createNoResponseError(url, timeoutMs, hints)), timeoutMs);
-      this.#cancelOpen = onDisconnect;
+      this.#settleOpen = settle;
       socket.on(readyEvent, onReady).on('connect_error', onError).on('disconnect', onDisconnect).connect();
     });
   }
@@ -174,10 +169,15 @@ export class Connection {
     return parseErrorBody(body, this.#options.hints ?? {});
   }
 
+  /** Ends the current attempt to connect, if there is one. */
+  failOpen(error: RumeurError): void {
+    this.#settleOpen?.(error);
+  }
+
   /** Disconnects permanently. Pending calls reject. */
   close(): void {
     this.#isClosed = true;
-    this.#cancelOpen?.();
+    this.failOpen(this.#buildDisconnectError('the handshake'));
     this.socket.disconnect();
   }
 

@@ -6,6 +6,7 @@ import { io } from 'socket.io-client';
 import { LIBRARY_HANDSHAKE, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
+import { RumeurError } from '../model/base/errors.js';
 import { CallGuard, Lifetime } from './call-guard.js';
 import { checkOptions, type ConnectOptions, resolveUrl } from './connect-options.js';
 import { Connection } from './connection.js';
@@ -14,6 +15,7 @@ import { EphemeralKeys } from './ephemeral-keys.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import { RemoteInvoker } from './remote-invoker.js';
 import { PlainSession } from './sessions/plain-session.js';
+import type { TokenSource } from './token-source.js';
 
 export function toDatabase(invoker: Invoker, session: PlainSession, features: LazyFeatures): Database {
   const withEphemeralKeys = new EphemeralKeys(invoker, session.onWarning);
@@ -22,7 +24,7 @@ export function toDatabase(invoker: Invoker, session: PlainSession, features: La
 }
 
 const BROWSER_PLATFORM: ClientPlatform = {
-  explainFailure: async (attempt) => (await import('./platform/on-demand.js')).explainBrowserFailure(attempt),
+  explainFailure: async (...args) => (await import('./platform/on-demand.js')).explainBrowserFailure(...args),
 };
 
 async function loadPlatform(): Promise<ClientPlatform> {
@@ -32,10 +34,12 @@ async function loadPlatform(): Promise<ClientPlatform> {
   return (await import('./platform/on-demand.js')).NODE_PLATFORM;
 }
 
+type CheckedOptions = ConnectOptions & { readonly timeoutMs: number };
+
 /** Creates every connection of the library, to a single peer and to each endpoint of a cluster. */
 export function createConnection(
   url: string,
-  { token, tls, timeoutMs }: ConnectOptions & { readonly timeoutMs: number },
+  { token, tls, timeoutMs }: CheckedOptions,
   handshake: object,
   session: PlainSession,
 ): Connection {
@@ -49,6 +53,29 @@ export function createConnection(
   return connection;
 }
 
+/**
+ * Returns the function that creates the connections of one client. They share the results of a token function.
+ * @throws `UNAUTHENTICATED` if the token function fails
+ */
+export async function prepareConnections(
+  options: CheckedOptions,
+  handshake: object,
+  session: PlainSession,
+): Promise<(url: string) => Connection> {
+  const { token, timeoutMs } = options;
+  let tokens: TokenSource | undefined;
+  if (typeof token === 'function') {
+    const loaded = await import('./token-source.js');
+    tokens = new loaded.TokenSource(token, timeoutMs, session.onWarning, RumeurError);
+    await tokens.open();
+  }
+  return (url) => {
+    const connection = createConnection(url, options, handshake, session);
+    tokens?.attach(connection);
+    return connection;
+  };
+}
+
 /** Connects to a single peer. */
 export async function connectPeer(
   address: string,
@@ -58,8 +85,8 @@ export async function connectPeer(
   const timeoutMs = checkOptions(options);
   const url = resolveUrl(address, options);
   const session = new PlainSession(timeoutMs, options.onWarning);
-  const connection = createConnection(url, { ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
-  const invoker = new RemoteInvoker(connection, timeoutMs, session);
+  const createConnection = await prepareConnections({ ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
+  const invoker = new RemoteInvoker(createConnection(url), timeoutMs, session);
   if (options.waitForReady === false) await invoker.open();
   else await invoker.openWhenReady();
   return toDatabase(invoker, session, features);

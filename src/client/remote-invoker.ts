@@ -92,7 +92,9 @@ export class RemoteInvoker implements Invoker {
 
   async #reconnectForListeners(): Promise<void> {
     while (this.#reconnectListeners.size > 0 && !this.#closing && !this.#connection.isOpen) {
-      await this.open().catch(() => undefined);
+      const error = await this.open().catch(toRumeurError);
+      // The peer blocks an address that keeps sending a bad token. The next call tries again.
+      if (error?.code === 'UNAUTHENTICATED') return;
     }
   }
 

@@ -27,6 +27,7 @@ type Fields = ReadonlyDeep<z.output<typeof configSchema>>;
  * operating system, or immediately.
  */
 export type Durability = NonNullable<Fields['durability']>;
+export type JwtConfig = NonNullable<Fields['security']['jwt']>;
 export type LogConfig = Fields['log'];
 
 type BucketFields = Fields['buckets'][string];

@@ -107,7 +107,7 @@ async function resolveConnectors(
 }
 
 async function resolvePaths(config: Config, base: string): Promise<Config> {
-  const { backup, connectors } = config;
+  const { backup, connectors, security } = config;
   const hasBackupDirectory = backup !== undefined && !backup.to.startsWith('s3://');
   return {
     ...config,
@@ -115,6 +115,7 @@ async function resolvePaths(config: Config, base: string): Promise<Config> {
     ...(hasBackupDirectory && { backup: { ...backup, to: resolve(base, backup.to) } }),
     ...(connectors && { connectors: await resolveConnectors(connectors, base) }),
     cluster: resolveFiles(config.cluster, base),
+    ...(security.jwt && { security: { ...security, jwt: resolveFiles(security.jwt, base) } }),
     tls: resolveFiles(config.tls, base),
   };
 }

@@ -1,23 +1,63 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
-import { isLoopbackHost } from '../model/base/address-checks.js';
+import { isLoopbackHost, isLoopbackUrl } from '../model/base/address-checks.js';
 import { DIGEST } from '../model/security/key-fingerprint.js';
 import { enumField, integerField, pathField, section, stringField } from './field-builders.js';
 import type { ConfigProblem } from './config-errors.js';
 import { SECURITY_MODES, type SecurityMode } from './security-mode.js';
 import { parseGrant } from '../model/security/grant.js';
+import { canCapture, isTerminated } from '../model/security/grant-template.js';
 
 const GRANT = 'a read or write grant, such as "read catalog:*"';
 
-function isAnonymousGrant(text: string): boolean {
+function isDataGrant(text: string): boolean {
   const grant = parseGrant(text);
   return grant !== undefined && !grant.accesses.includes('admin');
 }
 
+const dataGrant = z.string({ error: GRANT }).refine(isDataGrant, { error: GRANT });
+
 const anonymousGrants = z
-  .array(z.string({ error: GRANT }).refine(isAnonymousGrant, { error: GRANT }), { error: 'a list of grants' })
+  .array(dataGrant, { error: 'a list of grants' })
   .default([])
   .describe('The grants of clients without a token, such as "read catalog:*".');
+
+const KEY_SERVER = 'an https:// URL, or an http:// URL of this machine, without a user or password';
+
+function isKeyServerUrl(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, username, password, origin } = new URL(text);
+  if (username !== '' || password !== '') return false;
+  // An attacker who can change the response can sign tokens.
+  return protocol === 'https:' || (protocol === 'http:' && isLoopbackUrl(origin));
+}
+
+const grantTemplate = dataGrant.refine(isTerminated, {
+  error: 'a separator such as "/" or ":" after {sub}, so that no subject gets the keys of a longer one',
+});
+const claimField = (description: string) => stringField(/^.+$/, 'a text that is not empty', description);
+
+const jwtSection = section(
+  {
+    keyFile: pathField(
+      'A file with 1 to 4 public keys, in PEM. The peer rereads it every second. Set either this or jwksUrl.',
+    ).optional(),
+    jwksUrl: z
+      .string({ error: KEY_SERVER })
+      .refine(isKeyServerUrl, { error: KEY_SERVER })
+      .describe('The URL of a JSON Web Key Set. The peer fetches it every minute, and for an unknown key id.')
+      .optional(),
+    issuer: claimField('The value that the claim "iss" must have.'),
+    audience: claimField('The value that the claim "aud" must have or include.'),
+    grants: z
+      .array(grantTemplate, { error: 'a list of grants' })
+      .min(1, { error: 'at least one grant' })
+      .describe(
+        'The grants of every JWT, such as `read,write carts:{sub}/*`. `{sub}` stands for its subject.',
+      ),
+  },
+  'Accepts JSON Web Tokens that the application signs. The cluster stores nothing for them.',
+);
 
 const auditFields = {
   audit: section(
@@ -92,6 +132,16 @@ export const callerLimits = {
     },
     'Secure peers only: the quota shared by all clients that use the same token.',
   ),
+  subject: quotaSection(
+    {
+      operationsPerSecond: 1000,
+      bytesPerSecond: 2 ** 22,
+      watches: 256,
+      connections: 32,
+      pendingRequests: 250,
+    },
+    'With security.jwt only: the quota shared by all clients whose JWTs have the same subject.',
+  ),
   anonymous: quotaSection(
     { operationsPerSecond: 100, bytesPerSecond: 2 ** 20, watches: 32, connections: 32, pendingRequests: 100 },
     'Secure peers only: the quota per IP address for clients without a token.',
@@ -143,7 +193,7 @@ export const securityFields = {
     {
       mode: enumField(
         SECURITY_MODES,
-        'The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine.',
+        'The security mode. required: the peer links only to members, over TLS, and asks clients for a token. off: any caller that reaches the port may read and write, unencrypted. permissive: an intermediate step for migrating between off and required. The mode defaults to required if host is not a loopback address, or if any of these is set: cluster.secretFile, security.trustedPeers, security.anonymousGrants, security.jwt, trustedProxies, tls. Otherwise security is off, and the peer serves only this machine.',
       ).optional(),
       trustedPeers: z
         .array(
@@ -155,6 +205,7 @@ export const securityFields = {
         .default([])
         .describe('Fingerprints of peers that become members without an invitation.'),
       anonymousGrants,
+      jwt: jwtSection.optional(),
     },
     'Authentication of peers and clients.',
   ).prefault({}),
@@ -197,6 +248,7 @@ function findFieldNeedingKey(fields: SecurityFields): string | undefined {
   if (normalizeCluster(fields).secretFile !== undefined) return 'cluster.secretFile';
   if (security.trustedPeers.length > 0) return 'security.trustedPeers';
   if (security.anonymousGrants.length > 0) return 'security.anonymousGrants';
+  if (security.jwt) return 'security.jwt';
   if (trustedProxies.length > 0) return 'trustedProxies';
   if (tls.certFile !== undefined || tls.caFile !== undefined) return 'tls';
   return undefined;
@@ -216,8 +268,31 @@ export function resolveSecurityMode(fields: SecurityFields): SecurityMode | unde
   return isLocal ? undefined : 'required';
 }
 
-export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
+function findJwtProblems({ security }: SecurityFields): ConfigProblem[] {
+  if (!security.jwt) return [];
+  const { keyFile, jwksUrl, grants } = security.jwt;
   const problems: ConfigProblem[] = [];
+  const hasFile = keyFile !== undefined;
+  const hasUrl = jwksUrl !== undefined;
+  if (hasFile === hasUrl) {
+    const text = `found ${hasFile ? 'both' : 'neither'} of keyFile and jwksUrl, expected one`;
+    problems.push({ path: ['security', 'jwt'], text });
+  }
+  const allGrants = [...grants, ...security.anonymousGrants];
+  for (const [index, template] of grants.entries()) {
+    const captured = allGrants.find((other) => canCapture(template, other));
+    if (captured === undefined) continue;
+    problems.push({
+      path: ['security', 'jwt', 'grants', index],
+      text: `found "${template}", which could give one subject the keys of "${captured}"`,
+      hint: 'put a prefix of its own before {sub}, as in "users/{sub}/*", or use another bucket',
+    });
+  }
+  return problems;
+}
+
+export function findSecurityProblems(fields: SecurityFields): ConfigProblem[] {
+  const problems = findJwtProblems(fields);
   const field = findFieldNeedingKey(fields);
   if (fields.security.mode === 'off' && field !== undefined) {
     problems.push({

@@ -67,7 +67,7 @@ export function createServices(environment: ServiceEnvironment): Services {
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
-  const status = new StatusService({ ...shared, keyring: security?.keyring });
+  const status = new StatusService({ ...shared, keyring: security?.keyring, jwtKeys: security?.jwtKeys });
   const { secureChannels, admissions } = security ?? {};
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();

@@ -15,6 +15,7 @@ import { HttpAuthPlugin } from '../server/http/auth/auth-plugin.js';
 import { Tokens } from '../services/auth/tokens.js';
 import { Authenticator } from '../services/auth/authenticator.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
+import type { JwtModule } from './jwt-module.js';
 
 /** The components of a secure peer. A peer with security off never loads this module. */
 export interface SecurityModule {
@@ -23,11 +24,19 @@ export interface SecurityModule {
   readonly secureChannels: SecureChannelProvider;
   readonly admissions: Admissions;
   readonly tokens: Tokens;
+  /** Present if the config has `security.jwt`. */
+  readonly jwtKeys: JwtModule['keys'] | undefined;
   readonly httpAuth: HttpAuthPlugin;
   readonly socketAuth: SocketAuthMiddleware;
   readonly serveMembershipProof: RequestListener;
   registerTables(tables: TableRegistry): void;
   close(): Promise<void>;
+}
+
+async function openJwtIfConfigured(config: Config, hooks: SecurityHooks): Promise<JwtModule | undefined> {
+  if (!config.security.jwt) return undefined;
+  const { openJwtModule } = await import('./jwt-module.js');
+  return openJwtModule(config, config.security.jwt, hooks);
 }
 
 /** @throws RumeurError `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED` */
@@ -48,6 +57,10 @@ export async function openSecurityModule(
       hooks.onLog(event);
     },
   });
+  const jwt = await openJwtIfConfigured(config, hooks).catch(async (error: unknown) => {
+    await Promise.all([keyring.close(), audit.close()]);
+    throw error;
+  });
   const secureListener = new SecureListener(config, keyring.credentials);
   const getUnadvertisedPort = (): number | undefined => {
     if (ownAddress.advertisedUrl !== null) return undefined;
@@ -55,23 +68,25 @@ export async function openSecurityModule(
     return ownAddress.port > 0 ? ownAddress.port : undefined;
   };
   const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, getUnadvertisedPort);
-  const authenticator = new Authenticator(keyring, secureListener, audit);
+  const authenticator = new Authenticator(keyring, secureListener, audit, jwt?.principals);
   return {
     keyring,
     secureListener,
     secureChannels: peerAuthenticator,
     admissions: new Admissions(keyring, ownAddress),
     tokens: new Tokens(keyring),
+    jwtKeys: jwt?.keys,
     httpAuth: new HttpAuthPlugin(authenticator),
-    socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients),
+    socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients, jwt?.refreshers),
     serveMembershipProof: createMembershipHandler(keyring.trustStore, secureListener),
     registerTables: (tables) => {
+      jwt?.registerTables(tables);
       authenticator.logins.registerTables(tables);
       secureListener.rateLimiter.registerTables(tables);
     },
     close: async () => {
       authenticator.close();
-      await Promise.all([keyring.close(), audit.close()]);
+      await Promise.all([keyring.close(), audit.close(), jwt?.close()]);
     },
   };
 }

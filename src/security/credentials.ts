@@ -149,7 +149,11 @@ export class Credentials {
   }
 }
 
-async function readConfiguredFile(field: string, path: string | undefined): Promise<string | undefined> {
+/** @throws RumeurError `CONFIG_INVALID` */
+export async function readConfiguredFile(
+  field: string,
+  path: string | undefined,
+): Promise<string | undefined> {
   try {
     return path === undefined ? undefined : await readFile(path, 'utf8');
   } catch (cause) {

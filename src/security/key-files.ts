@@ -12,6 +12,8 @@ export const getKeyFilePaths = (dataDir: string) => ({
   /** Anyone who can read this token can administer the peer. */
   adminToken: join(dataDir, 'keys', 'admin.token'),
   trustStore: join(dataDir, 'keys', 'register.ndjson'),
+  /** The last response of `security.jwt.jwksUrl`. */
+  jwks: join(dataDir, 'keys', 'jwks.cache'),
 });
 
 export const PRIVATE_FILE = { mode: 0o600, flush: true } as const;

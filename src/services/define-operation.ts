@@ -37,8 +37,8 @@ import type {
 export interface AuthContext {
   readonly identity: Identity;
   /**
-   * The id used to track the caller's usage of shared resources. It is the token id, or one common id for all
-   * anonymous clients. Absent if the caller has no limits.
+   * The id used to track the caller's usage of shared resources. It is the token id, the id of a JWT's
+   * subject, or one common id for all anonymous clients. Absent if the caller has no limits.
    */
   readonly callerId?: string | undefined;
   /** Returns whether the caller has this access. All permission checks go through this method. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { WARNING_USAGE } from '../../src/model/base/table-definitions.js';
 import { listExpressions, renderFigures } from '../tools/limits/limit-figures.js';
 import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
-import { SecurePeers } from '../tools/secure-peers.js';
+import { JwtPeers } from '../integration/security/jwt/jwt-peers.js';
 import { readPage, ROOT } from '../tools/markdown.js';
 
 const page = readPage('docs/reference/limits.md').text;
@@ -71,7 +71,7 @@ test('the alert fires at the same usage as the warnings', () => {
 });
 
 test('a peer reports each table with the documented limit', async () => {
-  const peers = new SecurePeers();
+  const peers = new JwtPeers();
   try {
     const peer = await peers.open('a', { buckets: { locks: { policy: 'leader' } } });
     const subscription = peer.subscribe('news');

@@ -15,7 +15,7 @@ import { COUNTERS, GAUGES } from '../../src/server/http/monitoring/metrics.js';
 import { buildEntries, type CallForm } from '../../src/server/spec/reference-page/entries.js';
 import { OPERATIONS } from '../../src/services/dispatcher.js';
 import { type MarkdownPage, readPages, ROOT, parseTableRows } from './markdown.js';
-import { ERROR_TABLE } from '../../src/model/base/error-table.js';
+import { ERROR_STATUSES, ERROR_TABLE } from '../../src/model/base/error-table.js';
 
 const code = (text: string): string => (text === '' ? '' : `\`${text}\``);
 const fence = (language: string, text: string): string => `\`\`\`${language}\n${text.trim()}\n\`\`\``;
@@ -154,7 +154,7 @@ function renderErrors(page: MarkdownPage): string {
     ['Code', 'HTTP', 'Exit', 'Retryable', 'May have written', 'Cause and remedy'],
     ERROR_CODES.map((name) => [
       code(name),
-      String(ERROR_TABLE[name].httpStatus),
+      String(ERROR_STATUSES[name].httpStatus),
       String(getExitCode(name)),
       ERROR_TABLE[name].retryable ? 'yes' : 'no',
       ERROR_TABLE[name].mayHaveWritten ? 'yes' : 'no',

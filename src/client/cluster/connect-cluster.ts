@@ -2,7 +2,7 @@
 import { CLUSTER_HANDSHAKE } from '../../contract/cluster-handshake.js';
 import { checkOptions, type ConnectOptions, resolveUrl } from '../connect-options.js';
 import { requestLock } from '../locks/request-lock.js';
-import { createConnection, toDatabase } from '../remote-database.js';
+import { prepareConnections, toDatabase } from '../remote-database.js';
 import { PlainSession } from '../sessions/plain-session.js';
 import { runTransaction } from '../transactions/run-transaction.js';
 import { ClusterInvoker } from './cluster-invoker.js';
@@ -20,7 +20,7 @@ export async function connectCluster(allOptions: EndpointOptions & ConnectOption
     timeoutMs,
     session,
     needsTls: options.token !== undefined || options.tls !== undefined,
-    createConnection: (url) => createConnection(url, { ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
+    createConnection: await prepareConnections({ ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
   });
   await pool.open(options.waitForReady);
   const database = toDatabase(new ClusterInvoker(pool, timeoutMs), session, { runTransaction, requestLock });

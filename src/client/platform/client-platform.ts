@@ -1,23 +1,35 @@
+import type { Manager } from 'socket.io-client';
 import type { ErrorBody } from '../../model/base/errors.js';
 
-/** What is known about a failed attempt to connect. */
-export interface FailedAttempt {
-  readonly url: string;
-  /** The code of the system error, if the platform reveals it. */
-  readonly code: string | undefined;
-  /** The HTTP status, or 0 if there was no response. */
-  readonly status: number;
-  readonly body: string;
-  /** Replaces the hint for a peer that requires TLS. */
-  readonly tlsHint: string | undefined;
+interface TransportError {
+  readonly name?: string;
+  readonly code?: string;
+}
+
+/**
+ * The fields that socket.io-client adds to a `connect_error`. They are untyped and depend on the transport.
+ */
+export interface ConnectFailure extends Error {
+  /** The error body from the peer's middleware. */
+  readonly data?: unknown;
+  readonly description?: { readonly error?: TransportError } | number;
+  readonly context?: {
+    readonly status?: number;
+    readonly responseText?: string;
+    readonly statusText?: TransportError;
+  };
 }
 
 /** The parts of a `Connection` that differ between Node.js and browsers. */
 export interface ClientPlatform {
   /**
-   * Returns the HTTP agent for one attempt to connect. Call `release` when that connection has ended.
+   * Sets the HTTP agent for one attempt to connect. It destroys the sockets when that connection has ended.
    * @param customAgent the caller's agent, if any
    */
-  readonly trackSockets?: (url: string, customAgent: unknown) => { agent: object; release: () => void };
-  readonly explainFailure: (attempt: FailedAttempt) => ErrorBody | Promise<ErrorBody>;
+  readonly trackSockets?: (manager: Manager, url: string, customAgent: unknown) => void;
+  readonly explainFailure: (
+    url: string,
+    failure: ConnectFailure,
+    tlsHint?: string,
+  ) => ErrorBody | Promise<ErrorBody>;
 }

@@ -1,5 +1,5 @@
 import type { ErrorBody } from '../../model/base/errors.js';
-import type { FailedAttempt } from './client-platform.js';
+import type { FailedAttempt } from './failed-attempt.js';
 
 const HTTP_FORBIDDEN = 403;
 const HTTP_TOO_MANY_REQUESTS = 429;

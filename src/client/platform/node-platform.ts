@@ -1,7 +1,9 @@
 /** The `ClientPlatform` of Node.js. */
 import type { ClientRequest, RequestOptions } from 'node:http';
+import type { Manager } from 'socket.io-client';
 import type { ErrorBody } from '../../model/base/errors.js';
-import type { ClientPlatform, FailedAttempt } from './client-platform.js';
+import type { ClientPlatform, ConnectFailure } from './client-platform.js';
+import { toFailedAttempt } from './failed-attempt.js';
 import { explainHttpFailure } from './http-failure.js';
 
 /** How long the peer has to complete a graceful close, in milliseconds. */
@@ -28,7 +30,7 @@ interface AgentLike {
  * Engine.IO closes gracefully, and cancels neither a handshake nor a poll. A silent peer could therefore keep
  * the process alive for ever. Both transports get their sockets from the agent, so the agent can destroy them.
  */
-function trackSockets(url: string, userAgent: unknown): { agent: AgentLike; release: () => void } {
+function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
   const { protocol } = new URL(url);
   const { Agent } = globalThis.process.getBuiltinModule(protocol === 'https:' ? 'https' : 'http');
   const inner = (userAgent ?? new Agent()) as AgentLike;
@@ -58,11 +60,16 @@ function trackSockets(url: string, userAgent: unknown): { agent: AgentLike; rele
   // The global `setTimeout` has no `unref` under jsdom or Deno.
   const timers = globalThis.process.getBuiltinModule('timers');
   // This agent has no `keepAlive`, so a socket never passes to another user of the inner agent.
-  return { agent: { protocol, addRequest }, release: () => timers.setTimeout(destroyAll, LINGER_MS).unref() };
+  const agent: AgentLike = { protocol, addRequest };
+  // The typings describe only the browser form of `agent`.
+  manager.opts.agent = agent as never;
+  manager.once('close', () => timers.setTimeout(destroyAll, LINGER_MS).unref());
 }
 
-function explainFailure(attempt: FailedAttempt): ErrorBody {
-  const { url, status, code = 'the connection failed' } = attempt;
+function explainFailure(url: string, failure: ConnectFailure, tlsHint?: string): ErrorBody {
+  const attempt = toFailedAttempt(url, failure, tlsHint);
+  if (attempt.agentError) return attempt.agentError;
+  const { status, code = 'the connection failed' } = attempt;
   if (status > 0) return explainHttpFailure(attempt);
   if (NO_TLS_CODES.includes(code)) {
     return {

@@ -96,6 +96,8 @@ const checkup = z.object({
   diskError: text.exactOptional(),
   /** In milliseconds since 1970. Absent if security is off. */
   certificateExpiresAt: number.exactOptional(),
+  /** As in the status. */
+  jwtKeys: z.object({ count: number, error: text.exactOptional() }).exactOptional(),
   /** Present if the peer is temporary. Other peers never dial such a peer. */
   temporary: z.literal(true).exactOptional(),
   /** The advertised addresses of neighbours that the peer has tried. `error` is absent after a success. */

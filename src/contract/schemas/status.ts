@@ -306,6 +306,8 @@ export const status = z.strictObject({
   fingerprint: text.exactOptional(),
   /** When the peer's certificate expires, in milliseconds since 1970. Present only if security is on. */
   certificateExpiresAt: number.exactOptional(),
+  /** The number of keys that verify JWTs, and why their last load failed. Present only with `security.jwt`. */
+  jwtKeys: z.strictObject({ count: number, error: text.exactOptional() }).exactOptional(),
   /** Present if the config allows access to any client that can reach the port. */
   insecure: z.literal(true).exactOptional(),
   uptimeMs: number,

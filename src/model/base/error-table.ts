@@ -10,8 +10,6 @@ export const EXIT_REFUSED = 4;
 export const EXIT_TIMED_OUT = 5;
 
 interface ErrorTraits {
-  readonly exitCode: number;
-  readonly httpStatus: number;
   /** The cause is temporary, so the same request may succeed later. */
   readonly retryable?: true;
   /**
@@ -22,6 +20,83 @@ interface ErrorTraits {
 }
 
 const TRAITS_BY_CODE = {
+  ARGUMENT_INVALID: {},
+  EVENT_UNKNOWN: {},
+  KEY_EMPTY: {},
+  KEY_INVALID: {},
+  KEY_TOO_LONG: {},
+  VALUE_INVALID: {},
+  VALUE_TOO_LARGE: {},
+  BATCH_TOO_LARGE: {},
+  NOT_FOUND: {},
+  EXISTS: {},
+  PRECONDITION_FAILED: {},
+  UNSUPPORTED_BY_POLICY: {},
+  SECURITY_DISABLED: {},
+  INVALID_STATE: {},
+  BUCKET_UNKNOWN: {},
+  BUCKET_EXISTS: {},
+  BUCKET_CONFLICT: {},
+  BUCKET_UNAVAILABLE: { retryable: true },
+  CROSS_SHARD: {},
+  PEER_UNREACHABLE: { mayHaveWritten: true },
+  CLOSED: { mayHaveWritten: true },
+  PEER_REFUSED: {},
+  CLUSTER_MISMATCH: {},
+  PROTOCOL_MISMATCH: {},
+  CLOCK_DRIFT: {},
+  READ_ONLY: {},
+  DISK_FULL: { retryable: true, mayHaveWritten: true },
+  DISK_FAILED: { retryable: true, mayHaveWritten: true },
+  MEMORY_FULL: { retryable: true },
+  OVERLOADED: { retryable: true },
+  LIMIT_REACHED: {},
+  RATE_LIMITED: { retryable: true },
+  IDEMPOTENCY_LIMIT: { retryable: true },
+  WATCH_OVERFLOW: {},
+  CURSOR_EXPIRED: {},
+  MESSAGES_LOST: {},
+  QUORUM_NOT_REACHED: { mayHaveWritten: true },
+  NOT_LEADER: { retryable: true },
+  OUTCOME_UNKNOWN: { mayHaveWritten: true },
+  CONFIG_CHANGE_IN_PROGRESS: { retryable: true },
+  CATCHING_UP: { retryable: true },
+  SESSION_BEHIND: { retryable: true },
+  SESSION_INVALID: {},
+  LOCKED: {},
+  LOCK_LOST: {},
+  KEY_LOCKED: { retryable: true },
+  TRANSACTION_ABORTED: { retryable: true },
+  TIMEOUT: { mayHaveWritten: true },
+  UNAUTHENTICATED: {},
+  FORBIDDEN: {},
+  BACKUP_INVALID: {},
+  BACKUP_TARGET_FAILED: {},
+  CONNECTOR_FENCED: {},
+  CONNECTOR_LOOP: {},
+  DRIVER_MISSING: {},
+  TARGET_FAILED: {},
+  TARGET_INVALID: {},
+  RECORD_REJECTED: {},
+  TRANSFORM_FAILED: {},
+  DEAD_LETTERS_FULL: {},
+  CONFIG_INVALID: {},
+  IN_USE: { retryable: true, mayHaveWritten: true },
+  INTERNAL: { mayHaveWritten: true },
+} satisfies Record<string, ErrorTraits>;
+
+/** A stable error code. docs/reference/errors.md explains how to handle each code. */
+export type ErrorCode = keyof typeof TRAITS_BY_CODE;
+
+export const ERROR_TABLE: Readonly<Record<ErrorCode, ErrorTraits>> = TRAITS_BY_CODE;
+
+interface ErrorStatus {
+  readonly httpStatus: number;
+  readonly exitCode: number;
+}
+
+/** How the HTTP server and the CLI report each code. A browser bundle needs only `ERROR_TABLE`, and omits this. */
+export const ERROR_STATUSES: Readonly<Record<ErrorCode, ErrorStatus>> = {
   ARGUMENT_INVALID: { httpStatus: 400, exitCode: EXIT_USAGE },
   EVENT_UNKNOWN: { httpStatus: 400, exitCode: EXIT_USAGE },
   KEY_EMPTY: { httpStatus: 400, exitCode: EXIT_USAGE },
@@ -39,38 +114,38 @@ const TRAITS_BY_CODE = {
   BUCKET_UNKNOWN: { httpStatus: 404, exitCode: EXIT_USAGE },
   BUCKET_EXISTS: { httpStatus: 409, exitCode: EXIT_REFUSED },
   BUCKET_CONFLICT: { httpStatus: 409, exitCode: EXIT_REFUSED },
-  BUCKET_UNAVAILABLE: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
+  BUCKET_UNAVAILABLE: { httpStatus: 503, exitCode: EXIT_REFUSED },
   CROSS_SHARD: { httpStatus: 400, exitCode: EXIT_REFUSED },
-  PEER_UNREACHABLE: { httpStatus: 503, exitCode: EXIT_UNREACHABLE, mayHaveWritten: true },
-  CLOSED: { httpStatus: 503, exitCode: EXIT_UNREACHABLE, mayHaveWritten: true },
+  PEER_UNREACHABLE: { httpStatus: 503, exitCode: EXIT_UNREACHABLE },
+  CLOSED: { httpStatus: 503, exitCode: EXIT_UNREACHABLE },
   PEER_REFUSED: { httpStatus: 502, exitCode: EXIT_REFUSED },
   CLUSTER_MISMATCH: { httpStatus: 502, exitCode: EXIT_REFUSED },
   PROTOCOL_MISMATCH: { httpStatus: 502, exitCode: EXIT_REFUSED },
   CLOCK_DRIFT: { httpStatus: 503, exitCode: EXIT_REFUSED },
   READ_ONLY: { httpStatus: 503, exitCode: EXIT_REFUSED },
-  DISK_FULL: { httpStatus: 507, exitCode: EXIT_REFUSED, retryable: true, mayHaveWritten: true },
-  DISK_FAILED: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true, mayHaveWritten: true },
-  MEMORY_FULL: { httpStatus: 507, exitCode: EXIT_REFUSED, retryable: true },
-  OVERLOADED: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
+  DISK_FULL: { httpStatus: 507, exitCode: EXIT_REFUSED },
+  DISK_FAILED: { httpStatus: 503, exitCode: EXIT_REFUSED },
+  MEMORY_FULL: { httpStatus: 507, exitCode: EXIT_REFUSED },
+  OVERLOADED: { httpStatus: 503, exitCode: EXIT_REFUSED },
   LIMIT_REACHED: { httpStatus: 409, exitCode: EXIT_REFUSED },
-  RATE_LIMITED: { httpStatus: 429, exitCode: EXIT_REFUSED, retryable: true },
-  IDEMPOTENCY_LIMIT: { httpStatus: 429, exitCode: EXIT_REFUSED, retryable: true },
+  RATE_LIMITED: { httpStatus: 429, exitCode: EXIT_REFUSED },
+  IDEMPOTENCY_LIMIT: { httpStatus: 429, exitCode: EXIT_REFUSED },
   WATCH_OVERFLOW: { httpStatus: 503, exitCode: EXIT_REFUSED },
   CURSOR_EXPIRED: { httpStatus: 410, exitCode: EXIT_REFUSED },
   MESSAGES_LOST: { httpStatus: 410, exitCode: EXIT_REFUSED },
   // A 2xx status, because the write has been applied and continues to replicate.
-  QUORUM_NOT_REACHED: { httpStatus: 202, exitCode: EXIT_TIMED_OUT, mayHaveWritten: true },
-  NOT_LEADER: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
-  OUTCOME_UNKNOWN: { httpStatus: 504, exitCode: EXIT_TIMED_OUT, mayHaveWritten: true },
-  CONFIG_CHANGE_IN_PROGRESS: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
-  CATCHING_UP: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
-  SESSION_BEHIND: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true },
+  QUORUM_NOT_REACHED: { httpStatus: 202, exitCode: EXIT_TIMED_OUT },
+  NOT_LEADER: { httpStatus: 503, exitCode: EXIT_REFUSED },
+  OUTCOME_UNKNOWN: { httpStatus: 504, exitCode: EXIT_TIMED_OUT },
+  CONFIG_CHANGE_IN_PROGRESS: { httpStatus: 503, exitCode: EXIT_REFUSED },
+  CATCHING_UP: { httpStatus: 503, exitCode: EXIT_REFUSED },
+  SESSION_BEHIND: { httpStatus: 503, exitCode: EXIT_REFUSED },
   SESSION_INVALID: { httpStatus: 400, exitCode: EXIT_REFUSED },
   LOCKED: { httpStatus: 423, exitCode: EXIT_REFUSED },
   LOCK_LOST: { httpStatus: 410, exitCode: EXIT_REFUSED },
-  KEY_LOCKED: { httpStatus: 409, exitCode: EXIT_REFUSED, retryable: true },
-  TRANSACTION_ABORTED: { httpStatus: 409, exitCode: EXIT_REFUSED, retryable: true },
-  TIMEOUT: { httpStatus: 504, exitCode: EXIT_TIMED_OUT, mayHaveWritten: true },
+  KEY_LOCKED: { httpStatus: 409, exitCode: EXIT_REFUSED },
+  TRANSACTION_ABORTED: { httpStatus: 409, exitCode: EXIT_REFUSED },
+  TIMEOUT: { httpStatus: 504, exitCode: EXIT_TIMED_OUT },
   UNAUTHENTICATED: { httpStatus: 401, exitCode: EXIT_REFUSED },
   FORBIDDEN: { httpStatus: 403, exitCode: EXIT_REFUSED },
   BACKUP_INVALID: { httpStatus: 400, exitCode: EXIT_REFUSED },
@@ -84,11 +159,6 @@ const TRAITS_BY_CODE = {
   TRANSFORM_FAILED: { httpStatus: 422, exitCode: EXIT_REFUSED },
   DEAD_LETTERS_FULL: { httpStatus: 409, exitCode: EXIT_REFUSED },
   CONFIG_INVALID: { httpStatus: 500, exitCode: EXIT_USAGE },
-  IN_USE: { httpStatus: 503, exitCode: EXIT_REFUSED, retryable: true, mayHaveWritten: true },
-  INTERNAL: { httpStatus: 500, exitCode: EXIT_REFUSED, mayHaveWritten: true },
-} satisfies Record<string, ErrorTraits>;
-
-/** A stable error code. docs/reference/errors.md explains how to handle each code. */
-export type ErrorCode = keyof typeof TRAITS_BY_CODE;
-
-export const ERROR_TABLE: Readonly<Record<ErrorCode, ErrorTraits>> = TRAITS_BY_CODE;
+  IN_USE: { httpStatus: 503, exitCode: EXIT_REFUSED },
+  INTERNAL: { httpStatus: 500, exitCode: EXIT_REFUSED },
+};

@@ -1,5 +1,16 @@
 import { findLargest } from './table-registry.js';
 
+const GROUP_SEPARATOR = '>';
+
+/** Returns the id of a caller whose group has the share of one caller. The group's callers divide that share. */
+export const toGroupedCaller = (group: string, caller: string): string => group + GROUP_SEPARATOR + caller;
+
+/** Returns the group of a caller id from `toGroupedCaller`, and `undefined` for any other id. */
+export function findCallerGroup(caller: string): string | undefined {
+  const end = caller.indexOf(GROUP_SEPARATOR);
+  return end < 0 ? undefined : caller.slice(0, end);
+}
+
 /**
  * Shares a limited resource between callers, using a dynamic threshold (Choudhury and Hahne, 1998). A caller
  * may take more only while its usage is below the amount that is still free. A single caller can therefore
@@ -48,9 +59,12 @@ export class FairShare {
   /** @param caller pass `undefined` to check only the total limit, without a per-caller share */
   hasRoom(caller: string | undefined, amount: number): boolean {
     const used = caller === undefined ? 0 : this.getUsage(caller);
+    const group = caller && findCallerGroup(caller);
+    // Counting both usages stops one caller at a third of the limit, and its whole group at half.
+    const usedByGroup = group ? this.getUsage(group) : 0;
     const free = this.#limit - this.#charged;
     // The dynamic threshold: the caller's whole usage, not only the new amount, must fit in what is free.
-    return used + amount <= free;
+    return used + usedByGroup + amount <= free;
   }
 
   /** Adds to a caller's usage without checking the limit. A negative amount reduces the usage. */
@@ -62,10 +76,16 @@ export class FairShare {
     }
     const before = this.getUsage(caller);
     const after = before + amount;
-    if (after > 0) this.#usedByCaller.set(caller, after);
-    else this.#usedByCaller.delete(caller);
+    this.#setUsage(caller, after);
+    const group = findCallerGroup(caller);
+    if (group) this.#setUsage(group, this.getUsage(group) + amount);
     const chargedBefore = Math.min(before, this.#maxCharge);
     const chargedAfter = Math.min(after, this.#maxCharge);
     this.#charged += chargedAfter - chargedBefore;
+  }
+
+  #setUsage(caller: string, usage: number): void {
+    if (usage > 0) this.#usedByCaller.set(caller, usage);
+    else this.#usedByCaller.delete(caller);
   }
 }

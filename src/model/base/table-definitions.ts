@@ -96,6 +96,8 @@ const QUEUES = [
   'backup_downloads',
   'client_backlog_bytes',
   'http_body_bytes',
+  'jwt_checks',
+  'jwt_held_bytes',
   'leader_reads',
   'leader_request_bytes',
   'leader_requests',
@@ -118,6 +120,8 @@ type CacheName =
   | 'history_arrivals'
   | 'history_keys'
   | 'invalidation_history_bytes'
+  | 'jwt_cache'
+  | 'jwt_subjects'
   // A full mesh may use most links. A peer that runs out of them changes to a partial view.
   | 'links'
   | 'logins'

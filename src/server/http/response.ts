@@ -8,7 +8,7 @@ import { getPathArgumentName } from './request.js';
 import { toHttpError } from './errors.js';
 import { matchesEtag } from './etag.js';
 import { UnsupportedRequest } from './request-encoding-checks.js';
-import { ERROR_TABLE } from '../../model/base/error-table.js';
+import { ERROR_STATUSES } from '../../model/base/error-table.js';
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 const BYTES_TYPE = 'application/octet-stream';
@@ -34,7 +34,7 @@ function sendText(
 }
 
 export function sendError(reply: FastifyReply, error: RumeurError, more: object = {}): FastifyReply {
-  const status = error instanceof UnsupportedRequest ? error.status : ERROR_TABLE[error.code].httpStatus;
+  const status = error instanceof UnsupportedRequest ? error.status : ERROR_STATUSES[error.code].httpStatus;
   if (error instanceof UnsupportedRequest) reply.headers(error.headers);
   if (error.code === 'UNAUTHENTICATED') reply.header('www-authenticate', 'Bearer');
   if (error.retryable) reply.header('retry-after', '1');

@@ -17,7 +17,7 @@ import { type RequestParts, parseQuery } from './request.js';
 import { normalizeError, toHttpError } from './errors.js';
 import { readSessionHeader } from './session-header.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
-import { ERROR_TABLE } from '../../model/base/error-table.js';
+import { ERROR_STATUSES } from '../../model/base/error-table.js';
 
 export const NDJSON = 'application/x-ndjson';
 const SSE = 'text/event-stream';
@@ -45,7 +45,7 @@ export async function sendChanges(
   const isReconnect = isSse && request.headers['last-event-id'] !== undefined;
   const texts = await openChanges(base, operation, request, reply).catch((thrown: unknown) => {
     const error = normalizeError(thrown);
-    const isUnavailable = ERROR_TABLE[error.code].httpStatus === HTTP_STATUS.serviceUnavailable;
+    const isUnavailable = ERROR_STATUSES[error.code].httpStatus === HTTP_STATUS.serviceUnavailable;
     if (!isReconnect || !isUnavailable) throw thrown;
     // An `EventSource` gives up after an error status, but reconnects after a stream that ends.
     return Readable.from([`: ${error.code}\n\n`]);

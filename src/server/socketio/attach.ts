@@ -11,7 +11,7 @@ import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './client-connection.js';
 import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
-import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded } from './limits.js';
+import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded, toRefusal } from './limits.js';
 import { Outboxes } from './outbox.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SocketAuthMiddleware } from './auth-middleware.js';
@@ -126,28 +126,23 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     coalesceWrites(connection);
     failOnStalledPackets(connection);
   });
-  const admit = (socket: Socket): AuthContext => {
+  const admit = async (socket: Socket): Promise<AuthContext> => {
     if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));
     connectionLimiter.enter(socket.conn);
     return ALLOW_ALL;
   };
   io.use((socket, next) => {
-    try {
-      socket.data = admit(socket);
-    } catch (thrown) {
-      const error = toRumeurError(thrown);
-      // Socket.IO sends only the `message` and `data` of an error to the client.
-      const refusal = new Error(`${error.code}: ${error.message}`);
-      next(Object.assign(refusal, { data: error.toBody() }));
-      return;
-    }
-    next();
+    const accept = (auth: AuthContext): void => {
+      socket.data = auth;
+      next();
+    };
+    admit(socket).then(accept, (thrown: unknown) => next(toRefusal(toRumeurError(thrown))));
   });
   io.on('connection', (socket) => {
     const auth = socket.data as AuthContext;
     // A client with a token is never disconnected for being idle.
     if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
-    new ClientConnection(socket, auth, shared);
+    new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());

@@ -7,6 +7,7 @@ import { overloaded } from './limits.js';
 import { type Authorizer, unauthenticatedError } from '../../services/auth/authorizer.js';
 import { runAfter, getBodyBytes, charge } from '../http/auth/bandwidth-throttle.js';
 import { ThrottledSocketSession } from './throttled-socket-session.js';
+import type { TokenRefresher, TokenRefreshers } from './token-refresher.js';
 import type { AuthResult, Authenticator } from '../../services/auth/authenticator.js';
 
 /**
@@ -18,6 +19,8 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
+/** Any visitor may be able to get a JWT. The remaining client slots are kept for services and administrators. */
+const PUBLIC_SLOT_SHARE = 0.9;
 
 /**
  * Whether a URL query must be rejected because it could let the client bypass the throttling:
@@ -45,10 +48,15 @@ export class SocketAuthMiddleware {
    * the client slots.
    */
   #anonymousSlots: number;
+  /** The number of free slots for clients that have a JWT or no token. */
+  #publicSlots: number;
+  readonly #refreshers: TokenRefreshers | undefined;
 
-  constructor(authenticator: Authenticator, maxClients: number) {
+  constructor(authenticator: Authenticator, maxClients: number, refreshers?: TokenRefreshers) {
     this.#authenticator = authenticator;
     this.#anonymousSlots = Math.ceil(maxClients / 2);
+    this.#publicSlots = Math.ceil(maxClients * PUBLIC_SLOT_SHARE);
+    this.#refreshers = refreshers;
   }
 
   /** Returns a server that receives the requests of `outer` after any throttling delay. */
@@ -111,7 +119,8 @@ export class SocketAuthMiddleware {
     const isTooLarge = existing !== undefined && !existing.canReceive(getBodyBytes(request));
     if (isOverQuota || isTooLarge || isAmbiguous(query, transport)) {
       this.#authenticator.secureListener.rateLimiter.recordFailure(auth.address);
-      request.socket.destroy();
+      if (isTooLarge && existing.isWaiting) existing.refuseOversized(request.socket);
+      else request.socket.destroy();
       return;
     }
     runAfter(waitMs, request.socket, () => {
@@ -142,17 +151,20 @@ export class SocketAuthMiddleware {
    * @param takeSlot reserves a client slot after successful authentication
    * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
    */
-  admit(client: Socket, takeSlot: () => void): Authorizer {
+  async admit(client: Socket, takeSlot: () => void): Promise<Authorizer> {
     const socketSession = this.#getSocketSession(client.conn);
     try {
-      if (!socketSession.isWaiting || client.conn.readyState !== 'open') {
+      if (!socketSession.beginAuthentication()) {
         throw unauthenticatedError('a connection may attempt to authenticate only once');
       }
-      const authResult = this.#authenticator.identify(
+      const authResult = await this.#authenticator.authenticate(
         client.request,
         client.handshake.auth,
         socketSession.auth.address,
       );
+      // The quota of a closed connection would never be released.
+      const hasEnded = !socketSession.isWaiting || client.conn.readyState !== 'open';
+      if (hasEnded) throw unauthenticatedError('the connection ended before it was authenticated');
       const { auth } = authResult;
       const release = this.#authenticator.admit(authResult, (reason) => socketSession.end(reason));
       client.conn.once('close', release);
@@ -169,6 +181,11 @@ export class SocketAuthMiddleware {
     }
   }
 
+  /** Call it when an admitted client has connected. Returns `undefined` if it does not refresh its token. */
+  startRefresher(client: Socket): TokenRefresher | undefined {
+    return this.#refreshers?.start(client, this.#getSocketSession(client.conn));
+  }
+
   #checkAdmission({ auth }: AuthResult, client: Socket): void {
     const { grants, quota } = auth.principal;
     if (!quota) return;
@@ -178,6 +195,7 @@ export class SocketAuthMiddleware {
         hint: 'connect again in ten seconds',
       });
     }
+    if (auth.principal.jwt) this.#takePublicSlot(client);
     if (!auth.isAnonymous) return;
     if (grants.length === 0) {
       throw auth.reject({ act: 'connect' }, unauthenticatedError('this peer requires a token'));
@@ -188,8 +206,22 @@ export class SocketAuthMiddleware {
         'use a token, or another peer',
       );
     }
+    this.#takePublicSlot(client);
     this.#anonymousSlots--;
     client.conn.once('close', () => this.#anonymousSlots++);
+  }
+
+  #takePublicSlot(client: Socket): void {
+    if (this.#publicSlots === 0) {
+      throw overloaded(
+        'this peer has reached its limit of clients that have a JWT or no token',
+        'use another peer, or raise limits.clients',
+      );
+    }
+    this.#publicSlots--;
+    // During an upgrade, the connection already has as many listeners as Node.js allows without a warning.
+    client.conn.setMaxListeners(client.conn.getMaxListeners() + 1);
+    client.conn.once('close', () => this.#publicSlots++);
   }
 
   #getSocketSession({ request }: Socket['conn']): ThrottledSocketSession {

@@ -28,6 +28,7 @@ import { type ClusterClients, consumeExpiry, consumeReplayCondition } from './cl
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
+import type { TokenRefresher } from './token-refresher.js';
 
 /** The state that all connections of one server share. */
 export interface ServerState {
@@ -65,6 +66,7 @@ export class ClientConnection implements FullCaller {
   readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
+  readonly #refresher: TokenRefresher | undefined;
   readonly #disconnected = new AbortController();
   /** Present if the client has asked for it in its handshake. */
   readonly #session: ConnectionSession | undefined;
@@ -74,13 +76,14 @@ export class ClientConnection implements FullCaller {
   #requests = 0;
   #bytes = 0;
 
-  constructor(socket: Socket, auth: AuthContext, shared: ServerState) {
+  constructor(socket: Socket, auth: AuthContext, shared: ServerState, refresher?: TokenRefresher) {
     this.auth = auth;
     this.services = shared.dispatcher.defaultCaller.services;
     this.router = shared.dispatcher.defaultCaller.router;
     this.limits = shared.limits;
     this.#shared = shared;
     this.#socket = socket;
+    this.#refresher = refresher;
     const isLibrary = socket.handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     this.isClusterClient = socket.handshake.auth['failover'] === CLUSTER_HANDSHAKE.failover;
@@ -89,14 +92,16 @@ export class ClientConnection implements FullCaller {
     this.#outbox = outbox;
     this.watches = new ConnectionWatches(this, {
       get backlog() {
-        return outbox.size;
+        return outbox.size + (refresher?.backlog ?? 0);
       },
-      change: (body) => socket.emit('change', body),
-      message: (body) => socket.emit('message', body),
-      failed: (body) => socket.emit('failed', body),
+      change: (body) => this.#emitStreamEvent('change', body),
+      message: (body) => this.#emitStreamEvent('message', body),
+      failed: (body) => this.#emitStreamEvent('failed', body),
       internalError: (thrown, event, id) =>
-        socket.emit('failed', { event, id, error: this.#errorBody(thrown, event) }),
+        this.#emitStreamEvent('failed', { event, id, error: this.#errorBody(thrown, event) }),
     });
+    // A cluster client resumes its streams at another peer, which may accept its token.
+    if (refresher && !this.isClusterClient) refresher.onEnd = (error) => this.#failStreams(error);
     socket.onAny((...packet: unknown[]) => this.#receive(packet));
     socket.on('disconnect', () => {
       this.watches.stopAll();
@@ -165,6 +170,17 @@ export class ClientConnection implements FullCaller {
     }
   }
 
+  #emitStreamEvent(event: string, body: object): void {
+    if (this.#refresher?.isSuspended()) this.#refresher.holdEvent(event, body);
+    else this.#socket.emit(event, body);
+  }
+
+  #failStreams(error: RumeurError): void {
+    for (const id of this.watches.listIds()) {
+      this.#socket.emit('failed', { event: 'watch', id, error: error.toBody() });
+    }
+  }
+
   #receive(packet: readonly unknown[]): void {
     // Ignore packets that arrived in the same chunk as the client's disconnect.
     if (!this.#socket.connected) return;
@@ -174,6 +190,10 @@ export class ClientConnection implements FullCaller {
     const event = packet[0];
     const payload = ack ? packet.slice(1, -1) : packet.slice(1);
     const name = typeof event === 'string' ? event.slice(0, MAX_EVENT_NAME_LENGTH) : String(event);
+    if (this.#refresher?.isSuspended()) {
+      this.#refresher.holdRequest((error) => (error ? this.#fail(error, name, ack) : this.#receive(packet)));
+      return;
+    }
     if (this.#session && event === SESSION_EVENT) {
       this.#updateSession(this.#session, payload[0]);
       return;

@@ -1,5 +1,5 @@
 import { getHeapStatistics } from 'node:v8';
-import { RumeurError } from '../../model/base/errors.js';
+import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
 import type { ValueLimits } from '../../contract/json-validation.js';
 import { MAX_PAGE_BYTES } from '../../contract/limits.js';
 
@@ -62,3 +62,8 @@ export const maxBacklogBytes = ({ clientBufferBytes, valueBytes }: EventLimits):
 
 export const overloaded = (message: string, hint: string): RumeurError =>
   new RumeurError('OVERLOADED', message, { hint });
+
+/** Converts the reason for refusing a connection. Socket.IO sends only `message` and `data` to the client. */
+export function toRefusal(error: RumeurError): Error & { readonly data: ErrorBody } {
+  return Object.assign(new Error(`${error.code}: ${error.message}`), { data: error.toBody() });
+}

@@ -1,8 +1,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket as TcpSocket } from 'node:net';
 import type { Socket } from 'socket.io';
+import { PacketType } from 'socket.io-parser';
 import type { WebSocket } from 'ws';
 import { RumeurError } from '../../model/base/errors.js';
+import { createJwtError } from '../../model/security/jwt-error.js';
+import { toRefusal } from './limits.js';
 import { MAX_PAUSE_MS } from '../../services/auth/caller-quota.js';
 import type { Authorizer } from '../../services/auth/authorizer.js';
 
@@ -41,6 +44,7 @@ export class ThrottledSocketSession {
   #connection: Socket['conn'] | undefined;
   #client: Socket | undefined;
   #bytesLeft = MAX_HANDSHAKE_BYTES;
+  #hasAttempted = false;
   #isEnded = false;
 
   constructor(auth: Authorizer) {
@@ -73,6 +77,27 @@ export class ThrottledSocketSession {
     // Count the raw bytes before the WebSocket parser sees them. Otherwise the parser could buffer a frame
     // that never ends, without the client being charged.
     tcpSocket.prependListener('data', ({ length }: Buffer) => this.#receiveBytes(length));
+  }
+
+  /** Returns false if the session has ended, or has used its one attempt. */
+  beginAuthentication(): boolean {
+    if (this.#hasAttempted || this.#isEnded) return false;
+    this.#hasAttempted = true;
+    return true;
+  }
+
+  /**
+   * Refuses a handshake that is too large, without reading the rest of it.
+   * @param postSocket the connection on which a polling client is sending the handshake
+   */
+  refuseOversized(postSocket?: TcpSocket): void {
+    for (const websocket of this.#websockets) websocket.pause();
+    if (postSocket) setTimeout(() => postSocket.destroy(), CLOSE_GRACE_MS).unref();
+    if (this.#isEnded) return;
+    // Socket.IO never sees the handshake, so it cannot send this packet.
+    const { message, data } = toRefusal(createJwtError('too-large'));
+    this.#connection?.write(`${PacketType.CONNECT_ERROR}${JSON.stringify({ message, data })}`);
+    this.end();
   }
 
   onAuthenticated(client: Socket, auth: Authorizer): void {
@@ -109,7 +134,7 @@ export class ThrottledSocketSession {
 
   #receiveBytes(bytes: number): void {
     this.#bytesLeft -= bytes;
-    if (!this.#client && this.#bytesLeft < 0) this.terminate();
+    if (!this.#client && this.#bytesLeft < 0) this.refuseOversized();
     this.#spend(bytes);
   }
 

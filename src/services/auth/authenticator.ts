@@ -1,11 +1,14 @@
 import type { IncomingMessage } from 'node:http';
-import type { RumeurError } from '../../model/base/errors.js';
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { SecureListener } from '../../security/secure-listener.js';
 import type { AuditLog } from './audit-log.js';
-import { Authorizer, unauthenticatedError } from './authorizer.js';
+import { Authorizer, toEndError, unauthenticatedError } from './authorizer.js';
 import { type Principal, PrincipalStore } from './principal-store.js';
+import { MAX_PAUSE_MS } from './caller-quota.js';
+import type { JwtPrincipals } from './jwt-principals.js';
 import { ConsoleLogins } from './console-logins.js';
 
 /**
@@ -25,7 +28,7 @@ const ADMIN_GRACE_MS = 300;
  */
 export interface AuthResult {
   readonly auth: Authorizer;
-  readonly failure?: string;
+  readonly failure?: RumeurError;
 }
 
 interface AdmittedClient {
@@ -42,28 +45,78 @@ function parseBearerToken({ headers }: IncomingMessage): string | undefined {
   return match?.[1]?.trim();
 }
 
+/** No other kind of token contains a dot. */
+const isJwt = (token: unknown): token is string => typeof token === 'string' && token.includes('.');
+
+const JWT_NOT_CONFIGURED = new RumeurError('UNAUTHENTICATED', 'the token is unknown to this peer', {
+  hint: 'if it is a JWT, set security.jwt in the config of every peer',
+});
+
+const TOO_MANY_FAILURES = new RumeurError(
+  'RATE_LIMITED',
+  'too many requests from this address were refused',
+  {
+    hint: 'try again in ten seconds',
+  },
+);
+
 /** Authenticates clients, and disconnects them when their token expires or is revoked. */
 export class Authenticator {
   readonly secureListener: SecureListener;
   readonly logins: ConsoleLogins;
   readonly #principals: PrincipalStore;
+  readonly #jwtPrincipals: JwtPrincipals | undefined;
   readonly #audit: AuditLog;
   readonly #clients = new Set<AdmittedClient>();
   readonly #expiryTimer = setInterval(() => this.#endExpiredClients(), EXPIRY_CHECK_MS).unref();
 
-  constructor(keyring: Keyring, secureListener: SecureListener, audit: AuditLog) {
+  constructor(
+    keyring: Keyring,
+    secureListener: SecureListener,
+    audit: AuditLog,
+    jwtPrincipals?: JwtPrincipals,
+  ) {
     this.secureListener = secureListener;
     this.logins = new ConsoleLogins(keyring.trustStore.self, keyring.hooks.clock);
     this.#principals = new PrincipalStore(keyring);
+    this.#jwtPrincipals = jwtPrincipals;
     this.#audit = audit;
     keyring.onChange(() => this.#endExpiredClients());
   }
 
   /**
-   * Resolves the credentials of a request to an auth context.
+   * Resolves the credentials of a request to an auth context. It returns a promise only for a JWT that the
+   * peer has not verified recently, and that promise never rejects.
    * @param handshakeAuth the `auth` object that a Socket.IO client sent
    * @param address the client's address. Pass it if the connection of `request` may already be closed.
    */
+  authenticate(
+    request: IncomingMessage,
+    handshakeAuth: Readonly<Record<string, unknown>> = {},
+    address = this.secureListener.resolveSource(request).address,
+  ): MaybePromise<AuthResult> {
+    const principals = this.#jwtPrincipals;
+    if (principals) {
+      const token = handshakeAuth['token'] ?? parseBearerToken(request);
+      if (isJwt(token)) return this.#authenticateJwt(principals, token.trim(), address);
+    }
+    return this.identify(request, handshakeAuth, address);
+  }
+
+  #authenticateJwt(principals: JwtPrincipals, token: string, address: string): MaybePromise<AuthResult> {
+    const cached = principals.verifier.findCached(token);
+    if (cached) return { auth: this.createAuthorizer(address, principals.create(cached)) };
+    const anonymous = this.createAuthorizer(address);
+    // A signature check costs the peer far more than a forged token costs its sender.
+    const pauseMs = anonymous.principal.quota?.pauseMs ?? 0;
+    if (pauseMs > MAX_PAUSE_MS) return { auth: anonymous, failure: TOO_MANY_FAILURES };
+    return principals.verifier.verify(token, address).then(
+      (jwt) => ({ auth: this.createAuthorizer(address, principals.create(jwt)) }),
+      (thrown: unknown) => ({ auth: anonymous, failure: toRumeurError(thrown) }),
+    );
+  }
+
+  /** Like `authenticate`, but treats a JWT as an unknown token. */
   identify(
     request: IncomingMessage,
     handshakeAuth: Readonly<Record<string, unknown>> = {},
@@ -78,11 +131,12 @@ export class Authenticator {
         : this.#principals.findByToken(token);
     if (!principal) {
       const auth = this.createAuthorizer(address);
-      return { auth, failure: 'the token is unknown to this peer, or was revoked' };
+      if (isJwt(token)) return { auth, failure: JWT_NOT_CONFIGURED };
+      return { auth, failure: unauthenticatedError('the token is unknown to this peer, or was revoked') };
     }
-    const failure = principal.getEndReason?.();
-    if (failure !== undefined) return { auth: this.createAuthorizer(address), failure };
-    return { auth: this.createAuthorizer(address, principal) };
+    const endReason = principal.getEndReason?.();
+    if (endReason === undefined) return { auth: this.createAuthorizer(address, principal) };
+    return { auth: this.createAuthorizer(address), failure: toEndError(endReason) };
   }
 
   createAuthorizer(
@@ -96,12 +150,14 @@ export class Authenticator {
    * Admits a client or a request.
    * @param end called when the client's token or login is no longer valid
    * @returns a function to call when the client disconnects or the request ends
-   * @throws `UNAUTHENTICATED`, `RATE_LIMITED`
+   * @throws `UNAUTHENTICATED`, `RATE_LIMITED`, `OVERLOADED`
    */
   admit({ auth, failure }: AuthResult, end: AdmittedClient['end']): () => void {
     if (failure !== undefined) {
+      // The peer has not checked the token, so the attempt does not count as failed.
+      if (failure.code === 'OVERLOADED') throw failure;
       this.secureListener.rateLimiter.recordFailure(auth.address);
-      throw auth.reject({ act: 'login' }, unauthenticatedError(failure));
+      throw auth.reject({ act: 'login' }, failure);
     }
     const release = auth.acquire('connections');
     const client = { auth, end };
@@ -118,7 +174,7 @@ export class Authenticator {
       const endReason = auth.principal.getEndReason?.();
       if (endReason === undefined) continue;
       this.#clients.delete(client);
-      const error = unauthenticatedError(endReason);
+      const error = toEndError(endReason);
       if (auth.isAllowed('admin', EVERYWHERE, ALL_KEYS)) setTimeout(end, ADMIN_GRACE_MS, error).unref();
       else end(error);
     }

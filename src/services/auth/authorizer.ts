@@ -26,6 +26,10 @@ export const unauthenticatedError = (reason: string): RumeurError =>
     hint: 'create a token with `rumeur token create`, then send it in the "Authorization: Bearer" header (HTTP) or as `auth: { token }` (Socket.IO)',
   });
 
+/** Converts the result of `Principal.getEndReason`. */
+export const toEndError = (reason: string | RumeurError): RumeurError =>
+  typeof reason === 'string' ? unauthenticatedError(reason) : reason;
+
 const AUDIT_CATEGORIES: Readonly<Record<Access, AuditCategory>> = {
   read: 'reads',
   write: 'writes',
@@ -114,7 +118,7 @@ export class Authorizer implements AuthContext {
   #findRejection(request: AccessRequest, missing: Permission | undefined): RumeurError | undefined {
     const { name, resource } = request.operation;
     const endReason = this.principal.getEndReason?.();
-    if (endReason !== undefined) return unauthenticatedError(endReason);
+    if (endReason !== undefined) return toEndError(endReason);
     if (this.isAnonymous) {
       const hasNoGrants = this.principal.grants.length === 0;
       const needsToken = missing !== undefined || hasNoGrants || changesTrust(request);

@@ -39,7 +39,7 @@ const BURST_SECONDS = 2;
 const createRateBucket = (perSecond: number): TokenBucket =>
   new TokenBucket(performance.now(), { burst: BURST_SECONDS * perSecond, perMs: perSecond / 1000 });
 
-/** The rate and concurrency limits of one token, or of one address without a token. */
+/** The rate and concurrency limits of one token, one subject of JWTs, or one address without a token. */
 export class CallerQuota {
   readonly #limits: QuotaLimits;
   readonly #section: string;
@@ -49,11 +49,23 @@ export class CallerQuota {
   readonly #held = { watches: 0, connections: 0, pendingRequests: 0 };
 
   /** @param section the section of the `limits` config to mention in error messages */
-  constructor(limits: QuotaLimits, section: 'token' | 'anonymous') {
+  constructor(limits: QuotaLimits, section: 'token' | 'subject' | 'anonymous') {
     this.#limits = limits;
     this.#section = section;
     this.#operations = createRateBucket(limits.operationsPerSecond);
     this.#bytes = createRateBucket(limits.bytesPerSecond);
+  }
+
+  /** Whether the caller has a connection, a watch or a pending request. */
+  get isInUse(): boolean {
+    return Object.values(this.#held).some((count) => count > 0);
+  }
+
+  /** Whether this quota is in the same state as a new one. */
+  get isIdle(): boolean {
+    if (this.isInUse) return false;
+    const now = performance.now();
+    return [this.#operations, this.#bytes, this.#rejections].every((bucket) => bucket.isFull(now));
   }
 
   /** Milliseconds for which the peer must pause reading from this caller. */

@@ -52,7 +52,7 @@ export class ConsoleLogins {
     const cookie = createSecret();
     const expiresAt = this.#clock() + LOGIN_MS;
     const key = computeDigest(proof);
-    const getEndReason = (): string | undefined => {
+    const getEndReason: Principal['getEndReason'] = () => {
       if (!this.#logins.has(key) || this.#clock() >= expiresAt) return 'this login has ended';
       return principal.getEndReason?.();
     };

@@ -1,5 +1,6 @@
 import QuickLRU from 'quick-lru';
 import { getOrCreate } from '../../model/base/collections.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import type { TokenStatement } from '../../model/security/trust-state.js';
@@ -8,12 +9,20 @@ import { toAddressKey } from '../../security/ip-rate-limiter.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
 import { ALLOW_ALL } from './allow-all.js';
 import { CallerQuota } from './caller-quota.js';
+import type { VerifiedJwt } from './jwt-verifier.js';
 import { getTokenId } from './tokens.js';
 import { allowsUnauthenticated } from '../../config/security-mode.js';
 
+/** The JWT of one connection or HTTP request. */
+export interface JwtLogin {
+  token: VerifiedJwt;
+  /** Set by a `TokenRefresher`, which then replaces `token` and enforces its expiry. */
+  hasRefresher: boolean;
+}
+
 /**
- * The unit of access control and quotas: all clients with the same token, or all anonymous clients at one
- * address.
+ * The unit of access control and quotas: all clients with the same token, all JWTs of one subject, or all
+ * anonymous clients at one address.
  */
 export interface Principal {
   readonly identity: Identity;
@@ -23,8 +32,10 @@ export interface Principal {
   readonly grants: readonly Grant[];
   /** Absent for the local administrator, and for anonymous clients in permissive mode. */
   readonly quota?: CallerQuota;
+  /** Present if the client has a JWT. `id` and `quota` are then those of its subject. */
+  readonly jwt?: JwtLogin;
   /** Returns why the token or login is no longer valid, or `undefined` if it is still valid. */
-  readonly getEndReason?: () => string | undefined;
+  readonly getEndReason?: () => string | RumeurError | undefined;
 }
 
 /** Ignores grants that this version of Rumeur cannot parse. */

@@ -55,10 +55,11 @@ export class Checkups {
           : await this.#dial(peer, url);
         return { peer, url, ...(error !== undefined && { error }) };
       });
-    const { certificateExpiresAt, temporary } = ownStatus;
+    const { certificateExpiresAt, jwtKeys, temporary } = ownStatus;
     return {
       ...(await this.#testDisk()),
       ...(certificateExpiresAt !== undefined && { certificateExpiresAt }),
+      ...(jwtKeys && { jwtKeys }),
       ...(temporary && { temporary }),
       dials: await Promise.all(dials),
     };

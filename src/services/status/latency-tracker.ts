@@ -1,7 +1,7 @@
 import { type Stamp, stampMillis } from '../../model/timestamp.js';
 import type { LatencyStats, Percentiles } from '../../contract/schemas/status.js';
 import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
-import { ERROR_TABLE } from '../../model/base/error-table.js';
+import { ERROR_STATUSES } from '../../model/base/error-table.js';
 import { MINUTE_MS } from '../../model/base/time-units.js';
 
 const MIN_SERVER_ERROR_STATUS = 500;
@@ -10,7 +10,7 @@ const MIN_SERVER_ERROR_STATUS = 500;
 export function isPeerFault(code: ErrorCode): boolean {
   // A healthy follower redirects the caller with this code.
   if (code === 'NOT_LEADER') return false;
-  return ERROR_TABLE[code].httpStatus >= MIN_SERVER_ERROR_STATUS;
+  return ERROR_STATUSES[code].httpStatus >= MIN_SERVER_ERROR_STATUS;
 }
 
 /** Records the latency of local writes and of replication. */

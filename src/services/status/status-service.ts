@@ -36,6 +36,8 @@ export interface StatusDependencies {
   readonly placement: BucketNames & { show(name: string): BucketDetails };
   /** Absent if security is off. */
   readonly keyring: Keyring | undefined;
+  /** Absent without `security.jwt`. */
+  readonly jwtKeys: { readonly status: NonNullable<Status['jwtKeys']> } | undefined;
   /** Absent if `peers` has no DNS entries. */
   readonly dns: { readonly status: DnsStatus[] } | undefined;
 }
@@ -88,7 +90,7 @@ export class StatusService {
 
   /** Returns the part of the status that the node summary and the metric samples are derived from. */
   describeSelf(): OwnStatus {
-    const { engine, config, address, keyring, dns } = this.#dependencies;
+    const { engine, config, address, keyring, jwtKeys, dns } = this.#dependencies;
     return {
       id: engine.peerId,
       name: config.name,
@@ -100,6 +102,7 @@ export class StatusService {
         fingerprint: keyring.trustStore.self,
         certificateExpiresAt: keyring.credentials.expiresAt,
       }),
+      ...(jwtKeys && { jwtKeys: jwtKeys.status }),
       ...(allowsUnauthenticated(config) && { insecure: true }),
       uptimeMs: this.uptimeMs,
       storage: config.storage,

@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { findCallerGroup } from '../../model/base/fair-share.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import type { Caller } from '../define-operation.js';
@@ -41,7 +42,9 @@ export const RELAYED_STEP = definePeerOperation({
 });
 
 async function relay(caller: Caller<StepService>, step: TransactionStep): Promise<StepReply> {
-  const { callerId = '' } = caller.auth;
+  const { callerId: clientId = '' } = caller.auth;
+  // The limit applies to the whole link, whichever clients the sender names.
+  const callerId = findCallerGroup(clientId) ?? clientId;
   const callers = getOrCreate(RELAYING, caller.services, (): string[] => []);
   const relayedSteps = callers.filter((id) => id === callerId).length;
   if (relayedSteps >= MAX_RELAYED_STEPS) {

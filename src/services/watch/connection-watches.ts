@@ -231,8 +231,12 @@ export class ConnectionWatches {
     return this.#stops.delete(id);
   }
 
+  listIds(): string[] {
+    return [...this.#stops.keys()];
+  }
+
   stopAll(): void {
-    for (const id of [...this.#stops.keys()]) this.stop(id);
+    for (const id of this.listIds()) this.stop(id);
   }
 
   #deliver(id: string, change: RowChange, raw: boolean): void {
@@ -258,7 +262,7 @@ export class ConnectionWatches {
 
   #overflow(): void {
     const message = `the watches of this client have ended, because it has more than ${this.#client.limits.clientBufferBytes} unread bytes`;
-    for (const id of [...this.#stops.keys()]) {
+    for (const id of this.listIds()) {
       const cursor = this.#markers.get(id) ?? this.#cursorCaches.get(id)?.cursor;
       this.#end(id, createOverflowError(message, cursor).toBody());
     }

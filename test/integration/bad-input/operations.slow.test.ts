@@ -11,7 +11,7 @@ import { ApiValidator } from '../../tools/api-validator.js';
 import { validRecords, validValues, invalidValues, invalidRecords } from '../../tools/schema-arbitraries.js';
 import fc, { scaleRuns } from '../../tools/properties.js';
 import { call, connect } from '../../tools/socket-client.js';
-import { ERROR_TABLE } from '../../../src/model/base/error-table.js';
+import { ERROR_STATUSES } from '../../../src/model/base/error-table.js';
 
 /**
  * One bucket per policy. The extra bucket `kept` is never used by generated calls, so its data must stay
@@ -141,7 +141,7 @@ describe('a Socket.IO event', () => {
   async function succeeds(name: string, args: readonly unknown[]): Promise<boolean> {
     const ack = await call(socket, name, ...args);
     expect(description.validateMessage(`${name}Response`, ack)).toBeUndefined();
-    if (ack.error) expect(ERROR_TABLE[ack.error.code as ErrorCode].httpStatus).toBeLessThan(500);
+    if (ack.error) expect(ERROR_STATUSES[ack.error.code as ErrorCode].httpStatus).toBeLessThan(500);
     return ack.ok;
   }
 
@@ -289,7 +289,7 @@ describe('an HTTP request', () => {
     const isJson = contentType.startsWith('application/json');
     const parsed = (isJson ? await response.json() : await response.text()) as { readonly code: ErrorCode };
     expect(response.status).toBeLessThan(500);
-    if (!response.ok) expect(response.status).toBe(ERROR_TABLE[parsed.code].httpStatus);
+    if (!response.ok) expect(response.status).toBe(ERROR_STATUSES[parsed.code].httpStatus);
     // Skip schema validation for a raw value, which can be any JSON.
     const isRawValue = response.ok && parameters.get('raw') === 'true';
     if (isJson && !isRawValue) {

@@ -170,11 +170,14 @@ test('the browser bundle contains no engine code, loads the cluster client on de
     return {
       isLazy: entryPoint === 'src/client/on-demand.ts',
       isPlatform: entryPoint === 'src/client/platform/on-demand.ts',
+      isTokenSource: entryPoint === 'src/client/token-source.ts',
       inputs: Object.keys(inputs),
       bytes: gzipSync(output?.contents ?? '').length,
     };
   });
-  const eager = chunks.filter(({ isLazy, isPlatform }) => !isLazy && !isPlatform);
+  const eager = chunks.filter(
+    ({ isLazy, isPlatform, isTokenSource }) => !isLazy && !isPlatform && !isTokenSource,
+  );
   const eagerInputs = eager.flatMap(({ inputs }) => inputs);
   expect(eagerInputs.filter((path) => /cockatiel|client\/cluster/.test(path))).toEqual([]);
   const eagerBytes = eager.reduce((total, { bytes }) => total + bytes, 0);
@@ -182,6 +185,8 @@ test('the browser bundle contains no engine code, loads the cluster client on de
   expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
   // A browser loads this chunk only after a failed attempt to connect.
   expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);
+  // Only a client with a token function loads this chunk.
+  expect(chunks.find(({ isTokenSource }) => isTokenSource)?.bytes).toBeLessThanOrEqual(1_200);
 });
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {

@@ -31,6 +31,7 @@ describe('a server bundle', () => {
     client: 'works',
     cluster: 'works',
     security: 'works',
+    jwt: 'works',
     userModule: 'works',
     driver: 'DRIVER_MISSING',
     console: 'works',

@@ -68,6 +68,13 @@ describe('defaults', () => {
           connections: 512,
           pendingRequests: 2500,
         },
+        subject: {
+          operationsPerSecond: 1000,
+          bytesPerSecond: 2 ** 22,
+          watches: 256,
+          connections: 32,
+          pendingRequests: 250,
+        },
         anonymous: {
           operationsPerSecond: 100,
           bytesPerSecond: 2 ** 20,

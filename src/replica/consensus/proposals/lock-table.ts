@@ -1,5 +1,6 @@
 import { FairShare } from '../../../model/base/fair-share.js';
 import { RumeurError } from '../../../model/base/errors.js';
+import { findCallerGroup } from '../../../model/base/fair-share.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
 import {
@@ -122,15 +123,21 @@ export class LockTable {
       throw new RumeurError('OVERLOADED', `the limit of ${MAX_LOCKS} held locks is reached`, { hint });
     }
     if (caller === undefined) return;
-    // While more than half of the table is free, no caller can have reached its share.
-    if (this.#locks.size < free) return;
+    const group = findCallerGroup(caller);
+    // While this much of the table is free, the caller cannot have reached its share.
+    const maxCounted = group === undefined ? this.#locks.size : 2 * this.#locks.size;
+    if (maxCounted < free) return;
     let held = 0;
+    let heldByGroup = 0;
     for (const { holders } of this.#locks.values()) {
       const [firstHolder] = holders.keys();
-      if (firstHolder?.caller === caller) held++;
+      const owner = firstHolder?.caller ?? '';
+      const ownerGroup = findCallerGroup(owner) ?? owner;
+      if (owner === caller || ownerGroup === caller) held++;
+      if (ownerGroup === group) heldByGroup++;
     }
-    // A caller's fair share is as many locks as are still free.
-    if (held >= free) {
+    // A caller's fair share is as many locks as are still free, less those of its group.
+    if (held + heldByGroup >= free) {
       throw new RumeurError('OVERLOADED', `this token has reached its fair share of ${held} locks`, { hint });
     }
   }

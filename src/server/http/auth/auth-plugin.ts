@@ -10,7 +10,7 @@ import { MAX_PAUSE_MS } from '../../../services/auth/caller-quota.js';
 import { type Authorizer, toAuditEvent, unauthenticatedError } from '../../../services/auth/authorizer.js';
 import { SPEC_ROUTES, ROUTE_PERMISSIONS } from './route-permissions.js';
 import { runAfter, getBodyBytes, charge, throttle } from './bandwidth-throttle.js';
-import type { Authenticator } from '../../../services/auth/authenticator.js';
+import type { Authenticator, AuthResult } from '../../../services/auth/authenticator.js';
 
 /** The number of `close` listeners that this plugin may add to a response. */
 const PLUGIN_LISTENERS = 4;
@@ -38,7 +38,26 @@ export class HttpAuthPlugin {
    * @param next called after any throttling delay. If `isAdmitted` is false, the app must reject the request.
    */
   receive(request: IncomingMessage, response: ServerResponse, next: (isAdmitted: boolean) => void): void {
-    const authResult = this.#authenticator.identify(request);
+    const authResult = this.#authenticator.authenticate(request);
+    if (!(authResult instanceof Promise)) {
+      this.#admit(authResult, request, response, next);
+      return;
+    }
+    const { socket } = request;
+    authResult
+      .then((verified) => {
+        // If the response has already closed, its quota would never be released.
+        if (!socket.destroyed) this.#admit(verified, request, response, next);
+      })
+      .catch((thrown: unknown) => socket.destroy(toRumeurError(thrown)));
+  }
+
+  #admit(
+    authResult: AuthResult,
+    request: IncomingMessage,
+    response: ServerResponse,
+    next: (isAdmitted: boolean) => void,
+  ): void {
     const { auth } = authResult;
     const { quota } = auth.principal;
     const state: RequestState = { auth };
@@ -143,6 +162,8 @@ export class HttpAuthPlugin {
   #login(request: FastifyRequest, reply: FastifyReply): FastifyReply {
     const auth = this.getAuthContext(request);
     if (auth.isAnonymous) throw auth.reject({ act: 'login' }, unauthenticatedError('login requires a token'));
+    // The peer would have to remember a login for each subject.
+    if (auth.principal.jwt) throw auth.reject({ act: 'login' }, JWT_LOGIN);
     const { proof, cookie } = this.#authenticator.logins.begin(auth.principal);
     auth.record('logins', { act: 'login' });
     this.#setCookie(reply, cookie);
@@ -179,6 +200,10 @@ const UNEXPECTED_BODY = new RumeurError(
     hint: 'GET /docs lists the routes',
   },
 );
+
+const JWT_LOGIN = new RumeurError('FORBIDDEN', 'a JWT cannot log in to the console', {
+  hint: 'use a token from `rumeur token create`',
+});
 
 const OVER_QUOTA = new RumeurError('RATE_LIMITED', 'the caller has far exceeded its rate limits', {
   hint: 'stop sending requests for a while',

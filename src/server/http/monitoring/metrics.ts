@@ -254,6 +254,16 @@ export const GAUGES: readonly GaugeDefinition[] = [
     read: ({ backup }) => (backup ? single(backup.lastError !== null) : []),
   },
   {
+    name: 'jwt_keys',
+    help: 'Public keys that verify JWTs. At 0, the peer refuses every JWT.',
+    read: ({ jwtKeys }) => single(jwtKeys?.count),
+  },
+  {
+    name: 'jwt_keys_failing',
+    help: '1 if the last load of the keys that verify JWTs failed. The known keys stay in use.',
+    read: ({ jwtKeys }) => (jwtKeys ? single(jwtKeys.error !== undefined) : []),
+  },
+  {
     name: 'connector_state',
     help: '1 for the current state of a connector, and 0 for the other states.',
     labelNames: ['connector', 'state'],

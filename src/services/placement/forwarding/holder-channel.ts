@@ -2,7 +2,9 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { type BucketName, isSystemBucket } from '../../../model/base/ids.js';
+import { toGroupedCaller } from '../../../model/base/fair-share.js';
+import { type BucketName, isSystemBucket, type LinkId } from '../../../model/base/ids.js';
+import { hashText } from '../../../model/idempotency-record-keys.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
 import type { Engine } from '../../../runtime/engine.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
@@ -52,6 +54,12 @@ function needsAdmin(operation: Operation, [argument]: readonly unknown[]): boole
   return operation.access === 'admin' && operation.resource !== 'lock';
 }
 
+/** All calls of the link together get the share of one caller, and no client of the link gets all of it. */
+function confineToLink(link: LinkId, claimedId: string | undefined): string {
+  const group = `link-${link}`;
+  return claimedId === undefined ? group : toGroupedCaller(group, hashText(claimedId));
+}
+
 /** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
 export class HolderChannel {
   readonly #engine: Engine;
@@ -72,7 +80,7 @@ export class HolderChannel {
     const { link } = this.#stream;
     const isAdmin = this.#links.isAdmin(link);
     // A `member` could otherwise use another token's share of this peer, or claim to have no limits.
-    const callerId = isAdmin ? call.callerId : `link-${link}`;
+    const callerId = isAdmin ? call.callerId : confineToLink(link, call.callerId);
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
     if (!isAdmin && needsAdmin(operation, call.args)) {

@@ -2,6 +2,8 @@
 // The arguments select the features. Those that need a secure peer elsewhere read secure-peer.json.
 /* global fetch */
 import assert from 'node:assert/strict';
+import { Buffer } from 'node:buffer';
+import { generateKeyPairSync, sign } from 'node:crypto';
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -72,6 +74,20 @@ const FEATURES = {
     const member = await openPeer('member', { security });
     await member.join((await founder.invite()).invitation);
     await checkReplication(founder, member);
+  },
+
+  async jwt() {
+    const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+    const keyFile = join(folder, 'app.pub');
+    writeFileSync(keyFile, publicKey.export({ type: 'spki', format: 'pem' }));
+    const jwt = { keyFile, issuer: 'shop', audience: 'rumeur', grants: ['write default:{sub}/*'] };
+    const peer = await openPeer('jwt', { security: { jwt } });
+    const claims = { sub: 'ann', iss: 'shop', aud: 'rumeur', exp: Date.now() / 1000 + 60 };
+    const encode = (part) => Buffer.from(JSON.stringify(part)).toString('base64url');
+    const signed = `${encode({ alg: 'EdDSA' })}.${encode(claims)}`;
+    const signature = sign(null, Buffer.from(signed), privateKey).toString('base64url');
+    const db = await track(connect(peer.url, { token: () => `${signed}.${signature}` }));
+    await db.set('ann/city', 'Lyon');
   },
 
   async authority() {

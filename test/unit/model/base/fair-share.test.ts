@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { FairShare } from '../../../../src/model/base/fair-share.js';
+import { FairShare, toGroupedCaller } from '../../../../src/model/base/fair-share.js';
 
 function fill(shares: FairShare, caller: string | undefined): number {
   let count = 0;
@@ -35,4 +35,17 @@ describe('FairShare', () => {
     expect(fill(shares, 'b')).toBe(25);
     expect(shares.total).toBe(225);
   });
+});
+
+test('a group gets the share of one caller, and none of its callers gets all of that', () => {
+  const share = new FairShare(900);
+  const fill = (caller: string): number => {
+    while (share.hasRoom(caller, 1)) share.charge(caller, 1);
+    return share.getUsage(caller);
+  };
+  expect(fill(toGroupedCaller('link', 'ann'))).toBe(300);
+  expect(fill(toGroupedCaller('link', 'bob'))).toBe(100);
+  for (let i = 0; i < 100; i++) fill(toGroupedCaller('link', `invented${i}`));
+  expect(fill('link')).toBe(450);
+  expect(fill('other')).toBe(225);
 });

@@ -6,7 +6,7 @@ import {
 } from '../../../../src/services/status/latency-tracker.js';
 import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { ERROR_TABLE } from '../../../../src/model/base/error-table.js';
+import { ERROR_STATUSES } from '../../../../src/model/base/error-table.js';
 
 const MINUTE = 60_000;
 const START = 1_000 * MINUTE;
@@ -77,7 +77,9 @@ describe('LatencyTracker', () => {
   });
 
   test('treats errors with an HTTP status of 500 or more as failures, except NOT_LEADER', () => {
-    const faults = ERROR_CODES.filter((code) => ERROR_TABLE[code].httpStatus >= 500 && code !== 'NOT_LEADER');
+    const faults = ERROR_CODES.filter(
+      (code) => ERROR_STATUSES[code].httpStatus >= 500 && code !== 'NOT_LEADER',
+    );
     expect(ERROR_CODES.filter(isPeerFault)).toEqual(faults);
   });
 

@@ -1,0 +1,103 @@
+/** The two places from which a peer loads the keys that verify JWTs. */
+import { Buffer } from 'node:buffer';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { readConfiguredFile } from '../credentials.js';
+import { readIfExists, writeAtomically } from '../key-files.js';
+import { parseJwks, parsePemKeys, type PublicKey } from './public-keys.js';
+
+const FILE_RELOAD_MS = 1000;
+const SERVER_RELOAD_MS = 60_000;
+const SERVER_COOLDOWN_MS = 5000;
+/** Shorter than the time that a Socket.IO client has to authenticate. */
+const FETCH_TIMEOUT_MS = 3000;
+const MAX_JWKS_BYTES = 2 ** 18;
+
+export interface KeySource {
+  readonly reloadMs: number;
+  /** The minimum time between two loads. It is also the delay after a failed load. */
+  readonly cooldownMs: number;
+  /** Returns the keys to start with, without using the network. A rejection stops the start of the peer. */
+  loadInitial(): Promise<PublicKey[]>;
+  /** Calls `use` as soon as it has the keys. @param signal is aborted when the peer closes */
+  load(use: (keys: PublicKey[]) => void, signal: AbortSignal): Promise<void>;
+}
+
+export function createFileSource(path: string): KeySource {
+  const read = async (): Promise<PublicKey[]> => {
+    const text = await readConfiguredFile('security.jwt.keyFile', path);
+    try {
+      return parsePemKeys(text ?? '');
+    } catch (cause) {
+      const { code, message, hint } = toRumeurError(cause);
+      throw new RumeurError(code, `security.jwt.keyFile: ${message}`, { cause, hint });
+    }
+  };
+  return {
+    reloadMs: FILE_RELOAD_MS,
+    cooldownMs: FILE_RELOAD_MS,
+    loadInitial: read,
+    load: async (use) => use(await read()),
+  };
+}
+
+/** @param copyPath stores the last response, so that the keys survive a restart while the server is down */
+export function createServerSource(url: string, copyPath: string): KeySource {
+  // The copy starts with its URL, because the keys of a former server must not be trusted.
+  const header = `${url}\n`;
+  let copy: string | undefined;
+  return {
+    reloadMs: SERVER_RELOAD_MS,
+    cooldownMs: SERVER_COOLDOWN_MS,
+    async loadInitial() {
+      try {
+        copy = await readIfExists(copyPath);
+        return copy?.startsWith(header) ? parseJwks(copy.slice(header.length)) : [];
+      } catch {
+        // The first load replaces a damaged copy.
+        return [];
+      }
+    },
+    async load(use, signal) {
+      const text = await download(url, signal);
+      // A full disk must not delay the removal of a key.
+      use(parseJwks(text));
+      if (copy === header + text) return;
+      await writeAtomically(copyPath, header + text);
+      copy = header + text;
+    },
+  };
+}
+
+async function download(url: string, closed: AbortSignal): Promise<string> {
+  const request = new AbortController();
+  const abort = (): void => request.abort(new Error(`no response within ${FETCH_TIMEOUT_MS} ms`));
+  const timer = setTimeout(abort, FETCH_TIMEOUT_MS);
+  closed.addEventListener('abort', abort);
+  try {
+    // A redirect could lead to an unencrypted URL.
+    const response = await fetch(url, { redirect: 'manual', signal: request.signal });
+    if (!response.ok) throw new Error(`HTTP ${response.status}`);
+    return await readBody(response);
+  } catch (thrown) {
+    // The message of `fetch` itself is only "fetch failed".
+    const { message } = toRumeurError((thrown as Error).cause ?? thrown);
+    throw new Error(`cannot fetch security.jwt.jwksUrl: ${message}`, { cause: thrown });
+  } finally {
+    clearTimeout(timer);
+    closed.removeEventListener('abort', abort);
+    // Discards an unread body.
+    request.abort();
+  }
+}
+
+async function readBody({ body }: Response): Promise<string> {
+  if (!body) return '';
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    bytes += chunk.length;
+    if (bytes > MAX_JWKS_BYTES) throw new Error(`the response exceeds ${MAX_JWKS_BYTES} bytes`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}

@@ -1,0 +1,205 @@
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { createHmac } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { connect } from '../../../../src/client/connect.js';
+import type { Peer } from '../../../../src/index.js';
+import { closeAfterEach } from '../../../tools/close-after-each.js';
+import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
+import { JwtSigner } from '../../../tools/jwt-signer.js';
+import { longTest } from '../../../tools/long.js';
+import { call, connect as connectSocket } from '../../../tools/socket-client.js';
+import { JwtPeers, refusal, send, signer, tryToken } from './jwt-peers.js';
+
+const stranger = new JwtSigner();
+const withClaims = (claims: object): string => signer.sign('ann', { claims });
+const withoutSignature = (alg: string): string =>
+  signer.sign('ann', { header: { alg } }).replace(/\.[^.]*$/, '');
+
+function signWithPublicKeyAsSecret(): string {
+  const signed = withoutSignature('HS256');
+  return `${signed}.${createHmac('sha256', signer.pem).update(signed).digest('base64url')}`;
+}
+
+const BAD_SUBJECTS = [
+  '*',
+  'a*',
+  'bob/x',
+  'a:b',
+  'a b',
+  'a\n',
+  '..',
+  '{sub}',
+  '$&',
+  '',
+  'x'.repeat(129),
+  7,
+  undefined,
+];
+const BAD_TOKENS: (readonly [what: string, reason: string, token: string])[] = [
+  ['alg none', 'algorithm', `${withoutSignature('none')}.`],
+  ['HMAC with the public key', 'algorithm', signWithPublicKeyAsSecret()],
+  ['the algorithm of another key type', 'algorithm', signer.sign('ann', { header: { alg: 'RS256' } })],
+  ['no signature', 'signature', `${withoutSignature('ES256')}.`],
+  ['its own key in the header', 'signature', stranger.sign('ann', { header: { jwk: stranger.jwk } })],
+  ['a wrong issuer', 'issuer', withClaims({ iss: 'other' })],
+  ['no issuer', 'issuer', withClaims({ iss: undefined })],
+  ['a wrong audience', 'audience', withClaims({ aud: ['other'] })],
+  ['no exp', 'no-expiry', withClaims({ exp: undefined })],
+  ['an endless exp', 'no-expiry', withClaims({ exp: 1e308 })],
+  ['a text as exp', 'no-expiry', withClaims({ exp: '99999999999' })],
+  ['an exp just past', 'expired', signer.sign('ann', { ttlMs: -1 })],
+  ['an exp long past', 'expired', withClaims({ exp: 1 })],
+  ['a future nbf', 'not-yet-valid', withClaims({ nbf: 1e11 })],
+  ['an unknown critical header', 'malformed', signer.sign('ann', { header: { crit: ['x'], x: 1 } })],
+  ['no JSON', 'malformed', 'a.b.c'],
+  ['too many claims', 'too-large', withClaims({ padding: 'x'.repeat(2300) })],
+  ['more bytes than a handshake', 'too-large', withClaims({ padding: 'x'.repeat(9000) })],
+  ...BAD_SUBJECTS.map(
+    (sub) => [`the subject ${JSON.stringify(sub)}`, 'subject', withClaims({ sub })] as const,
+  ),
+];
+
+describe('access', () => {
+  const track = closeAfterEach();
+  const connectAs = async ({ url }: Peer, subject: string) =>
+    track(await connect(url, { token: signer.sign(subject) }));
+  let peers: JwtPeers;
+  let peer: Peer;
+  beforeAll(async () => {
+    peers = new JwtPeers();
+    peer = await peers.open('a', { limits: { failuresPerSecond: 1000 } });
+  });
+  afterAll(() => peers.close());
+
+  test('a subject gets the grants of the config, whatever its token claims', async () => {
+    await peer.set('users/ann-marie/cart', 'secret');
+    const token = withClaims({ grants: ['admin *:*'] });
+    const ann = track(await connect(peer.url, { token }));
+    await ann.set('users/ann/cart', 1);
+    const forbidden = { code: 'FORBIDDEN' };
+    await expect(ann.get('users/ann-marie/cart')).rejects.toMatchObject(forbidden);
+    await expect(ann.watch({ prefix: 'users/ann' }).next()).rejects.toMatchObject(forbidden);
+    await expect(ann.set('motd', 1)).rejects.toMatchObject(forbidden);
+    await expect(ann.tokens()).rejects.toMatchObject(forbidden);
+    expect((await send(peer, token, '/key/users%2Fann%2Fcart')).status).toBe(200);
+    expect((await send(peer, token, '/key/users%2Fann-marie%2Fcart')).status).toBe(403);
+    expect((await send(peer, token, '/login', 'POST')).status).toBe(403);
+    expect(await peer.tokens()).toEqual([]);
+  });
+
+  test('the audit log names the subject of an HTTP write, and the metrics do not', async () => {
+    const headers = { authorization: `Bearer ${signer.sign('zoe')}`, 'content-type': 'application/json' };
+    await fetch(`${peer.url}/key/users%2Fzoe%2Fk`, { method: 'PUT', headers, body: '5' });
+    expect(await peer.get('users/zoe/k')).toBe(5);
+    const path = join(peers.folder, 'a/audit/writes.ndjson');
+    await eventually('the write is audited', () => readFileSync(path, 'utf8').includes('"who":"zoe"'));
+    expect(await peers.readMetrics(peer)).not.toMatch(/zoe|jwt-/);
+  });
+
+  test('server-sent events end with their token, and resume with the next', async () => {
+    const openFeed = async (ttlMs: number, lastEventId: string): Promise<AsyncIterable<string>> => {
+      const authorization = `Bearer ${signer.sign('eve', { ttlMs })}`;
+      const headers = { authorization, accept: 'text/event-stream', 'last-event-id': lastEventId };
+      const response = await fetch(`${peer.url}/changes?prefix=users/eve/`, { headers });
+      return (response.body as ReadableStream).pipeThrough(new TextDecoderStream());
+    };
+    let text = '';
+    const readUntilChange = async (feed: AsyncIterable<string>): Promise<void> => {
+      for await (const chunk of feed) {
+        text += chunk;
+        if (text.includes('users/eve/missed')) return;
+      }
+    };
+    await expect(readUntilChange(await openFeed(2000, ''))).rejects.toThrow('terminated');
+    await peer.set('users/eve/missed', 1);
+    await readUntilChange(await openFeed(60_000, /^id: (.+)$/m.exec(text)?.[1] ?? ''));
+    expect(text).toContain('users/eve/missed');
+  });
+
+  test.each(['websocket', 'polling'])(
+    'a token of a megabyte is refused by name over %s',
+    async (transport) => {
+      const auth = { token: withClaims({ padding: 'x'.repeat(750_000) }) };
+      const attempt = connectSocket(peer.url, { auth, transports: [transport] });
+      await expect(attempt).rejects.toMatchObject({ data: refusal('too-large') });
+    },
+  );
+
+  test.each(BAD_TOKENS)('a token with %s is refused as %s', async (_what, reason, token) => {
+    expect(await tryToken(peer, token)).toBe(reason);
+    await expect(connect(peer.url, { token })).rejects.toMatchObject(refusal(reason));
+  });
+
+  test('all tokens of a subject share one quota, and subjects leave client slots for administrators', async () => {
+    const small = await peers.open('small', { limits: { clients: 10, subject: { connections: 1 } } });
+    const clients = [];
+    for (let i = 0; i < 9; i++) clients.push(await connectAs(small, `user${i}`));
+    expect(await tryToken(small, signer.sign('passer-by'))).toBe('ok');
+    await eventually(
+      'the idle quota is gone',
+      async () => (await peers.readTableSize(small, 'jwt_subjects')) === 9,
+    );
+    expect(await tryToken(small, signer.sign('user0'))).toBe('RATE_LIMITED');
+    const late = connect(small.url, { token: signer.sign('late'), waitForReady: false });
+    await expect(late).rejects.toMatchObject({ code: 'OVERLOADED' });
+    track(await connect(small.url, { token: peers.read(small, 'adminToken') }));
+    for (const client of clients) await client.close();
+    await eventually(
+      'all quotas are gone',
+      async () => (await peers.readTableSize(small, 'jwt_subjects')) === 0,
+    );
+  });
+
+  test('idempotency keys count per subject, also in forwarded calls', async () => {
+    const holder = await peers.open('holder', { labels: { site: 'holder' } });
+    const front = await peers.openInvited('front', holder);
+    const on = ['site=holder'];
+    await holder.createBucket('placed', { on });
+    await holder.createBucket('sharded', { on, shards: 2, replicas: 1 });
+    await holder.createBucket('led', { on, policy: 'leader', voters: 1 });
+    for (const bucket of ['placed', 'sharded', 'led']) {
+      await eventuallyPasses(`${bucket} accepts writes`, () => front.set('probe', 1, { bucket }));
+      const write = async (at: Peer, subject: string): Promise<string> => {
+        const db = await connectAs(at, subject);
+        const { version } = await db.set(`users/${subject}/k`, 1, { bucket, idempotencyKey: 'order' });
+        return version;
+      };
+      const first = await write(front, 'ann');
+      expect(await write(holder, 'ann')).toBe(first);
+      await write(front, 'bob');
+      expect(await holder.get('users/bob/k', { bucket })).toBe(1);
+    }
+  });
+
+  longTest(
+    'a subject at a peer with the role member cannot take the locks of another',
+    async () => {
+      const office = await peers.open('office', { labels: { site: 'office' } });
+      const limits = { subject: { operationsPerSecond: 100_000 } };
+      const shop = await peers.open('shop', { limits });
+      const { invitation } = await office.invite({ role: 'member' });
+      await shop.join(invitation);
+      await office.createBucket('locks', { policy: 'leader', voters: 1 });
+      const connectLocker = async (subject: string) => {
+        const socket = await connectSocket(shop.url, { auth: { token: signer.sign(subject) } });
+        return (name: string) =>
+          call(socket, 'lock', `users/${subject}/${name}`, { bucket: 'locks', ttlMs: 600_000 });
+      };
+      const lockAsAnn = await connectLocker('ann');
+      await eventually('the bucket has a leader', async () => (await lockAsAnn('first')).ok);
+      let count = 0;
+      await eventually(
+        'ann has used up her share',
+        async () => {
+          const acks = await Promise.all(Array.from({ length: 200 }, () => lockAsAnn(String(count++))));
+          return acks.some(({ error }) => error?.message.includes('fair share'));
+        },
+        { withinMs: 60_000 },
+      );
+      const lockAsBob = await connectLocker('bob');
+      expect(await lockAsBob('first')).toMatchObject({ ok: true });
+    },
+    120_000,
+  );
+});

@@ -1,0 +1,4 @@
+/** The suites share one file, so that Jest loads the engine once. */
+import './access.suite.js';
+import './keys.suite.js';
+import './refresh.suite.js';

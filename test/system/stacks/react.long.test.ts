@@ -1,0 +1,84 @@
+/** Runs the config, the signer and the React hook of docs/guides/security.md, with the installed package. */
+import { expect, test } from '@jest/globals';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import express from 'express';
+import { connect } from '../../../src/client/connect.js';
+import type { ConfigInput } from '../../../src/index.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
+import { eventually } from '../../tools/eventually.js';
+import { parseCodeBlocks, readPage } from '../../tools/markdown.js';
+import { Cluster } from '../../tools/test-peer.js';
+import { createUserProject, INSTALL_TIMEOUT_MS } from '../../tools/user-project.js';
+import { launchChromium } from '../browser/chromium.js';
+import { runIn } from './installed-project.js';
+
+const guide = readPage('docs/guides/security.md');
+const findBlock = (part: string): string =>
+  parseCodeBlocks(guide).find(({ text }) => text.includes(part))?.text ?? '';
+const TTL_SECONDS = 8;
+const RENDER = `
+  import { StrictMode } from 'react';
+  import { createRoot } from 'react-dom/client';
+  const root = createRoot(document.querySelector('main'));
+  window.show = (userId) => root.render(<StrictMode><Cart userId={userId} /></StrictMode>);
+  show('ann');`;
+
+const track = closeAfterEach();
+
+async function serveApp(directory: string, signToken: () => Promise<string>): Promise<string> {
+  writeFileSync(join(directory, 'index.html'), '<main></main><script type="module" src="app.js"></script>');
+  const site = express()
+    .get('/token', async (_request, response) => void response.send(await signToken()))
+    .use(express.static(directory))
+    .listen(0, '127.0.0.1');
+  await once(site, 'listening');
+  track({ close: () => site[Symbol.asyncDispose]() });
+  return `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
+}
+
+test(
+  'the hook shows the cart of its user across an expiry, and no other cart',
+  async () => {
+    const project = await createUserProject(['react@19', 'react-dom@19']);
+    track({ close: () => project.remove() });
+    const cluster = new Cluster(project.directory);
+    track({ close: () => cluster.stop() });
+    const { folder } = cluster;
+    for (const [, command = ''] of guide.text.matchAll(/`(openssl \w*pkey .*?)`/g))
+      await runIn(folder, command.split(' '));
+    const signerCode = findBlock('SignJWT').replace("'10m'", `'${TTL_SECONDS}s'`);
+    writeFileSync(join(folder, 'sign.js'), `${signerCode}\nconsole.log(await signToken('ann'));`);
+    const token = (): Promise<string> => runIn(folder, [process.execPath, 'sign.js']);
+    const origin = await serveApp(folder, token);
+    const config = JSON.parse(findBlock('"jwt"')) as ConfigInput;
+    const peer = cluster.configure('a', { ...config, port: 0, allowedOrigins: [origin] });
+    peer.build = join(project.directory, 'node_modules/rumeur/cli.js');
+    await peer.start();
+    const contents = findBlock('useEntries').replace('https://db.shop.example', peer.url) + RENDER;
+    const stdin = { contents, loader: 'jsx', resolveDir: folder } as const;
+    await build({ stdin, bundle: true, format: 'esm', jsx: 'automatic', outfile: join(folder, 'app.js') });
+
+    const carts = track(await connect(peer.url, { token })).bucket('carts');
+    await carts.set('ann/tea', 1);
+    const page = await track(await launchChromium()).newPage();
+    const errors: Error[] = [];
+    page.on('pageerror', (error) => errors.push(error));
+    const shows = (text: string) =>
+      eventually(`the page shows ${text}`, async () => (await page.textContent('main')) === text);
+    await page.goto(origin);
+    await shows('ann/tea: 1');
+    const expiredAt = Date.now() + TTL_SECONDS * 1000;
+    await eventually('the first token has expired', () => Date.now() > expiredAt);
+    await carts.set('ann/jam', 2);
+    await carts.delete('ann/tea');
+    await shows('ann/jam: 2');
+    await page.evaluate("show('bob')");
+    await shows('FORBIDDEN');
+    expect(errors).toEqual([]);
+  },
+  INSTALL_TIMEOUT_MS,
+);
