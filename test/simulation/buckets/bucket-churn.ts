@@ -1,11 +1,13 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { parseBucketNumber } from '../../../src/model/placement/bucket-ids.js';
+import type { BucketChange } from '../../../src/model/placement/placement-view.js';
 import type { BucketDefinition } from '../../../src/model/placement/statements.js';
 import { parseStoredName, toStoredName } from '../../../src/model/placement/stored-names.js';
 import { type BucketCluster, check, getCatalog, listCopies, listStatements } from './bucket-cluster.js';
 import { countStoredRanges } from './scenarios.js';
 
+const BUCKETS_PER_BURST = 20;
 const LIVE_BUCKETS = 4;
 const RESTART_EVERY_DAYS = 2;
 const REPLACE_EVERY_DAYS = 5;
@@ -36,10 +38,10 @@ export class BucketChurn {
     this.#absent.write(toStoredName(this.#permanent), { key: 'k', value: '1' });
   }
 
-  /** Runs one day, at whose end `deletions` buckets have been deleted in total. */
+  /** Runs one day, at whose end at least `deletions` buckets have been deleted in total. */
   runDay(day: number, deletions: number): void {
     const cluster = this.#cluster;
-    while (this.#deleted.length < deletions) this.#replaceBucket();
+    while (this.#deleted.length < deletions) this.#runBurst();
     cluster.run();
     if (day % RESTART_EVERY_DAYS === 0) this.#restartPeer();
     if (day % REPLACE_EVERY_DAYS === 0) this.#replacePeer();
@@ -54,16 +56,28 @@ export class BucketChurn {
     return this.#cluster.world.random.pick(this.#peers) as SimPeer;
   }
 
-  #replaceBucket(): void {
+  #runBurst(): void {
     const cluster = this.#cluster;
     const creator = this.#pickPeer();
-    const count = ++this.#created;
-    const bucket = cluster.create(creator, `job${count}`, count % 20 === 0 ? 2 : undefined);
-    for (const stored of listCopies(creator, bucket)) creator.write(stored, { key: 'k', value: '1' });
-    this.#track(count % 7 === 0 ? cluster.update(creator, bucket) : bucket);
-    for (const oldest of this.#live.splice(0, this.#live.length - LIVE_BUCKETS)) {
-      this.#deleted.push(cluster.delete(this.#pickPeer(), oldest));
+    const creations = Array.from({ length: BUCKETS_PER_BURST }, () => this.#planCreation(creator));
+    const created = cluster.changeAll(creator, creations);
+    for (const [i, bucket] of created.entries()) {
+      for (const stored of listCopies(creator, bucket)) creator.write(stored, { key: 'k', value: '1' });
+      this.#track(i === 0 ? cluster.update(creator, bucket) : bucket);
     }
+    cluster.world.random.shuffle(this.#live);
+    const deletions = this.#live
+      .splice(LIVE_BUCKETS)
+      .map(({ name, id }) => ({ do: 'delete', name, id }) as const);
+    this.#deleted.push(...cluster.changeAll(this.#pickPeer(), deletions));
+  }
+
+  /** Most buckets have one holder, which keeps the run short. */
+  #planCreation(creator: SimPeer): BucketChange {
+    const count = ++this.#created;
+    const on = count % 10 === 0 ? [] : [`host=h${creator.index}`];
+    const shards = count % 40 === 0 ? 2 : undefined;
+    return { do: 'create', name: `job${count}`, policy: 'lww', on, shards };
   }
 
   #track(bucket: BucketDefinition): void {

@@ -36,7 +36,7 @@ export function listStatements(peer: SimPeer): readonly CatalogStatement[] {
   return entries.flatMap(({ value }) => parseStatement(value ?? '') ?? []);
 }
 
-/** A simulated cluster, with or without security, in which an operator changes buckets one at a time. */
+/** A simulated cluster, with or without security, in which an operator changes buckets. */
 export class BucketCluster {
   readonly world: World;
   readonly isSecure: boolean;
@@ -44,7 +44,7 @@ export class BucketCluster {
   #lastRequest = 1_000_000;
 
   constructor(seed: number, isSecure: boolean) {
-    this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'lww' } });
+    this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'lww' }, network: { coalesces: true } });
     this.isSecure = isSecure;
     if (isSecure) this.world.network.authenticate = authenticate;
     this.world.observer.handled = (peer, _input, { replies }) => {
@@ -63,6 +63,7 @@ export class BucketCluster {
     const peer = this.world.addPeer({
       peers: running.map(({ url }) => url),
       settings: {
+        labels: { host: `h${peers.length}` },
         deltaChunkBytes: 16_384,
         durableWatermarkIntervalMs: 1_000,
         ...(trustStore && { trustStore }),
@@ -92,16 +93,26 @@ export class BucketCluster {
     }
   }
 
-  /** @throws the error of the replica */
-  change(peer: SimPeer, change: BucketChange): BucketDefinition {
-    const request = ++this.#lastRequest;
-    peer.take({ kind: 'changeBucket', request, change });
-    this.world.run(this.world.now + MAX_WAIT_MS, () => this.#replies.has(request));
-    const outcome = this.#replies.get(request);
+  /**
+   * Makes several changes at the same time.
+   * @throws the first error of the replica
+   */
+  changeAll(peer: SimPeer, changes: readonly BucketChange[]): BucketDefinition[] {
+    for (const change of changes) {
+      if (change.do !== 'create') this.#waitForBucket(peer, change);
+    }
     this.#replies.clear();
-    if (outcome instanceof Error) throw outcome;
-    if (outcome?.kind !== 'bucketChanged') throw new Error('the replica did not reply');
-    return outcome.definition;
+    for (const change of changes) peer.take({ kind: 'changeBucket', request: ++this.#lastRequest, change });
+    this.world.run(this.world.now + MAX_WAIT_MS, () => this.#replies.size === changes.length);
+    check(this.#replies.size === changes.length, 'the replica replies');
+    return [...this.#replies.values()].flatMap((outcome) => {
+      if (outcome instanceof Error) throw outcome;
+      return outcome.kind === 'bucketChanged' ? outcome.definition : [];
+    });
+  }
+
+  change(peer: SimPeer, change: BucketChange): BucketDefinition {
+    return this.changeAll(peer, [change])[0] as BucketDefinition;
   }
 
   create(peer: SimPeer, name: string, shards?: number): BucketDefinition {
@@ -109,12 +120,10 @@ export class BucketCluster {
   }
 
   update(peer: SimPeer, { name, id }: BucketRef, on: string[] = []): BucketDefinition {
-    this.#waitForBucket(peer, { name, id });
     return this.change(peer, { do: 'update', name, id, on });
   }
 
   delete(peer: SimPeer, { name, id }: BucketRef): BucketDefinition {
-    this.#waitForBucket(peer, { name, id });
     return this.change(peer, { do: 'delete', name, id });
   }
 

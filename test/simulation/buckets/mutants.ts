@@ -44,7 +44,7 @@ export const MUTANTS: readonly BucketMutant[] = [
     'plain: old peer',
     'model/placement/catalog',
     'if (this.isDeleted(statement)) return false;',
-    '',
+    'if (this.isDeleted(statement)) this.deleted.clear();',
   ),
   mutant('replace: deletions are not merged', 'plain: old peer', STORED, 'this.#fold(added)', 'added'),
   mutant(

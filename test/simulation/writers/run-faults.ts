@@ -22,7 +22,7 @@ class FaultRun {
   readonly #pods: SimPeer[] = [];
 
   constructor(seed: number) {
-    const policies = { ...POLICIES, versions: 'siblings', [CATALOG_BUCKET]: 'fww' } as const;
+    const policies = { ...POLICIES, versions: 'siblings', [CATALOG_BUCKET]: 'lww' } as const;
     const network = {
       delayMs: [1, 20],
       lost: { push: seed % 3 === 0 ? 0.2 : 0 },
