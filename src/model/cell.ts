@@ -11,6 +11,9 @@ export type Cell = readonly Entry[];
 
 export const EMPTY_CELL: Cell = [];
 
+/** A cell with more entries is large, such as a counter with a total of each past writer. */
+export const LARGE_CELL_ENTRIES = 64;
+
 /** Returns the key that the entries in `cell` belong to. There must be at least one entry. */
 export const getCellKey = (cell: Cell): string => (cell[0] as Entry).key;
 
@@ -28,12 +31,20 @@ const MIN_ENTRIES_FOR_SET = 16;
 
 /** Returns the entries of `cell` that are not in `other`. Entries are compared by object identity. */
 export function without(cell: Cell, other: Cell): Cell {
-  // Most keys have at most one stored entry. For many entries, use a `Set` to avoid quadratic time.
+  // Most keys have at most one stored entry.
   if (cell.length === 0 || other.length === 0) return cell;
   if (cell.length === 1) return other.includes(cell[0] as Entry) ? EMPTY_CELL : cell;
-  if (cell.length + other.length < MIN_ENTRIES_FOR_SET) return cell.filter((entry) => !other.includes(entry));
+  // A write changes few entries and keeps the order, so one pass over both cells finds most common entries.
+  const unmatched: Entry[] = [];
+  let next = 0;
+  for (const entry of cell) {
+    if (other[next] === entry) next++;
+    else if (other[next + 1] === entry) next += 2;
+    else unmatched.push(entry);
+  }
+  if (unmatched.length < MIN_ENTRIES_FOR_SET) return unmatched.filter((entry) => !other.includes(entry));
   const others = new Set(other);
-  return cell.filter((entry) => !others.has(entry));
+  return unmatched.filter((entry) => !others.has(entry));
 }
 
 /** Returns the entry with this writer id and sequence number. */

@@ -72,6 +72,8 @@ export interface PutOp {
   readonly tags?: readonly string[];
   /** See `EntryMeta.fromBackup`. Only for `siblings` buckets. */
   readonly fromBackup?: true;
+  /** Makes the delete of a counter keep as many of the newest totals as a restore can offset. */
+  readonly keepsRecentTotals?: true;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */
   readonly owner?: Owner;
   /** With `owner`: makes the write a restore that ranks by this version. See `ephemeral-keys.ts`. */

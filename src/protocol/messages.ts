@@ -257,7 +257,7 @@ export const MESSAGE_TABLE = {
         deferredUntil: uint,
         seenUpTo: stamp,
       }),
-      { history: removalList },
+      { history: removalList, bucket, patches },
     ),
   ],
   credit: [9, record({ request: uint, chunks: uint })],
@@ -270,12 +270,15 @@ export const MESSAGE_TABLE = {
   compare: [16, record({ request: uint, n: uint, bucket, blocks: withWriterIds(blockList) })],
   differ: [
     17,
-    record({
-      request: uint,
-      n: uint,
-      blocks: indexList(MAX_BLOCKS),
-      start: orNull(repairStart),
-    }),
+    withOptional(
+      record({
+        request: uint,
+        n: uint,
+        blocks: indexList(MAX_BLOCKS),
+        start: orNull(repairStart),
+      }),
+      { bucket, patches },
+    ),
   ],
   listing: [
     18,

@@ -11,7 +11,15 @@ import type { BucketName } from '../model/base/ids.js';
 import type { VersionVector } from '../model/vector/version-vector.js';
 import { MAX_ELEMENTS, TARGET_PART_INTERVALS } from './limits.js';
 import { MalformedMessage } from './codec/fields.js';
-import type { DeltaRequest, MembersMessage, PeerMessage, PatchRef, Vectors } from './messages.js';
+import type {
+  Chunk,
+  DeltaRequest,
+  DifferMessage,
+  MembersMessage,
+  PeerMessage,
+  PatchRef,
+  Vectors,
+} from './messages.js';
 
 /** Limits the memory that the patches of one message can allocate. */
 const MAX_EXPANDED_INTERVALS = 2 * MAX_ELEMENTS;
@@ -24,16 +32,17 @@ export type PatchBases = Map<BucketName, VersionVector>;
 /**
  * Whether a vector may be sent as a patch, and becomes the next base. Every anti-entropy round repeats the
  * `vectors` message. In other messages, only a large vector is worth the cost of copying and hashing it.
+ * The empty vector of a joining peer must not replace its GC watermark, which is a better base.
  */
 const usesBase = (message: VectorMessage, vector: VersionVector): boolean =>
-  message.type === 'vectors' || vector.isLarge;
+  message.type === 'vectors' ? vector.size > 0 : vector.isLarge;
 
 /** Whether the message contains a patch, or a vector that `usesBase` accepts. */
 export function isPatchable(message: PeerMessage): message is VectorMessage {
   if (message.type === 'vectors') return true;
   if (message.type !== 'deltaRequest' && message.type !== 'members') return false;
   if (message.patches) return true;
-  if (message.type === 'deltaRequest') return message.vector.isLarge;
+  if (message.type === 'deltaRequest') return message.vector.isLarge || message.gcWatermark.isLarge;
   return message.records.some(({ vectors }) => vectors.some(isLarge));
 }
 
@@ -49,7 +58,11 @@ export function mapVectors(
     vectors.map(([bucket, vector]) => [bucket, replace(bucket, vector, index++)]);
   switch (message.type) {
     case 'deltaRequest':
-      return { ...message, vector: replace(message.bucket, message.vector, 0) };
+      return {
+        ...message,
+        vector: replace(message.bucket, message.vector, 0),
+        gcWatermark: replace(message.bucket, message.gcWatermark, 1),
+      };
     case 'vectors':
       return { ...message, buckets: mapAll(message.buckets) };
     case 'members':
@@ -110,6 +123,55 @@ export function expand(
     }
     if (usesBase(message, vector) && has(bucket)) bases.set(bucket, vector.clone());
     return vector;
+  });
+}
+
+/** The responses of a first sync repeat the sender's vector. They use the base, but do not replace it. */
+type SyncResponse = Chunk | DifferMessage;
+
+function mapResponseVectors(
+  message: SyncResponse,
+  replace: (vector: VersionVector, index: number) => VersionVector,
+): SyncResponse {
+  if (message.type === 'chunk') return { ...message, claims: replace(message.claims, 0) };
+  if (!message.start) return message;
+  const vector = replace(message.start.vector, 0);
+  const gcWatermark = replace(message.start.gcWatermark, 1);
+  return { ...message, start: { ...message.start, vector, gcWatermark } };
+}
+
+/** Replaces the large vectors of a response with patches. The caller must send the result at once. */
+export function compressResponse(
+  message: SyncResponse,
+  bucket: BucketName,
+  { sent, queue }: LinkPatches,
+): SyncResponse {
+  const base = sent.get(bucket);
+  // A queued message may replace the base before this one is sent.
+  if (!base?.isLarge || queue) return message;
+  const patches: PatchRef[] = [];
+  const compressed = mapResponseVectors(message, (vector, index) => {
+    // The patch would list more removed rows than the vector has.
+    if (vector.size < base.size / 2) return vector;
+    const patch = vector.compactDiff(base);
+    if (!patch) return vector;
+    patches.push({ index, base: base.hash(), removed: patch.removed });
+    return patch.rows;
+  });
+  return patches.length === 0 ? message : { ...compressed, bucket, patches };
+}
+
+/**
+ * The inverse of `compressResponse`.
+ * @throws MalformedMessage if the base of a patch is unknown
+ */
+export function expandResponse(message: SyncResponse, bases: PatchBases): SyncResponse {
+  const { bucket, patches } = message;
+  if (!patches) return message;
+  const base = bucket === undefined ? undefined : bases.get(bucket);
+  return mapResponseVectors(message, (rows, index) => {
+    const patch = patches.find((candidate) => candidate.index === index);
+    return patch ? applyPatch(base, patch, rows) : rows;
   });
 }
 

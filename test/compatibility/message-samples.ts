@@ -107,7 +107,8 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   digest: [{ ttl: { cutoff: 29_000_000, hashes: [{ bucket: 'default', hash: HASH }] } }],
   vectors: [{ patches }],
   prune: [{ bucket: 'orders@k3x9ab12' }],
-  chunk: [{ history }],
+  chunk: [{ history }, { bucket: 'default', patches }],
+  differ: [{ bucket: 'default', patches }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
   statusRequest: [

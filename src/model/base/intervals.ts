@@ -16,7 +16,11 @@ export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as num
 
 export function equal(a: Intervals, b: Intervals): boolean {
   if (a === b) return true;
-  return a.length === b.length && a.every((bound, i) => bound === b[i]);
+  if (a.length !== b.length) return false;
+  for (let i = 0; i < a.length; i++) {
+    if (a[i] !== b[i]) return false;
+  }
+  return true;
 }
 
 export function count(set: Intervals): number {
@@ -54,9 +58,9 @@ export const add = (set: Intervals, lo: number, hi: number): Intervals => union(
 
 export function union(a: Intervals, b: Intervals): Intervals {
   if (a.length === 0) return b;
-  if (b.length === 0) return a;
+  if (b.length === 0 || equal(a, b)) return a;
   // Fast path for the common case: `b` is one interval that starts right after the end of `a`.
-  if (b.length === 2 && b[0] === highest(a) + 1) return [...a.slice(0, -1), highest(b)];
+  if (b.length === 2 && b[0] === highest(a) + 1) return a.with(-1, highest(b));
   const out: number[] = [];
   let i = 0;
   let j = 0;
@@ -72,7 +76,9 @@ export function union(a: Intervals, b: Intervals): Intervals {
     if (extendsLast) out[out.length - 1] = Math.max(highest(out), hi);
     else out.push(lo, hi);
   }
-  return equal(out, a) ? a : out;
+  // Reusing an argument lets vectors share the list.
+  if (equal(out, a)) return a;
+  return equal(out, b) ? b : out;
 }
 
 /** Returns the numbers that are in `a` but not in `b`. */

@@ -1,8 +1,9 @@
 import { isId, type WriterId } from '../base/ids.js';
-import type { Cell } from '../cell.js';
+import { type Cell, LARGE_CELL_ENTRIES } from '../cell.js';
 import { type Entry, compareWrites } from '../entry.js';
 import { hasValue, findLastExpiry } from '../ttl.js';
 import { RumeurError } from '../base/errors.js';
+import { getOrCreate } from '../base/collections.js';
 import { highest } from '../base/intervals.js';
 import { buildMeta } from '../entry-metadata.js';
 import { type IncrementOp, type PutOp, resolveIncrement, type WriterTotal } from '../write-op.js';
@@ -116,13 +117,29 @@ interface CounterState {
   readonly offsets: TotalsByWriter | undefined;
 }
 
+/** One stored write: its own total followed by those that it has taken over, and its offsets. */
+interface WriteTotals extends Pick<CounterTotal, 'offsets'> {
+  readonly totals: readonly WriterTotal[];
+}
+
+/** The store reuses large cells and their entries. These caches save a disk read for each past writer. */
+const cachedWrites = new WeakMap<Entry, WriteTotals>();
+const cachedValues = new WeakMap<Cell, number>();
+
+function readWrite(entry: Entry): WriteTotals {
+  const { total, takenOver, offsets } = readTotal(entry);
+  const own = { writerId: entry.writerId, seq: entry.seq, total };
+  return { totals: [own].concat(takenOver), ...(offsets && { offsets }) };
+}
+
 function readState(cell: Cell): CounterState {
+  const isLarge = cell.length > LARGE_CELL_ENTRIES;
   const totals: TotalsByWriter = new Map();
   let offsets: TotalsByWriter | undefined;
-  for (const entry of cell.filter(hasValue)) {
-    const stored = readTotal(entry);
-    const own = { writerId: entry.writerId, seq: entry.seq, total: stored.total };
-    keepLatest(totals, [own, ...stored.takenOver], isLater);
+  for (const entry of cell) {
+    if (!hasValue(entry)) continue;
+    const stored = isLarge ? getOrCreate(cachedWrites, entry, () => readWrite(entry)) : readWrite(entry);
+    keepLatest(totals, stored.totals, isLater);
     if (!stored.offsets) continue;
     offsets ??= new Map();
     keepLatest(offsets, stored.offsets, isLaterOffset);
@@ -191,6 +208,7 @@ export const counter: Policy = {
   },
   superseder: 'newer',
   admit: createAdmit(supersedes),
+  findConcurrent,
   prepare(cell, op, writer, visible = cell) {
     if (!('increment' in op)) return remove(cell, asPut(op));
     const values = visible.filter(hasValue);
@@ -204,13 +222,31 @@ export const counter: Policy = {
  * the safe integer range.
  * @param visible the key's stored entries, excluding expired totals
  */
-export const counterValue = (visible: Cell): number => Number(exactSum(readState(visible)));
+export function counterValue(visible: Cell): number {
+  const sum = (): number => Number(exactSum(readState(visible)));
+  return visible.length > LARGE_CELL_ENTRIES ? getOrCreate(cachedValues, visible, sum) : sum();
+}
 
 /** Returns the total in one write, including a restored value, or 0 if the value is malformed. */
 export function parseTotalValue(value: string): number {
   const { total, takenOver } = parseTotal(value);
   const restored = takenOver.find(({ writerId }) => writerId === RESTORE_WRITER);
   return restored ? total + restored.total : total;
+}
+
+/** Without a context, a total can supersede only a total of the same writer id. */
+function findConcurrent(cell: Cell, entries: readonly Entry[]): Entry[] {
+  const writers = new Set(cell.map(({ writerId }) => writerId));
+  const superseding = cell.filter(({ context }) => context !== undefined);
+  const concurrent: Entry[] = [];
+  for (const entry of entries) {
+    if (entry.context || entry.meta?.amends || !hasValue(entry)) continue;
+    if (writers.has(entry.writerId)) continue;
+    if (superseding.some((stored) => supersedes(stored, entry))) continue;
+    writers.add(entry.writerId);
+    concurrent.push(entry);
+  }
+  return concurrent;
 }
 
 function supersedes(later: Entry, earlier: Entry): boolean {
@@ -324,6 +360,14 @@ function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined {
   return latest;
 }
 
+/** Returns the oldest entries, without which a restore can offset all totals of the key. */
+function listOldTotals(cell: Cell): Cell {
+  let end = Math.max(0, cell.length - MAX_RESET_TOTALS);
+  // An entry may hold further totals that it has taken over.
+  while (listTotals(cell.slice(end)).length > MAX_RESET_TOTALS) end++;
+  return cell.slice(0, end);
+}
+
 function remove(cell: Cell, op: PutOp): WriteContent | undefined {
   if (op.value !== null) {
     throw new RumeurError('UNSUPPORTED_BY_POLICY', `'${op.key}' is a counter and cannot be set to a value`, {
@@ -332,8 +376,9 @@ function remove(cell: Cell, op: PutOp): WriteContent | undefined {
   }
   rejectContext(op);
   if (!cell.some(hasValue)) return undefined;
+  const removed = op.keepsRecentTotals ? listOldTotals(cell) : cell;
   const dots = new VersionVector();
-  for (const { writerId, seq, context } of cell) {
+  for (const { writerId, seq, context } of removed) {
     dots.add(writerId, 1, seq);
     if (context) dots.merge(context);
   }

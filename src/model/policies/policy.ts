@@ -93,6 +93,11 @@ export interface Policy extends PolicyCapabilities {
    */
   admit(cell: Cell, next: Entry): Cell | undefined;
   /**
+   * Returns entries for which `admit` would only add the entry to `cell`, in any order. The caller may add them
+   * all in one step, which avoids quadratic time. The result may omit such entries.
+   */
+  findConcurrent?(cell: Cell, entries: readonly Entry[]): Entry[];
+  /**
    * Returns the content of the write for `op`, or `undefined` if there is nothing to write.
    * @param visible the key's values that have not expired. Default: all entries in `cell`
    * @throws RumeurError `UNSUPPORTED_BY_POLICY`, `INVALID_STATE`, `EXISTS`, `VALUE_INVALID`

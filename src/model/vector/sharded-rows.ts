@@ -39,10 +39,16 @@ const createShard = (rows: Shard['rows']): Shard => ({
 });
 const EMPTY: Shard = { ...createShard(new Map()), isShared: true };
 
+/** An update looks up one writer id several times in a row. */
+const lastLookup = { writerId: '', index: 0 };
+
 function shardIndex(writerId: WriterId): number {
+  if (writerId === lastLookup.writerId) return lastLookup.index;
   let sum = 0;
   for (let i = 0; i < writerId.length; i++) sum += writerId.charCodeAt(i);
-  return sum % SHARDS;
+  lastLookup.writerId = writerId;
+  lastLookup.index = sum % SHARDS;
+  return lastLookup.index;
 }
 
 /** Implements the `Map` methods that `VersionVector` uses. The iteration order is unspecified. */
@@ -85,6 +91,10 @@ export class ShardedRows {
 
   *entries(): IterableIterator<[WriterId, Intervals]> {
     for (const { rows } of this.#shards) yield* rows;
+  }
+
+  forEach(visit: (set: Intervals, writerId: WriterId) => void): void {
+    for (const { rows } of this.#shards) rows.forEach(visit);
   }
 
   clone(): ShardedRows {

@@ -129,6 +129,8 @@ export class VersionVector {
   /** Returns `diff(base)`, unless this vector is short or the patch is at least half its size. */
   compactDiff(base: VersionVector): VectorPatch | undefined {
     if (this.isShort) return undefined;
+    // At least half of the rows would be new.
+    if (base.size <= this.size / 2) return undefined;
     const patch = this.diff(base);
     const patchSize = patch.rows.size + patch.removed.length;
     return patchSize < this.size / 2 ? patch : undefined;
@@ -162,6 +164,11 @@ export class VersionVector {
     return this.#rows.entries();
   }
 
+  /** Visits each row. That is faster than `entries`. */
+  forEach(visit: (set: Intervals, writerId: WriterId) => void): void {
+    this.#rows.forEach(visit);
+  }
+
   covers(dot: Dot): boolean {
     const set = this.#rows.get(dot.writerId);
     return set !== undefined && intervals.has(set, dot.seq);
@@ -176,6 +183,15 @@ export class VersionVector {
   }
 
   merge(other: VersionVector): void {
+    if (other.isLarge && this.#rows instanceof Map) {
+      // Share the shards of the large vector, and add the few rows of this one.
+      const ownRows = this.#rows;
+      this.#rows = other.clone().#rows;
+      this.#boundCount = other.#boundCount;
+      this.#hash = other.#hash;
+      for (const [writerId, set] of ownRows) this.addAll(writerId, set);
+      return;
+    }
     for (const [writerId, set] of other.#rowsToCompare(this)) this.addAll(writerId, set);
   }
 
@@ -220,6 +236,8 @@ export class VersionVector {
 
   /** Returns the versions that are in both vectors. */
   intersect(other: VersionVector): VersionVector {
+    // Start from the small vector, so that the cost does not depend on the large one.
+    if (this.isLarge && !other.isLarge) return other.intersect(this);
     const onlyHere = this.minus(other);
     return this.minus(onlyHere);
   }

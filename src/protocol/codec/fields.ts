@@ -103,14 +103,16 @@ export const checked = <T>(field: Field<T>, check: (value: T) => void): Field<T>
   },
 });
 
-/** An unsigned integer up to 2^53 - 1. */
-export const uint = scalar((element) => {
+function parseUint(element: unknown): number {
   const number = typeof element === 'bigint' ? Number(element) : element;
   if (!Number.isSafeInteger(number) || (number as number) < 0) {
     throw new MalformedMessage('expected an unsigned integer');
   }
   return number as number;
-});
+}
+
+/** An unsigned integer up to 2^53 - 1. */
+export const uint = scalar(parseUint);
 
 /** An unsigned integer of 32 bits. */
 export const uint32 = checked(uint, (number) => {
@@ -328,28 +330,42 @@ export const indexList = (max: number): Field<readonly number[]> =>
     if (!isAscending || highest >= max) throw new MalformedMessage('invalid list of indexes');
   });
 
-/** A set of intervals, encoded as `[lo, length - 1, gap, length - 1, ...]`. */
-const intervals: Field<Intervals> = checked(deltaEncoded(MAX_ELEMENTS), (set) => {
+/** Encodes a set of intervals as `[lo, length - 1, gap, length - 1, ...]`. */
+const encodeIntervals = (set: Intervals): number[] =>
+  set.map((bound, i) => (i === 0 ? bound : bound - (set[i - 1] as number)));
+
+function decodeIntervals(steps: unknown): Intervals {
+  if (!Array.isArray(steps)) throw new MalformedMessage('expected a list');
+  let bound = 0;
+  const set = steps.map((step) => {
+    bound += parseUint(step);
+    return bound;
+  });
   if (!isIntervals(set)) throw new MalformedMessage('invalid list of intervals');
-});
+  return set;
+}
 
 /** A version vector, encoded as `[writer id, intervals, writer id, intervals, ...]`. */
-export const vectorField = (idField: Field<WriterId>): Field<VersionVector> => {
-  const list = listOf(pair(idField, intervals), MAX_ELEMENTS);
-  return {
-    write: (value, to) => list.write([...value.entries()], to),
-    read(from) {
-      const rows = list.read(from);
-      const rowsByWriter = new Map(rows);
-      const hasDuplicateWriter = rowsByWriter.size < rows.length;
-      const hasEmptyRow = rows.some(([, set]) => set.length === 0);
-      if (hasDuplicateWriter || hasEmptyRow) {
-        throw new MalformedMessage('invalid version vector');
-      }
-      return new VersionVector(rows);
+export const vectorField = (idField: Field<WriterId>): Field<VersionVector> =>
+  inList({
+    write(value, to) {
+      value.forEach((set, id) => {
+        idField.write(id, to);
+        to.push(encodeIntervals(set));
+      });
     },
-  };
-};
+    read(from) {
+      const value = new VersionVector();
+      while (from.hasMore) {
+        const sizeBefore = value.size;
+        const id = idField.read(from);
+        value.addAll(id, decodeIntervals(from.next()));
+        // The row is empty, or its writer id is listed twice.
+        if (value.size === sizeBefore) throw new MalformedMessage('invalid version vector');
+      }
+      return value;
+    },
+  });
 
 export const vector = vectorField(writerId);
 

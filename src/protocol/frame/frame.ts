@@ -301,7 +301,7 @@ export class Frame {
 
   stamp(i: number): Stamp {
     if (this.#stamps !== undefined) return this.#stamps[i] as Stamp;
-    if (this.#flags & ONE_STAMP) return this.#stamp;
+    if (i === 0 || this.#flags & ONE_STAMP) return this.#stamp;
     return (this.#stamp + BigInt(i)) as Stamp;
   }
 

@@ -13,7 +13,7 @@ import type { Chunk } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.js';
+import { applyRemoteFrames, applyRemoteWrite } from '../sync/apply-remote.js';
 import { clearRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { ActiveSync } from '../sync/sync-fairness.js';
@@ -160,7 +160,7 @@ export class DeltaPull {
     }
     const overLimit = enforceWriterLimit(turn, link, bucket, incoming);
     if (this.#acceptsAll(turn, pull, chunk, frameDots, overLimit)) {
-      for (const frame of chunk.frames) this.#applyFrame(turn, pull, frame);
+      this.#applyFrames(turn, pull, chunk.frames);
       turn.coverAll(bucket, frameDots);
     } else {
       const appliedDots = this.#applyAccepted(turn, pull, chunk, overLimit);
@@ -227,11 +227,12 @@ export class DeltaPull {
     link.traffic.deltasReceived += count;
   }
 
-  #applyFrame(turn: Turn, pull: Pull, frame: Frame): void {
-    applyRemoteFrame(this.#core, turn, pull.bucket, frame);
-    turn.keepFrame(frame);
-    pull.entries += frame.count;
-    pull.receivedBytes += frame.length;
+  #applyFrames(turn: Turn, pull: Pull, frames: readonly Frame[]): void {
+    applyRemoteFrames(this.#core, turn, pull.bucket, frames);
+    for (const frame of frames) {
+      pull.entries += frame.count;
+      pull.receivedBytes += frame.length;
+    }
   }
 
   /**

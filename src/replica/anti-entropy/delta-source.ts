@@ -1,7 +1,7 @@
 import TinyQueue from 'tinyqueue';
 import type { WriterId } from '../../model/base/ids.js';
 import { type Entry, compareWrites } from '../../model/entry.js';
-import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js';
+import { createStamp, MAX_COUNTER, type Stamp, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
@@ -19,6 +19,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import type { DotOrder, StoreView } from '../state/store-interface.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
+import { compressResponse } from '../../protocol/vector-patches.js';
 
 /** The approximate size of an entry without its key and value, in bytes. */
 const ENTRY_OVERHEAD = 20;
@@ -143,7 +144,7 @@ export class DeltaSource {
     }
     const chunk = this.#buildChunk(serving);
     serving.credit--;
-    const bytes = encodeMessage(chunk);
+    const bytes = encodeMessage(compressResponse(chunk, bucket.name, link.patches));
     turn.sendBytes(link, bytes);
     const count = chunk.frames.reduce((sum, frame) => sum + frame.count, 0);
     link.traffic.deltasSent += count;
@@ -284,6 +285,12 @@ interface WriterCursor {
   readonly rest: Iterator<Entry>;
 }
 
+/** A writer whose entries have not been read. None of them precedes `bound` in scan order. */
+interface UnopenedCursor {
+  readonly writerId: WriterId;
+  readonly bound: Stamp;
+}
+
 type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
 
 /**
@@ -309,14 +316,30 @@ export function* scanMissing(
     const step = rest.next();
     if (!step.done) heap.push({ row: step.value, rest });
   };
-  try {
-    for (const [writerId, set] of bucket.vector.minus(covered).entries()) {
-      const gaps = takeBelow(set, beyond.get(writerId));
-      if (gaps.length > 0) {
-        advance(readRows(view, bucket, writerId, gaps, order));
-      }
+  const missing = bucket.vector.minus(covered);
+  const open = (writerId: WriterId): void => {
+    const gaps = takeBelow(missing.get(writerId), beyond.get(writerId));
+    advance(readRows(view, bucket, writerId, gaps, order));
+  };
+  const comesBefore = (a: Stamp, b: Stamp): boolean => (isDescending ? a > b : a < b);
+  // Opening a cursor reads the disk. Most past writers are not reached before the chunk is full.
+  const unopened = new TinyQueue<UnopenedCursor>([], (a, b) => (comesBefore(a.bound, b.bound) ? -1 : 1));
+  const takeNext = (): WriterCursor | undefined => {
+    for (let waiting = unopened.peek(); waiting; waiting = unopened.peek()) {
+      const top = heap.peek();
+      if (top && comesBefore(top.row.stamp, waiting.bound)) break;
+      unopened.pop();
+      open(waiting.writerId);
     }
-    for (let top = heap.pop(); top; top = heap.pop()) {
+    return heap.pop();
+  };
+  try {
+    for (const [writerId] of missing.entries()) {
+      const range = view.getStampRange?.(bucket.name, writerId);
+      if (range) unopened.push({ writerId, bound: isDescending ? range.newest : range.oldest });
+      if (!view.getStampRange) open(writerId);
+    }
+    for (let top = takeNext(); top; top = takeNext()) {
       advance(top.rest);
       yield top.row;
     }

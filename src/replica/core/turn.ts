@@ -1,8 +1,8 @@
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, LinkId, WriterId, PeerId } from '../../model/base/ids.js';
-import { type Cell, hasLive, findByDot, without } from '../../model/cell.js';
-import { type Entry, isSameWrite } from '../../model/entry.js';
+import { type Cell, hasLive, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
+import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { isDeletable } from '../../model/ephemeral-keys.js';
@@ -46,8 +46,6 @@ import type { RaftLogChange } from './raft-hard-state.js';
 import { buildVectorRows, takeRemovalChange, toDroppedRow, toSyncTargetRow } from './batch-rows.js';
 import { splitVectors } from '../../protocol/vector-parts.js';
 
-/** If a key has more entries than this, its consecutive changes are merged into one update. */
-const LARGE_CELL_ENTRIES = 64;
 /**
  * The maximum number of messages queued on a link while the two peers agree on the base vectors for patches.
  */
@@ -164,6 +162,12 @@ export class Turn {
     }
     this.#replace(bucket, entry, before, after);
     return true;
+  }
+
+  /** Stores entries of one key that `Policy.findConcurrent` has returned. There must be at least one. */
+  applyConcurrent(bucket: BucketState, before: Cell, entries: readonly Entry[]): void {
+    const after = before.concat(entries).sort(compareEntries);
+    this.#replace(bucket, entries.at(-1) as Entry, before, after);
   }
 
   /**
@@ -315,7 +319,8 @@ export class Turn {
   }
 
   coverAll(bucket: BucketState, dots: VersionVector): void {
-    for (const [writerId, set] of dots.entries()) this.cover(bucket, writerId, set);
+    bucket.vector.merge(dots);
+    dots.forEach((_, writerId) => this.#vectorChanged(bucket, writerId));
   }
 
   /**
@@ -339,11 +344,12 @@ export class Turn {
    * (rule "watermark update" in docs/internals/replication.md).
    */
   raiseGcWatermark(bucket: BucketState, dots: VersionVector): void {
-    for (const [writerId, set] of dots.minus(bucket.gcWatermark).entries()) {
-      bucket.gcWatermark.addAll(writerId, set);
+    const added = dots.minus(bucket.gcWatermark);
+    bucket.gcWatermark.merge(added);
+    added.forEach((_, writerId) => {
       this.#gcWatermarks ??= new Map();
       markChanged(this.#gcWatermarks, bucket, writerId);
-    }
+    });
   }
 
   setSyncTarget(bucket: BucketState, target: SyncTarget | undefined): void {

@@ -118,6 +118,8 @@ export class HashTreeWalk {
   nextExpiring(covered: VersionVector): RepairQuery | undefined {
     if (this.#hasListedExpiring) return undefined;
     this.#hasListedExpiring = true;
+    // `tombstones` also counts the values with a TTL.
+    if (this.#bucket.tombstones === 0) return undefined;
     for (const [writerId, set] of covered.entries()) {
       for (const [from, to] of pairs(set)) {
         this.#stack.push({ writerId, level: 0, from, to, isExpiring: true });

@@ -21,6 +21,7 @@ import type { RangeLevel } from '../../protocol/hash-tree-blocks.js';
 import { MAX_READ_BYTES } from './limits.js';
 import { diffListing } from './diff-listing.js';
 import { shortHash, EMPTY_BLOCK_HASH } from './entry-comparison.js';
+import { compressResponse } from '../../protocol/vector-patches.js';
 
 /**
  * The number of bytes read or sent that count as one work unit. Looking up one block or entry also counts as
@@ -129,7 +130,8 @@ export class RepairResponder {
   #respond(turn: Turn, link: Link, bucket: BucketState, query: RepairRequest): number {
     const { message, cost } =
       query.type === 'compare' ? this.#compareBlocks(bucket, query) : this.#answerListing(bucket, query);
-    const bytes = encodeMessage(message);
+    const sent = message.type === 'differ' ? compressResponse(message, bucket.name, link.patches) : message;
+    const bytes = encodeMessage(sent);
     turn.sendBytes(link, bytes);
     return cost + bytes.length / BYTES_PER_UNIT;
   }

@@ -25,6 +25,8 @@ export type DotOrder = 'falling' | 'rising';
  * throws.
  */
 export interface StoreView {
+  /** Returns bounds for the timestamps of a writer's entries without a disk read, or `undefined` if it has none. */
+  getStampRange?(bucket: BucketName, writerId: WriterId): StampRange | undefined;
   /** Returns the current writes of a key, including tombstones. The result is empty if there are none. */
   get(bucket: BucketName, key: string): Cell;
   /**
@@ -239,4 +241,10 @@ export interface StoredBucket {
   readonly raftLog?: StoredRaftLog | undefined;
   /** Absent if no batch has named the bucket in `copies`, as for a plain config bucket. */
   readonly copy?: StoredCopy | undefined;
+}
+
+/** Inclusive bounds, which need not be tight. */
+export interface StampRange {
+  readonly oldest: Stamp;
+  readonly newest: Stamp;
 }

@@ -1,4 +1,4 @@
-import { isLive } from '../../model/cell.js';
+import { isLive, LARGE_CELL_ENTRIES } from '../../model/cell.js';
 import { dotToText } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
@@ -7,6 +7,8 @@ import type { BucketState } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { invalidateIfCollected } from '../state/invalidate-stale-renewals.js';
 import type { Turn } from '../core/turn.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { collectEntries } from '../../protocol/frame/frame-builder.js';
 
 /**
  * Applies a new write from another peer. The caller must have checked that the write's timestamp is not too
@@ -29,6 +31,56 @@ export function applyRemoteFrame(core: ReplicaCore, turn: Turn, bucket: BucketSt
   core.clock.observe(frame.maxStamp);
   if (mayBeLate) frame.entries.forEach(applyEntry);
   else turn.applyFrame(bucket, frame, applyEntry);
+}
+
+/** Applies the frames of a delta chunk, which have only new writes. */
+export function applyRemoteFrames(
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  frames: readonly Frame[],
+): void {
+  const applied = applyLargeCells(core, turn, bucket, frames);
+  for (const frame of frames) {
+    if (applied.size === 0) {
+      applyRemoteFrame(core, turn, bucket, frame);
+      turn.keepFrame(frame);
+      continue;
+    }
+    for (const entry of frame.entries) {
+      if (!applied.has(entry)) applyRemoteWrite(core, turn, bucket, entry);
+    }
+  }
+}
+
+/** Adds the concurrent writes of many writer ids to each key in one step. Returns the applied writes. */
+function applyLargeCells(
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  frames: readonly Frame[],
+): ReadonlySet<Entry> {
+  const applied = new Set<Entry>();
+  const { policy } = bucket;
+  // Each writer id has its own frames.
+  if (!policy.findConcurrent || frames.length <= LARGE_CELL_ENTRIES) return applied;
+  const byKey = new Map<string, Entry[]>();
+  for (const entry of collectEntries(frames)) {
+    // A write that may be late needs the check in `applyRemoteWrite`.
+    if (entry.stamp > bucket.droppedUpTo) getOrCreate(byKey, entry.key, () => []).push(entry);
+  }
+  for (const [key, entries] of byKey) {
+    if (entries.length <= LARGE_CELL_ENTRIES) continue;
+    const before = turn.get(bucket, key);
+    const concurrent = policy.findConcurrent(before, entries);
+    if (concurrent.length === 0) continue;
+    for (const entry of concurrent) {
+      core.clock.observe(entry.stamp);
+      applied.add(entry);
+    }
+    turn.applyConcurrent(bucket, before, concurrent);
+  }
+  return applied;
 }
 
 /**

@@ -49,11 +49,12 @@ export function planKey(
   if (!firstWanted) return { outcome: 'deleted', ops: [remove] };
   if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
   // Avoid deleting a counter, because a concurrent increment at another peer would bring back that peer's
-  // whole total. A delete is still needed to change the expiry, or if one write cannot reset all totals.
-  const changesExpiry = firstWanted.expiresAt !== firstCurrent.expiresAt;
-  const needsDelete = changesExpiry || listTotals(visible).length > MAX_RESET_TOTALS;
+  // whole total. A delete is still needed to change the expiry.
   const ops = toOps(policy, wanted);
-  return { outcome: 'replaced', ops: needsDelete ? [remove, ...ops] : ops };
+  if (firstWanted.expiresAt !== firstCurrent.expiresAt) return { outcome: 'replaced', ops: [remove, ...ops] };
+  if (listTotals(visible).length <= MAX_RESET_TOTALS) return { outcome: 'replaced', ops };
+  // One write cannot offset the totals of all past writers, so the oldest totals are deleted instead.
+  return { outcome: 'replaced', ops: [{ ...remove, keepsRecentTotals: true }, ...ops] };
 }
 
 const isEqual = (a: RestoreEntry, b: RestoreEntry | undefined): boolean =>

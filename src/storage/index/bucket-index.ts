@@ -52,12 +52,9 @@ export class BucketIndex {
 
   add(location: FrameLocation): void {
     const { writerId } = location.frame;
-    let frames = this.#writerIds.get(writerId);
-    if (frames === undefined) {
-      frames = new WriterFrames();
-      this.#writerIds.set(writerId, frames);
-    }
-    frames.add(location);
+    const frames = this.#writerIds.get(writerId);
+    if (frames) frames.add(location);
+    else this.#writerIds.set(writerId, new WriterFrames(location));
   }
 
   /** Removes a segment's frames from the index. The segment must have no current writes left. */

@@ -1,12 +1,13 @@
-import { lowerBound } from '../../model/base/collections.js';
+import QuickLRU from 'quick-lru';
+import { getOrCreate, lowerBound } from '../../model/base/collections.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { type Cell, EMPTY_CELL } from '../../model/cell.js';
+import { type Cell, EMPTY_CELL, LARGE_CELL_ENTRIES } from '../../model/cell.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
 import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type { StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
+import type { StampRange, StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import type { FrameLocation } from './writer-frames.js';
 import { IndexSnapshot } from './index-snapshot.js';
@@ -31,6 +32,8 @@ export interface IndexObserver {
 
 /** The heap bytes that the index uses per frame. Compaction reduces the total by merging frames. */
 export const FRAME_BYTES = 400;
+/** The index caches at least this many of the large cells that were read last. */
+const MIN_CACHED_CELLS = 32;
 
 /**
  * The in-memory index of the log. It maps each key to the positions of its current writes. Both new commits
@@ -44,6 +47,8 @@ export class LogIndex implements StoreView {
   #bases: number[] = [];
   readonly #slots = new SlotTable();
   readonly #snapshots = new Set<IndexSnapshot>();
+  /** Large cells by their list of slots. Their entries keep their identity across writes. */
+  readonly #largeCells = new QuickLRU<readonly number[], Cell>({ maxSize: MIN_CACHED_CELLS });
   /** Set during replay. */
   observer: IndexObserver | undefined;
   #liveBytes = 0;
@@ -86,6 +91,7 @@ export class LogIndex implements StoreView {
   /** Frees the index of a closed store. Otherwise, reopening the store would need memory for two indexes. */
   clear(): void {
     this.#buckets.clear();
+    this.#largeCells.clear();
     this.#frames = [];
     this.#bases = [];
   }
@@ -145,33 +151,42 @@ export class LogIndex implements StoreView {
       this.#markSuperseded(bucket, key, former);
     } else {
       for (const formerSlot of former) this.#markSuperseded(bucket, key, formerSlot);
+      this.#largeCells.delete(former);
     }
     bucket.slots.set(key, slot);
   }
 
   /** Adds the write in `slot` to the current writes of its key, replacing any write with the same version. */
   #addSibling(bucket: BucketIndex, key: string, slot: number): void {
-    const current = toSlotList(bucket.slots.get(key));
-    const others = current.filter((sibling) => !isSameDot(this.#getDot(sibling), this.#getDot(slot)));
-    if (others.length === 0) {
-      this.#replace(bucket, key, slot);
+    // Supersede the earlier copy of this write, if there is one.
+    this.#removeVersion(bucket, key, this.#getDot(slot));
+    const others = toSlotList(bucket.slots.get(key));
+    const [first] = others;
+    if (first === undefined) {
+      bucket.insert(key, slot);
       return;
     }
-    // Supersede the earlier copy of this write, if there is one.
-    this.#keepOnly(bucket, key, others);
-    const slots = [...others, slot];
+    const slots = this.#appendSlot(others, slot);
     bucket.slots.set(key, slots);
-    for (const sibling of slots) this.#find(sibling).hasSiblings = true;
-    this.observer?.onSiblings(this.#find(slot).frame.bucket, key);
+    this.#updateCachedCell(others, slots, (cell) => insertEntry(cell, this.#getEntry(key, slot)));
+    const location = this.#find(slot);
+    location.hasSiblings = true;
+    // The other writes were marked when they were added.
+    this.#find(first).hasSiblings = true;
+    this.observer?.onSiblings(location.frame.bucket, key);
+  }
+
+  /** Copying a long list for each write would take quadratic time. Only a snapshot needs the old list. */
+  #appendSlot(slots: readonly number[], slot: number): readonly number[] {
+    if (slots.length <= LARGE_CELL_ENTRIES || this.#snapshots.size > 0) return slots.concat(slot);
+    (slots as number[]).push(slot);
+    return slots;
   }
 
   /** Removes the write with this version from the current writes of its key. */
   remove(name: BucketName, key: string, dot: Dot): void {
     this.#saveKey(name, key);
-    const bucket = this.#bucket(name);
-    const current = toSlotList(bucket.slots.get(key));
-    const rest = current.filter((slot) => !isSameDot(this.#getDot(slot), dot));
-    this.#keepOnly(bucket, key, rest);
+    this.#removeVersion(this.#bucket(name), key, dot);
   }
 
   /** Removes all writes and keys of a bucket. Open snapshots still see them. */
@@ -193,15 +208,35 @@ export class LogIndex implements StoreView {
     this.observer?.onWipe(name);
   }
 
-  /** Removes all current writes of the key except those in `rest`. */
-  #keepOnly(bucket: BucketIndex, key: string, rest: readonly number[]): void {
+  /** Removes the key's current write with this version, if there is one. */
+  #removeVersion(bucket: BucketIndex, key: string, dot: Dot): void {
     const former = toSlotList(bucket.slots.get(key));
-    for (const slot of former) {
-      if (!rest.includes(slot)) this.#markSuperseded(bucket, key, slot);
-    }
+    const at = this.#findVersion(bucket, former, dot);
+    if (at < 0) return;
+    this.#markSuperseded(bucket, key, former[at] as number);
+    const rest = former.toSpliced(at, 1);
+    this.#updateCachedCell(former, rest, (cell) => cell.filter((entry) => !isSameDot(entry, dot)));
     if (rest.length > 1) bucket.slots.set(key, rest);
     else if (rest.length === 1) bucket.slots.set(key, rest[0] as number);
-    else if (former.length > 0) bucket.remove(key);
+    else bucket.remove(key);
+  }
+
+  /** Returns the index in `slots` of the write with this version, or -1. */
+  #findVersion(bucket: BucketIndex, slots: readonly number[], dot: Dot): number {
+    if (slots.length <= LARGE_CELL_ENTRIES)
+      return slots.findIndex((slot) => isSameDot(this.#getDot(slot), dot));
+    for (const slot of bucket.getFrames(dot.writerId)?.findSlots(dot.seq) ?? []) {
+      const at = lowerBound(slots.length, (i) => (slots[i] as number) >= slot);
+      if (slots[at] === slot) return at;
+    }
+    return -1;
+  }
+
+  #updateCachedCell(former: readonly number[], slots: readonly number[], update: (cell: Cell) => Cell): void {
+    const cell = this.#largeCells.peek(former);
+    if (!cell) return;
+    this.#largeCells.delete(former);
+    this.#largeCells.set(slots, update(cell));
   }
 
   #markSuperseded(bucket: BucketIndex, key: string, slot: number): void {
@@ -306,6 +341,10 @@ export class LogIndex implements StoreView {
     return this.#scanDots('all', ...range);
   }
 
+  getStampRange(name: BucketName, writerId: WriterId): StampRange | undefined {
+    return this.#buckets.get(name)?.getFrames(writerId);
+  }
+
   tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
     return this.#scanDots('tombstones', ...range, 'rising');
   }
@@ -353,7 +392,8 @@ export class LogIndex implements StoreView {
 
   #cell(key: string, slots: Slots): Cell {
     if (typeof slots === 'number') return [this.#getEntry(key, slots)];
-    return slots.map((slot) => this.#getEntry(key, slot)).sort(compareEntries);
+    const build = (): Cell => slots.map((slot) => this.#getEntry(key, slot)).sort(compareEntries);
+    return slots.length > LARGE_CELL_ENTRIES ? getOrCreate(this.#largeCells, slots, build) : build();
   }
 
   #getEntry(key: string, slot: number): Entry {
@@ -386,6 +426,11 @@ export class LogIndex implements StoreView {
     }
     return bucket;
   }
+}
+
+function insertEntry(cell: Cell, entry: Entry): Cell {
+  const at = lowerBound(cell.length, (i) => compareEntries(cell[i] as Entry, entry) > 0);
+  return cell.toSpliced(at, 0, entry);
 }
 
 const toSlotList = (slots: Slots | undefined): readonly number[] => {

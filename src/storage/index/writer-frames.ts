@@ -1,7 +1,8 @@
 import { lowerBound } from '../../model/base/collections.js';
 import type { Entry } from '../../model/entry.js';
-import type { DotOrder } from '../../replica/state/store-interface.js';
+import type { DotOrder, StampRange } from '../../replica/state/store-interface.js';
 import type { Frame } from '../../protocol/frame/frame.js';
+import { maxStamp, type Stamp } from '../../model/timestamp.js';
 
 /** The position of a frame in the log, and how many of its writes are current. */
 export interface FrameLocation {
@@ -27,17 +28,42 @@ const byFallingSeq = (a: Entry, b: Entry): number => b.seq - a.seq;
  * The frames of one writer, ordered by sequence number. Used to look up writes by version. The sequence
  * number ranges of the frames rarely overlap, because writes are appended and compacted in sequence order.
  */
-export class WriterFrames {
+export class WriterFrames implements StampRange {
+  oldest: Stamp;
+  newest: Stamp;
   /** Sorted by first sequence number. */
-  #frames: FrameLocation[] = [];
+  #frames: FrameLocation[];
   /** For each frame, the highest sequence number in that frame or in any earlier frame. */
-  #maxSeqs: number[] = [];
+  #maxSeqs: number[];
+
+  /** Most past writers have one frame. An array literal has no spare capacity, unlike an array that has grown. */
+  constructor(first: FrameLocation) {
+    const { frame } = first;
+    this.#frames = [first];
+    this.#maxSeqs = [frame.last];
+    this.oldest = frame.stamp(0);
+    this.newest = frame.stamp(frame.count - 1);
+  }
 
   add(location: FrameLocation): void {
-    const at = this.#firstAbove(location.frame.first);
+    const { frame } = location;
+    const oldest = frame.stamp(0);
+    if (oldest < this.oldest) this.oldest = oldest;
+    this.newest = maxStamp(this.newest, frame.stamp(frame.count - 1));
+    const at = this.#firstAbove(frame.first);
     this.#frames.splice(at, 0, location);
     this.#maxSeqs.splice(at, 0, NOT_COMPUTED);
     this.#updateMaxSeqs(at);
+  }
+
+  /** Returns the slots of all stored copies of a write, including superseded ones. */
+  findSlots(seq: number): number[] {
+    const slots: number[] = [];
+    for (const { frame, base } of this.#frames.slice(this.#firstReaching(seq), this.#firstAbove(seq))) {
+      const i = frame.findIndex(seq);
+      if (i < frame.count && frame.seq(i) === seq) slots.push(base + i);
+    }
+    return slots;
   }
 
   copy(): FrameLocation[] {

@@ -79,9 +79,10 @@ export interface ChangeMetadata {
   restored?: true;
 }
 
+/** The base of these patches is the bucket's GC watermark, including the changes in the same record. */
 export interface EncodedSyncTarget {
-  readonly collected: VectorRows;
-  readonly awaited: VectorRows;
+  readonly collected: EncodedVector;
+  readonly awaited: EncodedVector;
 }
 
 /** See `RemovalChange`. */
@@ -168,14 +169,20 @@ export function decodeVector(encoded: EncodedVector, base = new VersionVector())
   return base.patched({ ...encoded, rows: new VersionVector(encoded.rows) });
 }
 
-export const encodeSyncTarget = ({ collected, awaited }: SyncTarget): EncodedSyncTarget => ({
-  collected: toVectorRows(collected),
-  awaited: toVectorRows(awaited),
+export const encodeSyncTarget = (
+  { collected, awaited }: SyncTarget,
+  gcWatermark: VersionVector,
+): EncodedSyncTarget => ({
+  collected: encodeVector(collected, gcWatermark),
+  awaited: encodeVector(awaited, gcWatermark),
 });
 
-export const decodeSyncTarget = ({ collected, awaited }: EncodedSyncTarget): SyncTarget => ({
-  collected: new VersionVector(collected),
-  awaited: new VersionVector(awaited),
+export const decodeSyncTarget = (
+  { collected, awaited }: EncodedSyncTarget,
+  gcWatermark: VersionVector,
+): SyncTarget => ({
+  collected: decodeVector(collected, gcWatermark),
+  awaited: decodeVector(awaited, gcWatermark),
 });
 
 export const encodeMember = (record: MemberRecord, getBase: BaseVectors): EncodedMember => ({

@@ -11,6 +11,7 @@ import {
   type StoredCopy,
   type StoredWriterHistory,
   type SyncTarget,
+  type SyncTargetRow,
   wipesBucket,
 } from '../../replica/state/store-interface.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -20,6 +21,7 @@ import {
   type Checkpoint,
   type EncodedBucket,
   type EncodedMember,
+  type EncodedSyncTarget,
   countEncodedRows,
   withoutVectors,
   decodeMember,
@@ -129,7 +131,15 @@ export class StoreMetadata {
     // The records of the batch share their rows with the replica. Decoded copies would not.
     for (const record of batch.members) this.members.set(record.peer, record);
     this.#applyExceptRecords(metadata);
+    // A sync target is a patch of the updated GC watermark.
+    if (batch.syncTargets) metadata.syncTargets = batch.syncTargets.map((row) => this.#putSyncTarget(row));
     return metadata;
+  }
+
+  #putSyncTarget({ bucket, target }: SyncTargetRow): { bucket: BucketName; target?: EncodedSyncTarget } {
+    const stored = this.bucket(bucket);
+    stored.syncTarget = target;
+    return target ? { bucket, target: encodeSyncTarget(target, stored.gcWatermark) } : { bucket };
   }
 
   #diff(batch: StoreBatch): ChangeMetadata {
@@ -152,12 +162,6 @@ export class StoreMetadata {
       if (added.length === 0) continue;
       metadata.gcWatermarks ??= [];
       metadata.gcWatermarks.push([bucket, writer, added]);
-    }
-    if (batch.syncTargets) {
-      metadata.syncTargets = batch.syncTargets.map(({ bucket, target }) => ({
-        bucket,
-        ...(target && { target: encodeSyncTarget(target) }),
-      }));
     }
     if (dropped.length > 0) {
       metadata.droppedUpTo = dropped.map(({ bucket, upTo }) => [bucket, stampToText(upTo)]);
@@ -223,7 +227,8 @@ export class StoreMetadata {
       this.bucket(bucket).gcWatermark.addAll(writerId, seqs);
     }
     for (const { bucket, target } of metadata.syncTargets ?? []) {
-      this.bucket(bucket).syncTarget = target && decodeSyncTarget(target);
+      const stored = this.bucket(bucket);
+      stored.syncTarget = target && decodeSyncTarget(target, stored.gcWatermark);
     }
     for (const [bucket, stamp] of metadata.droppedUpTo ?? []) {
       this.bucket(bucket).droppedUpTo = parseStamp(stamp);
@@ -285,7 +290,7 @@ function encodeBucket(name: BucketName, bucket: BucketMetadata): EncodedBucket {
     name,
     vector: toVectorRows(vector),
     gcWatermark: encodeVector(bucket.gcWatermark, vector),
-    syncTarget: syncTarget && encodeSyncTarget(syncTarget),
+    syncTarget: syncTarget && encodeSyncTarget(syncTarget, bucket.gcWatermark),
     recentWriters: vector.isLarge ? bucket.recentWriters.newest(MAX_STORED_WRITERS) : undefined,
     droppedUpTo: stampToText(bucket.droppedUpTo),
     policy: bucket.policy,
@@ -296,14 +301,15 @@ function encodeBucket(name: BucketName, bucket: BucketMetadata): EncodedBucket {
 
 function decodeBucket(encoded: EncodedBucket): BucketMetadata {
   const vector = new VersionVector(encoded.vector);
+  const gcWatermark = decodeVector(encoded.gcWatermark, vector);
   return {
     raftLog: encoded.raftLog,
     copy: encoded.copy,
     policy: encoded.policy,
     vector,
     recentWriters: new RecentWriters(encoded.recentWriters),
-    gcWatermark: decodeVector(encoded.gcWatermark, vector),
-    syncTarget: encoded.syncTarget && decodeSyncTarget(encoded.syncTarget),
+    gcWatermark,
+    syncTarget: encoded.syncTarget && decodeSyncTarget(encoded.syncTarget, gcWatermark),
     droppedUpTo: parseStamp(encoded.droppedUpTo),
   };
 }

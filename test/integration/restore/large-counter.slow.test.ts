@@ -4,8 +4,9 @@ import { addPastWrites } from '../../tools/add-past-writes.js';
 import { waitUntilLinked } from '../../tools/secure-peers.js';
 import { BackupCluster } from '../placement/store/cluster.js';
 import { restore, runRestore } from './fixture.js';
+import { eventually } from '../../tools/eventually.js';
 
-const WRITERS = 150;
+const WRITERS = 3000;
 const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;
 const HITS = { bucket: 'hits' };
 
@@ -30,8 +31,21 @@ test('a peer that lacks more totals than it can offset refuses the counter, unle
   expect(stderr).toContain('--origin-lost');
 
   await unsynced.incr('k', 1, HITS);
-  await restore(unsynced, file, '--mode', 'replace');
+  await origin.incr('k', 500, HITS);
+  await eventually(
+    'the increments have arrived',
+    async () => (await unsynced.get('k', HITS)) === WRITERS + 501,
+  );
+  await unsynced.removePeer(origin.url);
+  await restore(unsynced, file, '--mode', 'replace', '--allow-unsynced');
   expect(await unsynced.get('k', HITS)).toBe(WRITERS);
+
+  // An increment that is concurrent with the restore adds only its own amount.
+  await origin.incr('k', 7, HITS);
+  await unsynced.addPeer(origin.url);
+  await waitUntilLinked(unsynced, origin);
+  expect(await unsynced.get('k', HITS)).toBe(WRITERS + 7);
+  expect(await origin.get('k', HITS)).toBe(WRITERS + 7);
 
   const successor = await cluster.open('successor', CONFIG);
   await restore(successor, file, '--origin-lost');

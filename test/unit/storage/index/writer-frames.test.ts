@@ -17,19 +17,19 @@ const frameSpec = fc.record({
 
 /** Builds a stub with only the fields that `WriterFrames` reads. */
 const location = ({ first, length, segment }: FrameSpec): FrameLocation =>
-  ({ frame: { first, last: first + length }, segment }) as unknown as FrameLocation;
+  ({ frame: { first, last: first + length, stamp: () => 0n }, segment }) as unknown as FrameLocation;
 
 test('yields the entries of a range in order, even from overlapping frames', () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 75 }), fc.integer({ min: 0, max: 30 }));
   fc.assert(
     fc.property(
-      fc.array(frameSpec, { maxLength: 30 }),
+      fc.array(frameSpec, { minLength: 1, maxLength: 30 }),
       fc.integer({ min: 0, max: 4 }),
       range,
       (list, removedSegment, [lo, more]) => {
-        const frames = new WriterFrames();
         const all = list.map(location);
-        for (const located of all) frames.add(located);
+        const frames = new WriterFrames(all[0] as FrameLocation);
+        for (const located of all.slice(1)) frames.add(located);
         const left = all.filter(({ segment }) => segment !== removedSegment);
         const hasFramesLeft = frames.forget(removedSegment);
         expect(hasFramesLeft).toBe(left.length > 0);
