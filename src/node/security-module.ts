@@ -78,7 +78,7 @@ export async function openSecurityModule(
     jwtKeys: jwt?.keys,
     httpAuth: new HttpAuthPlugin(authenticator),
     socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients, jwt?.refreshers),
-    serveMembershipProof: createMembershipHandler(keyring.trustStore, secureListener),
+    serveMembershipProof: createMembershipHandler(keyring, secureListener),
     registerTables: (tables) => {
       jwt?.registerTables(tables);
       authenticator.logins.registerTables(tables);

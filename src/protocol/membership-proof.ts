@@ -4,6 +4,8 @@
  * key, and signs the TLS channel binding with that key. docs/internals/security.md explains the design.
  */
 import * as z from 'zod';
+import { findClientPath } from '../model/security/admission-paths.js';
+import { computeCheckpointId, toCheckpointHead } from '../model/security/checkpoint.js';
 import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
 import { failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../model/security/trust-store.js';
@@ -15,79 +17,124 @@ const membershipProof = z.object({
   key: z.string().max(MAX_KEY_TEXT_LENGTH),
   signature: z.string().max(MAX_KEY_TEXT_LENGTH),
   path: failFastList(z.string()),
-  evictions: z.custom<Eviction[]>(
-    (list) => Array.isArray(list) && list.every((item) => eviction.safeParse(item).success),
-  ),
+  evictions: failFastList(eviction),
+  /** The checkpoints that the presence records in `path` name. */
+  checkpoints: failFastList(
+    z.object({ cutoff: z.int(), admins: failFastList(digest), rest: digest }),
+  ).optional(),
+  /** The cutoff of the peer's checkpoint. */
+  cutoff: z.int().optional(),
 });
 
 /** An evicted key, and the subjects of its admissions that stay valid. */
 export type Eviction = z.output<typeof eviction>;
 
-export const getEvictionDigest = ({ subject, kept }: Eviction): string =>
-  computeDigest([subject, ...kept].join());
+/** The digest of an eviction starts with this many characters of the evicted key. */
+const SUBJECT_PREFIX_LENGTH = 8;
+
+export function getEvictionDigest({ subject, kept }: Eviction): string {
+  const hash = computeDigest([subject, ...kept].join());
+  return subject.slice(0, SUBJECT_PREFIX_LENGTH) + hash.slice(SUBJECT_PREFIX_LENGTH);
+}
+
+export interface VerifiedProof {
+  /** The fingerprints and checkpoint ids from the anchor to the server. */
+  readonly chain: string[];
+  /** The evictions and the cutoff that the server reports. */
+  readonly evictions: Eviction[];
+  readonly cutoff: number;
+}
+
+/**
+ * Whether a proof may lack an eviction that the cluster fingerprint lists. A later checkpoint may have dropped
+ * it, but the chain then cannot contain the evicted key.
+ */
+export function mayLackEviction(
+  proof: VerifiedProof,
+  evictionDigest: string,
+  fingerprintCutoff: number,
+): boolean {
+  if (proof.cutoff <= fingerprintCutoff) return false;
+  const prefix = evictionDigest.slice(0, SUBJECT_PREFIX_LENGTH);
+  return !proof.chain.some((key) => key.startsWith(prefix));
+}
 
 /** The prefix differs from those of records and of the peer handshake, so no signature serves two purposes. */
 const buildSignedText = (binding: string): string => `rumeur server\n${binding}`;
 
 /**
  * Returns a cluster fingerprint with the local peer as its anchor. It includes the digest of each known
- * eviction, so that an evicted peer cannot hide its eviction from a client that has this fingerprint.
+ * eviction, so that an evicted peer cannot hide its eviction from a client that has this fingerprint. The
+ * cutoff of the checkpoint stands for the evictions that were dropped.
  */
 export function formatClusterFingerprint({ self, state }: TrustStore): string {
   const evictionDigests = new Set(state.evictions.map(getEvictionDigest));
-  return ['cluster', self, ...evictionDigests].join('.');
+  const cutoff = state.checkpoint ? [state.cutoff] : [];
+  return ['cluster', self, ...cutoff, ...evictionDigests].join('.');
 }
 
 /** Returns the local peer's proof as JSON. The chain is empty if the peer does not know the anchor. */
 export function buildMembershipProof(trustStore: TrustStore, anchor: string, binding: string): string {
   const { signer, self, state } = trustStore;
+  const path = findClientPath(state, anchor, self) ?? [];
+  const evictions = state.evictions.map(({ subject, kept }) => ({ subject, kept }));
+  for (const { subject, formerlyKept = [] } of state.checkpoint?.statement.keys ?? []) {
+    if (state.isEvicted(subject)) evictions.push(...formerlyKept.map((kept) => ({ subject, kept })));
+  }
+  const checkpoints = path.flatMap(({ checkpoint }) => checkpoint ?? []).map(toCheckpointHead);
   return JSON.stringify({
     key: signer.publicKey,
     signature: signer.sign(buildSignedText(binding)),
-    path: state.path(anchor, self).map(({ json }) => json),
-    evictions: state.evictions.map(({ subject, kept }) => ({ subject, kept })),
+    path: path.map(({ json }) => json),
+    evictions,
+    ...(checkpoints.length > 0 && { checkpoints }),
+    cutoff: state.checkpoint?.statement.cutoff,
   } satisfies z.output<typeof membershipProof>);
 }
 
 /**
  * Verifies the signatures of a proof. The caller must then check the chain with `isChainEvicted`.
  * @param verifier used only to verify signatures
- * @returns the fingerprints from the anchor to the server, and the evictions that the server reports; or
- *   `undefined` if the proof is invalid
+ * @param cutoff from the cluster fingerprint. Older records may lead to keys whose evictions were dropped.
+ * @returns `undefined` if the proof is invalid
  */
 export function verifyMembershipProof(
   json: string,
-  { anchor, binding, verifier }: { anchor: string; binding: string; verifier: Signer },
-): { chain: string[]; evictions: Eviction[] } | undefined {
+  {
+    anchor,
+    binding,
+    verifier,
+    cutoff = -1,
+  }: { anchor: string; binding: string; verifier: Signer; cutoff?: number },
+): VerifiedProof | undefined {
   const proof = parseAs(membershipProof, json);
   if (!proof || !verifier.verify(proof.key, buildSignedText(binding), proof.signature)) return undefined;
-  const admissions = new TrustStore(verifier);
-  const chain = [anchor];
-  for (const record of proof.path) {
-    const admitted = addAdminAdmission(admissions, record, chain.at(-1));
-    if (admitted === undefined) return undefined;
-    chain.push(admitted);
+  const heads = proof.checkpoints?.filter((head) => head.cutoff >= cutoff) ?? [];
+  const adminsByCheckpoint = new Map(heads.map((head) => [computeCheckpointId(head), head.admins]));
+  const chain: string[] = [];
+  /** The keys with which the chain may continue. */
+  let next = [anchor];
+  for (const text of proof.path) {
+    const store = new TrustStore(verifier);
+    store.add(text, (by) => next.includes(by) && !chain.includes(by));
+    const [record] = store.records;
+    if (!record) return undefined;
+    const { by, statement } = record;
+    chain.push(by);
+    if (statement.kind === 'presence' && statement.checkpoint !== undefined) {
+      chain.push(statement.checkpoint);
+      next = adminsByCheckpoint.get(statement.checkpoint) ?? [];
+      continue;
+    }
+    // A peer with the role `member` must not receive tokens, because it could use them at an admin.
+    if (statement.kind !== 'admit' || statement.role) return undefined;
+    if ((statement.at ?? 0) <= cutoff) return undefined;
+    next = [statement.subject];
   }
   // The chain must end at the key that has signed the channel binding.
-  if (chain.at(-1) !== computeFingerprint(proof.key)) return undefined;
-  return { chain, evictions: proof.evictions };
-}
-
-/** Stores a new record in which `inviter` admits an admin, and returns that admin. Ignores any other record. */
-function addAdminAdmission(
-  store: TrustStore,
-  record: string,
-  inviter: string | undefined,
-): string | undefined {
-  const countBefore = store.records.length;
-  store.add(record, (by, statement) => {
-    // A peer with the role `member` must not receive tokens, because it could use them at an admin.
-    const admitsAdmin = statement.kind === 'admit' && !statement.role;
-    return admitsAdmin && by === inviter;
-  });
-  if (store.records.length === countBefore) return undefined;
-  const subject = store.records.at(-1)?.statement.subject;
-  return typeof subject === 'string' ? subject : undefined;
+  const server = computeFingerprint(proof.key);
+  if (!next.includes(server)) return undefined;
+  return { chain: [...chain, server], evictions: proof.evictions, cutoff: proof.cutoff ?? -1 };
 }
 
 /**

@@ -1,6 +1,13 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from '../model/links/dial-failures.js';
+import { findPeerPath } from '../model/security/admission-paths.js';
+import {
+  describeHistory,
+  findHistoryConflict,
+  type TrustHistory,
+  trustHistory,
+} from '../model/security/trust-history.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
 import type { TrustStore } from '../model/security/trust-store.js';
 import { applyAppeal, buildAppeal, MAX_APPEAL_RECORDS } from '../model/security/record-intake.js';
@@ -36,6 +43,7 @@ const proof = z.object({
     .optional(),
 });
 const claim = z.object({
+  ...trustHistory.shape,
   path: failFastList(z.string()),
   macs: failFastList(z.string()).refine(({ length }) => length <= MAX_SECRETS),
   invitation: z.string().optional(),
@@ -85,6 +93,16 @@ const REJECTIONS = {
     'PEER_REFUSED',
     'the key was permanently evicted',
     'delete the data directory of the evicted peer, and invite it again',
+  ],
+  forgotten: [
+    'PEER_REFUSED',
+    'the key left the cluster long ago, and the cluster has dropped its records',
+    'stop the old peer, delete the folder "keys" in its data directory, and let it join again; it keeps its data',
+  ],
+  unrelated: [
+    'PEER_REFUSED',
+    'the peers belong to two clusters that cannot merge, because old security records have been dropped',
+    'for each peer of one cluster: stop it, delete the folder "keys" in its data directory, and let it join the other cluster',
   ],
   impostor: [
     'PEER_REFUSED',
@@ -153,8 +171,8 @@ export interface HandshakeResult {
   /** How the peer was authorized. */
   readonly by: 'record' | 'invitation' | 'secret' | 'config';
   /**
-   * Set if the peer is temporary and was accepted for this connection only. Records are never deleted, so an
-   * admission for each temporary peer would fill the trust store.
+   * Set if the peer is temporary and was accepted for this connection only. It adds no record to the
+   * trust store.
    */
   readonly isGuest?: true;
 }
@@ -210,6 +228,7 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   const claimed = yield* receive(claim);
   const credential = findCredential(context, 'listener', key, claimed);
   const by = invited ? 'invitation' : yield* authorize(context, key, claimed, credential);
+  yield* checkHistory(context, key, claimed, credential);
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
   const remoteProfile = yield* receive(profile);
   const result = toResult(key, by, remoteProfile);
@@ -218,7 +237,7 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
     trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
   }
   const invitationFields = invited ? { url: invited.url, root } : {};
-  yield* admit(context, result, credential, invitationFields);
+  yield* admit(context, result, { credential, history: claimed }, invitationFields);
   return result;
 }
 
@@ -244,11 +263,12 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   if (role === 'member' && claimed.mustStayAdmin) return yield* refuse('established');
   const credential = findCredential(context, 'dialer', key, claimed);
   const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
+  yield* checkHistory(context, key, claimed, credential);
   yield JSON.stringify(buildClaim(context, 'listener', key));
   const remoteProfile = yield* receive(profile);
   const result = toResult(key, by, remoteProfile);
   const invitationFields = access ? { role, labels: access.labels, root: proposeRoot(context) } : {};
-  const admission = yield* admit(context, result, credential, invitationFields);
+  const admission = yield* admit(context, result, { credential, history: claimed }, invitationFields);
   const welcome = access && { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context), welcome } satisfies PeerProfile);
   return result;
@@ -287,9 +307,9 @@ function* prove(
  */
 function buildClaim(context: HandshakeContext, role: HandshakeRole, to: string): z.output<typeof claim> {
   const { state, self } = context.trustStore;
-  const path = state.isMember(to) ? state.path(to, self) : [];
+  const path = state.isMember(to) ? findPeerPath(state, to, self) : [];
   const macs = context.macs(buildSignedText(context, role));
-  return { path: path.map(({ json }) => json), macs: [...macs] };
+  return { path, macs: [...macs], ...describeHistory(context.trustStore, to, context.profile.temporary) };
 }
 
 /** A credential admits an admin, so a peer with the role `member` accepts none. */
@@ -311,13 +331,40 @@ function findCredential(
 function* authorize(
   { trustStore }: HandshakeContext,
   key: string,
-  { path }: z.output<typeof claim>,
+  { path, origin }: z.output<typeof claim>,
   credential: Credential | undefined,
 ): HandshakeSteps<HandshakeResult['by']> {
   if (!trustStore.state.isMember(key)) trustStore.addAdmissionPath(path);
   if (trustStore.state.isMember(key)) return 'record';
   if (credential) return credential;
-  return yield* refuse('stranger');
+  const isForgotten = trustStore.state.checkpoint?.hasForgotten(key, origin);
+  return yield* refuse(isForgotten ? 'forgotten' : 'stranger');
+}
+
+function* checkHistory(
+  { trustStore }: HandshakeContext,
+  key: string,
+  theirs: TrustHistory,
+  credential: Credential | undefined,
+): HandshakeSteps<void> {
+  const conflict = findHistoryConflict(trustStore, key, theirs, credential !== undefined);
+  if (conflict) yield* refuse(conflict);
+}
+
+/**
+ * Whether to adopt the remote peer's checkpoint without a check. A key alone is not enough for that, because it
+ * may be stolen. An invitation or a credential would admit any key, so it gives its holder no new power.
+ */
+function acceptsOffer(
+  store: TrustStore,
+  { key, by }: HandshakeResult,
+  credential: Credential | undefined,
+): boolean {
+  if (by !== 'record') return true;
+  if (store.state.getRole(key) !== 'admin') return false;
+  if (credential && !store.listedKeys.includes(key)) return true;
+  // The cluster may have replaced the checkpoint between the admission of this peer and its first sync.
+  return !store.state.checkpoint && store.offeredCheckpoint !== undefined;
 }
 
 /** Returns the root that this peer proposes. Before its first admission, that is its own key. */
@@ -329,7 +376,7 @@ function chooseRoot(context: HandshakeContext, theirs: PeerProfile): ClusterRoot
   const own = proposeRoot(context);
   if (context.profile.temporary) return theirs.root;
   if (theirs.temporary) return own;
-  const isForming = context.clock - own.at < MAX_FORMATION_MS;
+  const isForming = !context.trustStore.state.checkpoint && context.clock - own.at < MAX_FORMATION_MS;
   return isForming ? findOldestRoot([own, theirs.root]) : own;
 }
 
@@ -343,7 +390,7 @@ type AdmissionFields = Partial<StatementOf<'admit'>>;
 function* admit(
   context: HandshakeContext,
   result: HandshakeResult,
-  credential: Credential | undefined,
+  { credential, history }: { credential: Credential | undefined; history: TrustHistory },
   invitationFields: AdmissionFields,
 ): HandshakeSteps<string | undefined> {
   const { key, profile: theirs, isGuest } = result;
@@ -357,10 +404,14 @@ function* admit(
     return undefined;
   }
   const root = invitationFields.root ?? chooseRoot(context, theirs);
+  const mayOffer = invitationFields.role !== 'member' && acceptsOffer(trustStore, result, credential);
+  const offered = mayOffer && !state.isEvicted(key) ? history.checkpoint : undefined;
+  if (offered) trustStore.offerCheckpoint(offered);
   let record: string | undefined;
   if (needsAdmission(trustStore, result, credential, root)) {
-    // The record must be dated after the key's last invitation, even if the local clock is behind.
-    const at = Math.max(clock, state.getInvitationTime(key) + 1);
+    // The record must be dated after the key's last invitation and the cutoff, even if the clock is behind.
+    const latest = Math.max(state.getInvitationTime(key), state.cutoff, offered?.cutoff ?? 0);
+    const at = Math.max(clock, latest + 1);
     record = trustStore.declare({
       kind: 'admit',
       subject: key,
@@ -368,6 +419,8 @@ function* admit(
       at,
       ...invitationFields,
       root,
+      origin: state.isMember(key) ? undefined : history.origin,
+      offered,
     });
   }
   // An eviction may have arrived during the handshake.
@@ -389,7 +442,7 @@ function needsAdmission(
   const isNewcomer = by !== 'record' && !state.isMember(key);
   if (isNewcomer) return true;
   // An admin is admitted again in order to record a new root.
-  const isNewRoot = root !== undefined && root.key !== state.root?.key;
+  const isNewRoot = !state.checkpoint && root !== undefined && root.key !== state.root?.key;
   return isNewRoot && state.getRole(key) === 'admin';
 }
 

@@ -55,9 +55,9 @@ import { WritePath } from './writes/write-path.js';
 import type { RaftGroup } from './consensus/raft-group.js';
 import { type ConsensusOptions, followDefinition } from './consensus/group-context.js';
 import { Consensus } from './consensus/consensus.js';
-import { MAX_TRUST_RECORDS } from '../model/security/trust-store.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
+import { TrustSweeper } from './trust/trust-sweeper.js';
 import { TrustExchange } from './trust/trust-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
@@ -257,15 +257,17 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   tables.register('runtime_buckets', MAX_DEFINED_BUCKETS, () => countDefinedBuckets(core));
   tables.register('held_buckets', MAX_BUCKETS, () => buckets.size);
   tables.register('addresses', settings.addresses, () => addresses.size);
-  const { trustStore } = settings;
-  if (trustStore) tables.register('trust_records', MAX_TRUST_RECORDS, () => trustStore.size);
 }
 
-function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange)[] {
+function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange | TrustSweeper)[] {
   const { trustStore } = core.options;
   const bucket = core.buckets.get(TRUST_BUCKET);
   if (!trustStore || !bucket) return [];
-  return [new TrustReplication(core, trustStore, bucket), new TrustExchange(core, trustStore)];
+  return [
+    new TrustReplication(core, trustStore, bucket),
+    new TrustExchange(core, trustStore),
+    new TrustSweeper(core, trustStore, bucket),
+  ];
 }
 
 function buildConsensusOptions(

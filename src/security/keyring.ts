@@ -46,6 +46,7 @@ export class Keyring {
     this.hooks = hooks;
     this.#file = file;
     this.trustStore = file.trustStore;
+    this.trustStore.listedKeys = config.security.trustedPeers;
     this.credentials = credentials;
     this.adminToken = adminToken;
     this.invitations = new Invitations(hooks.clock);
@@ -75,7 +76,7 @@ export class Keyring {
 
   /**
    * Signs and saves a statement. It takes effect on this peer immediately, and then replicates.
-   * @throws RumeurError `OVERLOADED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
+   * @throws RumeurError `LIMIT_REACHED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
    */
   async declare(statement: TrustStatement): Promise<void> {
     // A peer needs no admin role to leave the cluster.
@@ -107,7 +108,7 @@ export class Keyring {
   }
 
   /**
-   * Calls `listener` shortly after records are added, locally or by replication. Returns an unsubscribe
+   * Calls `listener` shortly after records change, locally or by replication. Returns an unsubscribe
    * function.
    */
   onChange(listener: () => void): () => void {

@@ -4,7 +4,7 @@ import { TrustStore } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/key-fingerprint.js';
 import { toDiskError } from '../storage/disk-errors.js';
 import { PRIVATE_FILE, readOrCreate, writeAtomically } from './key-files.js';
-import type { SignedRecord } from '../model/security/trust-state.js';
+import type { SignedRecord } from '../model/security/signed-record.js';
 
 /** Discarded records stay in the file until it has this many lines per record of the store. */
 const REWRITE_RATIO = 1.25;

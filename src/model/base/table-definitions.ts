@@ -73,8 +73,8 @@ export const CAPACITIES = {
     subject: 'topic subscriptions',
     remedy: 'end the unused subscriptions, or spread the clients over more peers',
   },
-  trust_records: {
-    subject: 'security records',
+  tokens: {
+    subject: 'valid tokens',
     remedy: 'revoke the tokens that are no longer needed',
   },
   watches: {

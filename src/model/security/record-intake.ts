@@ -1,9 +1,15 @@
 /** Decides which records a peer accepts from a source that it does not trust fully. */
+import { isReplaced } from './dead-records.js';
 import type { TrustState } from './trust-state.js';
 import type { TrustStatement } from './trust-statement-schemas.js';
-import { MAX_TRUST_RECORDS, TrustStore } from './trust-store.js';
+import { TrustStore } from './trust-store.js';
 
-/** How many records of one key with the role `member` a peer accepts, and the length of each. */
+/** A peer with the role `member` accepts relayed records of evicted admins until its store has this size. */
+const MAX_RECORDS_WITH_EVICTED = 100_000;
+/**
+ * How many records of each kind a peer holds for one key with the role `member`, and the length of each. Each
+ * sweep discards the superseded ones, which makes room again.
+ */
 export const MAX_MEMBER_RECORDS = 32;
 const MAX_MEMBER_RECORD_LENGTH = 2048;
 /** How many evictions a handshake carries, and their total length. */
@@ -16,18 +22,21 @@ const MAX_APPEAL_LENGTH = 2 ** 16;
  */
 export function addRecordsFromMember(store: TrustStore, records: readonly string[]): boolean {
   let { state } = store;
-  const isAllowed = (json: string, by: string, statement: TrustStatement): boolean => {
+  const isAllowed = (json: string, by: string, statement: TrustStatement, id: string): boolean => {
+    // A `member` could collect the reclaimed records, and send them again after each sweep.
+    if (isReplaced(state, { id, by, statement, json })) return false;
+    if (state.isInherited({ id })) return true;
     if (isSignedByAdmin(store, state, by)) return true;
     return json.length <= MAX_MEMBER_RECORD_LENGTH && isOwnStatement(store, state, by, statement);
   };
   for (const json of records) {
     // `add` returns false both for a skipped record and for a bad signature. The verdict distinguishes them.
     const verdict = { isAllowed: false };
-    const isStored = store.add(json, (by, statement) => {
+    const isStored = store.add(json, (by, statement, id) => {
       // An earlier record may have admitted the signer, so refresh `state` before a rejection. Refreshing it
       // after each record would take quadratic time.
-      if (!isAllowed(json, by, statement)) state = store.state;
-      verdict.isAllowed = isAllowed(json, by, statement);
+      if (!isAllowed(json, by, statement, id)) state = store.state;
+      verdict.isAllowed = isAllowed(json, by, statement, id);
       return verdict.isAllowed;
     });
     // The store refuses an allowed record only because of its signature.
@@ -36,12 +45,12 @@ export function addRecordsFromMember(store: TrustStore, records: readonly string
   return true;
 }
 
-function isSignedByAdmin({ records }: TrustStore, state: TrustState, by: string): boolean {
+function isSignedByAdmin({ size }: TrustStore, state: TrustState, by: string): boolean {
   if (state.getRole(by) === 'admin') return true;
   // A peer with the role `member` also needs the records of evicted admins, and may reach no admin.
   if (!state.isRestricted || !state.wasAdmin(by)) return false;
   // An evicted key may be stolen, and must not grow the store without a limit.
-  return records.length < 2 * MAX_TRUST_RECORDS;
+  return size < MAX_RECORDS_WITH_EVICTED;
 }
 
 function isOwnStatement(
@@ -51,14 +60,13 @@ function isOwnStatement(
   { kind, subject }: TrustStatement,
 ): boolean {
   if (state.getRole(by) !== 'member') return false;
-  // A key that has reached its limit can still evict itself.
-  if (kind === 'evict') return subject === by && store.countSignedBy(by) < 2 * MAX_MEMBER_RECORDS;
-  if (store.countSignedBy(by) >= MAX_MEMBER_RECORDS) return false;
+  if (store.countSignedBy(by, kind) >= MAX_MEMBER_RECORDS) return false;
+  if (kind === 'evict' || kind === 'presence') return subject === by;
   if (kind === 'admit') return state.wasAdmin(subject);
   if (kind !== 'peer') return false;
   // A key may not claim the peer id of a current member.
   const owner = state.findKey(subject);
-  return owner === undefined || !state.isMember(owner);
+  return owner === undefined || owner === by || !state.isMember(owner);
 }
 
 /** Lists the latest evictions of admins that other admins have signed, for `applyAppeal` at another peer. */

@@ -15,13 +15,15 @@ function compareRoots(a: ClusterRoot, b: ClusterRoot): number {
 }
 
 /**
- * Returns the rank of each admin that a chain of admissions reaches from `root`. A lower rank is more senior.
+ * Returns the rank of each admin that a chain of admissions reaches from the `known` ranks. A lower rank is more senior.
  * The rank is the time of the admission, but always exceeds the rank of the signer. No key can therefore
  * raise its own rank, or create a key that is senior to it.
  */
-export function rankAdmins(root: string | undefined, admissionsBy: AdmissionsBy): Map<string, number> {
-  const ranks = new Map<string, number>();
-  if (root !== undefined) ranks.set(root, 0);
+export function rankAdmins(
+  known: ReadonlyMap<string, number>,
+  admissionsBy: AdmissionsBy,
+): Map<string, number> {
+  const ranks = new Map(known);
   // Bellman-Ford with a queue. The iteration of a `Set` also visits the keys that are added meanwhile.
   const queue = new Set(ranks.keys());
   for (const key of queue) {

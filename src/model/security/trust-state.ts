@@ -1,22 +1,14 @@
 import { getOrCreate } from '../base/collections.js';
 import type { CatalogStatement } from '../placement/statements.js';
+import { Checkpoint, type CheckpointStatement, findNewestCheckpoint } from './checkpoint.js';
 import { computeDigest } from './key-fingerprint.js';
 import type { PeerAccess, PeerRole } from './role.js';
 import { findOldestRoot, rankAdmins } from './seniority.js';
-import type { ClusterRoot, TrustStatement, StatementOf } from './trust-statement-schemas.js';
+import { compareNewestFirst, hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
+import { TokenTable } from './token-table.js';
+import type { ClusterRoot, SettledKey, TrustStatement, StatementOf } from './trust-statement-schemas.js';
 
-/** A statement with a valid signature. Its signer is not necessarily trusted. */
-export interface SignedRecord<S extends TrustStatement = TrustStatement> {
-  /** A digest of the signer and the statement. */
-  readonly id: string;
-  /** The fingerprint of the signer. */
-  readonly by: string;
-  readonly statement: S;
-  /** The record as it is stored and sent. */
-  readonly json: string;
-}
-
-export type AdmissionRecord = SignedRecord<StatementOf<'admit'>>;
+type AdmissionRecord = RecordOf<'admit'>;
 export type TokenStatement = StatementOf<'token'>;
 
 type EvictionRecord = SignedRecord<StatementOf<'evict'>>;
@@ -25,6 +17,8 @@ type Reached = ReadonlyMap<string, AdmissionRecord | undefined>;
 
 /** Of several keys that declare one peer id, the one with the highest weight gets it. */
 const CLAIM_WEIGHTS = { admin: 2, member: 1, evicted: 0 } as const;
+/** The signer of the admissions that stand for the keys of the checkpoint. It cannot be evicted. */
+export const BY_CHECKPOINT = 'checkpoint';
 const NO_LABELS: PeerAccess['labels'] = {};
 
 /**
@@ -37,25 +31,32 @@ const NO_LABELS: PeerAccess['labels'] = {};
  *
  * A record of an evicted key stays valid only if every eviction of that key lists it. Evictions apply in the
  * order of their signers' seniority. See docs/internals/security.md.
+ *
+ * The checkpoint that the local key has adopted replaces the old admissions. No other checkpoint has an effect.
  */
 export class TrustState {
   /** The name of each other peer of the cluster, in either role, by fingerprint. */
   readonly members = new Map<string, string>();
   /** The unrevoked tokens by digest, including expired tokens. */
-  readonly tokens = new Map<string, TokenStatement>();
+  readonly tokens: ReadonlyMap<string, TokenStatement>;
+  readonly tokenTable: TokenTable;
+  /** The stored checkpoints by id, and the one that the local key has adopted. */
+  readonly checkpoints = new Map<string, CheckpointStatement>();
+  readonly checkpoint: Checkpoint | undefined;
+  /** The newest presence record of each key that was ever admitted. */
+  readonly presences = new Map<string, RecordOf<'presence'>>();
+  readonly evictionRecords: readonly EvictionRecord[];
   /** The valid statements about buckets. An eviction can remove statements from this list. */
   readonly catalog: readonly CatalogStatement[];
   readonly catalogRecords: readonly SignedRecord<StatementOf<'catalog'>>[];
-  /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
-  readonly evictions: readonly StatementOf<'evict'>[];
-  /** The valid evictions, as they were signed. */
-  readonly evictionRecords: readonly EvictionRecord[];
   /** The key from which this peer counts seniority. It is undefined until the first admission. */
   readonly root: ClusterRoot | undefined;
   readonly #self: string;
   /** Maps each peer id to the key that declared it, or to `undefined` if the claim is disputed. */
   readonly #keys = new Map<string, string | undefined>();
-  readonly #records: readonly SignedRecord[];
+  readonly #records: SignedRecord[] = [];
+  readonly #byKind = new Map<string, SignedRecord[]>();
+  readonly #admissionsOfSelf: AdmissionRecord[] = [];
   readonly #admissionsBy = new Map<string, AdmissionRecord[]>();
   /** For each evicted key, the ids of its records and the subjects of its admissions that stay valid. */
   readonly #kept = new Map<string, ReadonlySet<string>>();
@@ -63,8 +64,9 @@ export class TrustState {
   /** The keys that were ever admins, including the evicted ones. */
   readonly #everAdmins: ReadonlySet<string>;
   /** The admins, including the evicted ones whose admission is valid. */
-  readonly #admins: ReadonlySet<string>;
-  readonly #reached: Reached;
+  #admins: ReadonlySet<string>;
+  #reached: Reached;
+  readonly #bans: readonly StatementOf<'evict'>[];
   /** The latest valid invitation of each key. */
   readonly #invitations = new Map<string, StatementOf<'admit'>>();
   /** The keys that any eviction names, even an invalid one. */
@@ -73,49 +75,126 @@ export class TrustState {
 
   constructor(self: string, records: readonly SignedRecord[]) {
     this.#self = self;
-    this.#records = records;
-    for (const record of this.all('admit')) getOrCreate(this.#admissionsBy, record.by, () => []).push(record);
-    const ownRoots = this.#listAdmissionsBy(self).map(({ statement }) => statement.root);
-    this.root = findOldestRoot(ownRoots);
-    this.#everAdmitted = this.#walk(self);
+    for (const record of records) this.#index(record);
+    for (const { statement } of this.all('checkpoint')) this.checkpoints.set(statement.subject, statement);
+    this.checkpoint = this.#findAdopted();
+    const admissions = this.#indexAdmissions();
+    const ownRoots = this.listAdmissionsBy(self).map(({ statement }) => statement.root);
+    this.root = this.checkpoint?.statement.root ?? findOldestRoot(ownRoots);
+    this.#everAdmitted = this.#walk();
     this.#everAdmins = this.#listAdmins(this.#everAdmitted);
-    const evictions = this.#applyEvictions();
-    // This second walk skips the admissions that the evictions have voided.
-    this.#reached = this.#walk(self);
-    this.#admins = this.#listAdmins(this.#reached);
-    this.evictionRecords = evictions;
-    this.evictions = evictions.map(({ statement }) => this.#dropUnknownKeys(statement));
+    const banned = [...(this.checkpoint?.banned ?? [])];
+    const bans = banned.map((subject): StatementOf<'evict'> => ({ kind: 'evict', subject, kept: [] }));
+    for (const ban of bans) this.#evict(ban);
+    this.#reached = this.#everAdmitted;
+    this.#admins = this.#everAdmins;
+    this.evictionRecords = this.#applyEvictions();
+    this.#bans = bans;
     for (const [key, admission] of this.#reached) {
       if (admission && !this.isEvicted(key)) this.members.set(key, admission.statement.name);
     }
-    for (const { statement } of this.#listValid('admit')) {
+    for (const record of admissions) {
+      const { statement } = record;
       const { subject, labels, at = 0 } = statement;
       // Only an invitation has labels.
-      if (!labels) continue;
+      if (!labels || !this.isValid(record)) continue;
       if (at >= this.getInvitationTime(subject)) this.#invitations.set(subject, statement);
     }
     this.catalogRecords = this.#listValid('catalog');
     this.catalog = this.catalogRecords.map(({ statement }) => statement.subject);
-    for (const { statement } of this.#listValid('token')) this.tokens.set(statement.subject, statement);
-    // A revocation counts even if its signer was evicted, so that an eviction revives no token.
-    for (const { by, statement } of this.all('revoke')) {
-      if (this.#everAdmins.has(by)) this.tokens.delete(statement.subject);
-    }
+    this.tokenTable = new TokenTable(this.all('purge').filter((record) => this.isByFormerAdmin(record)));
+    this.tokens = this.tokenTable.active;
+    for (const record of records) this.#apply(record);
     this.#resolvePeerIds();
   }
 
-  /** A digest of the records that the current admins have signed. It is equal at peers that are in sync. */
+  /**
+   * Adds a record in place, if it changes neither the members nor the buckets.
+   * @returns false if the caller must compute a new state instead
+   */
+  tryAdd(record: SignedRecord): boolean {
+    // The local presence record selects the checkpoint.
+    if (hasKind(record, 'presence') && record.by === this.#self) return false;
+    if (!this.#apply(record)) return false;
+    this.#index(record);
+    this.#hash = undefined;
+    return true;
+  }
+
+  /** @returns whether the record is of a kind that can be applied on its own */
+  #apply(record: SignedRecord): boolean {
+    if (hasKind(record, 'token')) {
+      if (this.isValid(record)) this.tokenTable.add(record);
+      return true;
+    }
+    if (hasKind(record, 'revoke')) {
+      if (this.isByFormerAdmin(record)) this.tokenTable.revoke(record.statement);
+      return true;
+    }
+    if (!hasKind(record, 'presence')) return false;
+    const known = this.presences.get(record.by);
+    const isNewest = !known || compareNewestFirst(record, known) < 0;
+    if (isNewest && this.wasAdmitted(record.by)) this.presences.set(record.by, record);
+    return true;
+  }
+
+  #index(record: SignedRecord): void {
+    this.#records.push(record);
+    getOrCreate(this.#byKind, record.statement.kind, () => []).push(record);
+  }
+
+  #findAdopted(): Checkpoint | undefined {
+    const own = this.all('presence').filter(({ by }) => by === this.#self);
+    const adopted = own.map(({ statement }) => this.checkpoints.get(statement.checkpoint ?? ''));
+    const newest = findNewestCheckpoint(adopted);
+    return newest && new Checkpoint(newest);
+  }
+
+  /** Indexes the admissions that count, and returns them. */
+  #indexAdmissions(): AdmissionRecord[] {
+    const { checkpoint } = this;
+    const settled = checkpoint?.statement.keys.map(toAdmission) ?? [];
+    const signed = this.all('admit').filter(({ by, statement }) => !checkpoint?.replaces(by, statement));
+    const admissions = [...settled, ...signed];
+    for (const record of admissions) {
+      getOrCreate(this.#admissionsBy, record.by, () => []).push(record);
+      if (record.statement.subject === this.#self) this.#admissionsOfSelf.push(record);
+    }
+    return admissions;
+  }
+
+  /**
+   * A digest of the members and the tokens, and of the admissions, evictions and bucket statements that the
+   * current admins have signed. It is equal at peers that are in sync.
+   */
   get hash(): string {
     if (this.#hash !== undefined) return this.#hash;
-    const ids = this.#records.filter(({ by }) => this.getRole(by) === 'admin').map(({ id }) => id);
-    this.#hash = computeDigest(ids.join());
+    const keys = [this.#self, ...this.members.keys()].map(
+      (key) => `${key} ${this.getRole(key)} ${this.getInvitationTime(key)}`,
+    );
+    const voidable = [...this.listValidAdmissions(), ...this.evictionRecords, ...this.catalogRecords];
+    const signed = voidable.filter(({ by }) => this.getRole(by) === 'admin').map(({ id }) => id);
+    this.#hash = computeDigest([...keys, ...this.tokens.keys(), ...signed].sort().join());
     return this.#hash;
   }
 
-  all<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {
-    return this.#records.filter(
-      (record): record is SignedRecord<StatementOf<K>> => record.statement.kind === kind,
-    );
+  /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
+  get evictions(): StatementOf<'evict'>[] {
+    return [...this.#bans, ...this.evictionRecords.map(({ statement }) => this.#dropUnknownKeys(statement))];
+  }
+
+  /** The cutoff of the adopted checkpoint, or -1. New admissions and evictions must have a later date. */
+  get cutoff(): number {
+    return this.checkpoint?.statement.cutoff ?? -1;
+  }
+
+  /** Whether another key has admitted the local key. No key admits a temporary peer that has a credential. */
+  get isAdmitted(): boolean {
+    return this.#admissionsOfSelf.length > 0;
+  }
+
+  all<K extends TrustStatement['kind']>(kind: K): readonly RecordOf<K>[] {
+    return (this.#byKind.get(kind) ?? []) as RecordOf<K>[];
   }
 
   /**
@@ -160,8 +239,47 @@ export class TrustState {
   listInOrder(): SignedRecord[] {
     const bySigner = new Map<string, SignedRecord[]>();
     for (const key of this.#everAdmitted.keys()) bySigner.set(key, []);
-    for (const record of this.#records) bySigner.get(record.by)?.push(record);
-    return [...bySigner.values()].flat();
+    const inherited: SignedRecord[] = [];
+    for (const record of this.#records) {
+      if (this.isInherited(record)) inherited.push(record);
+      else if (!hasKind(record, 'checkpoint')) bySigner.get(record.by)?.push(record);
+    }
+    // The adopted checkpoint admits the first signers.
+    const isAdopted = ({ statement }: RecordOf<'checkpoint'>): boolean =>
+      statement === this.checkpoint?.statement;
+    const adopted = this.all('checkpoint').filter(isAdopted);
+    const others = this.all('checkpoint').filter((record) => !isAdopted(record));
+    return [...adopted, ...[...bySigner.values()].flat(), ...others, ...inherited];
+  }
+
+  /** Lists the admissions by admins that no eviction has voided, and those that stand for the checkpoint. */
+  listValidAdmissions(): AdmissionRecord[] {
+    const admissions = [BY_CHECKPOINT, ...this.#admins].flatMap((key) => this.listAdmissionsBy(key));
+    return admissions.filter((record) => this.isFollowed(record));
+  }
+
+  /** Returns the rank of each admin, counted from the checkpoint or else from `root`. */
+  computeRanks(root = this.root): Map<string, number> {
+    const known = new Map<string, number>();
+    if (root && !this.checkpoint) known.set(root.key, 0);
+    for (const { subject, rank } of this.checkpoint?.statement.keys ?? []) {
+      if (rank !== undefined) known.set(subject, rank);
+    }
+    return rankAdmins(known, this.#admissionsBy);
+  }
+
+  /** Whether the checkpoint keeps a record of a forgotten key valid. */
+  isInherited({ id }: Pick<SignedRecord, 'id'>): boolean {
+    return this.checkpoint?.records.has(id) ?? false;
+  }
+
+  /** Revocations and purges count even if their signer was evicted, so that an eviction revives no token. */
+  isByFormerAdmin(record: SignedRecord): boolean {
+    return this.#everAdmins.has(record.by) || this.isInherited(record);
+  }
+
+  wasAdmitted(key: string): boolean {
+    return this.#everAdmitted.has(key);
   }
 
   wasAdmin(key: string): boolean {
@@ -173,23 +291,14 @@ export class TrustState {
     return this.#evictionSubjects.has(key) && this.isMember(key);
   }
 
-  /**
-   * Returns the shortest chain of admissions from one public key to another. The result is empty if there is
-   * no chain.
-   */
-  path(from: string, to: string): AdmissionRecord[] {
-    const reached = this.#walk(from);
-    const path: AdmissionRecord[] = [];
-    for (let step = reached.get(to); step; step = reached.get(step.by)) path.unshift(step);
-    return path;
-  }
-
   /** Builds a statement that evicts the key `subject`. The valid records that it has signed stay valid. */
-  buildEviction(subject: string): StatementOf<'evict'> {
+  buildEviction(subject: string, now = 0): StatementOf<'evict'> {
     const kept = new Set<string>();
-    for (const record of this.all('admit')) {
-      const { by, statement } = record;
-      if (!this.#admins.has(by) || !this.#isFollowed(record)) continue;
+    // A cluster fingerprint from the evicted peer reaches the other admins through its checkpoint.
+    const adopted = this.presences.get(subject)?.statement.checkpoint;
+    if (adopted !== undefined && this.#admins.has(subject)) kept.add(adopted);
+    for (const { by, statement } of this.listValidAdmissions()) {
+      if (by === BY_CHECKPOINT) continue;
       if (by === subject) {
         if (statement.role !== 'member') kept.add(statement.subject);
       } else if (statement.subject === subject) {
@@ -198,8 +307,9 @@ export class TrustState {
         kept.add(by);
       }
     }
-    const records = this.#records.filter((record) => record.by === subject && this.#isValid(record));
-    return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id) };
+    const records = this.#records.filter((record) => record.by === subject && this.isValid(record));
+    const at = Math.max(now, this.cutoff + 1);
+    return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id), at };
   }
 
   /**
@@ -208,9 +318,11 @@ export class TrustState {
    * admission in `addAdmissionPath`, but a client cannot know when it was signed.
    */
   #dropUnknownKeys(eviction: StatementOf<'evict'>): StatementOf<'evict'> {
-    const admissions = this.#listAdmissionsBy(eviction.subject);
+    const admissions = this.listAdmissionsBy(eviction.subject);
     const admitted = new Set(admissions.map(({ statement }) => statement.subject));
-    const kept = eviction.kept.filter((key) => admitted.has(key) || this.#admins.has(key));
+    const kept = eviction.kept.filter(
+      (key) => admitted.has(key) || this.#admins.has(key) || this.checkpoint?.includes(key),
+    );
     return { kind: 'evict', subject: eviction.subject, kept };
   }
 
@@ -234,7 +346,7 @@ export class TrustState {
 
   /** Groups evictions by the rank of their signers, the most senior first. */
   #groupBySeniority(evictions: readonly EvictionRecord[]): EvictionRecord[][] {
-    const ranks = rankAdmins(this.root?.key, this.#admissionsBy);
+    const ranks = this.computeRanks();
     const byRank = new Map<number, EvictionRecord[]>();
     for (const record of evictions) {
       const rank = ranks.get(record.by) ?? Number.MAX_VALUE;
@@ -247,12 +359,17 @@ export class TrustState {
   /** Judges all evictions before it applies any, so their order has no effect. Returns the valid ones. */
   #applyTogether(evictions: readonly EvictionRecord[]): EvictionRecord[] {
     if (evictions.length === 0) return [];
-    const admins = this.#listAdmins(this.#walk(this.#self));
     const valid = evictions.filter((record) => {
-      const mayEvict = isRetirement(record) || admins.has(record.by);
+      const mayEvict = isRetirement(record) || this.#admins.has(record.by);
       return mayEvict && this.#keeps(record.by, record.id);
     });
     for (const { statement } of valid) this.#evict(statement);
+    // Most evictions void no admission. A walk after each of them would take quadratic time.
+    const admissions = valid.flatMap(({ statement }) => this.listAdmissionsBy(statement.subject));
+    if (admissions.some((record) => !this.isFollowed(record))) {
+      this.#reached = this.#walk();
+      this.#admins = this.#listAdmins(this.#reached);
+    }
     return valid;
   }
 
@@ -262,7 +379,7 @@ export class TrustState {
     this.#kept.set(subject, new Set(stillKept));
   }
 
-  #listAdmissionsBy(key: string): readonly AdmissionRecord[] {
+  listAdmissionsBy(key: string): readonly AdmissionRecord[] {
     return this.#admissionsBy.get(key) ?? [];
   }
 
@@ -271,16 +388,17 @@ export class TrustState {
     return this.#kept.get(by)?.has(subjectOrId) ?? true;
   }
 
-  #isValid({ by, id }: SignedRecord): boolean {
+  isValid({ by, id }: SignedRecord): boolean {
+    if (by === BY_CHECKPOINT || this.isInherited({ id })) return true;
     return this.#admins.has(by) && this.#keeps(by, id);
   }
 
   #listValid<K extends TrustStatement['kind']>(kind: K): SignedRecord<StatementOf<K>>[] {
-    return this.all(kind).filter((record) => this.#isValid(record));
+    return this.all(kind).filter((record) => this.isValid(record));
   }
 
   /** Whether an admission survives the evictions of its signer, so that `#walk` may follow it. */
-  #isFollowed({ by, id, statement }: AdmissionRecord): boolean {
+  isFollowed({ by, id, statement }: AdmissionRecord): boolean {
     // An eviction lists the admission of a `member` by its id, and that of an admin by its subject.
     const listedAs = statement.role === 'member' ? id : statement.subject;
     return this.#keeps(by, listedAs);
@@ -296,7 +414,8 @@ export class TrustState {
       if (weight < best) continue;
       weights.set(statement.subject, weight);
       // Of two equal claims, neither counts.
-      const owner = weight === best ? undefined : by;
+      const isDisputed = weight === best && this.#keys.get(statement.subject) !== by;
+      const owner = isDisputed ? undefined : by;
       this.#keys.set(statement.subject, owner);
     }
   }
@@ -307,37 +426,45 @@ export class TrustState {
     for (const [key, admission] of reached) {
       if (admission && admitsAdmin(admission)) admins.add(key);
     }
-    const admissions = [...this.#admissionsBy.values()].flat();
-    const ofSelf = admissions.filter(
-      ({ by, statement }) => statement.subject === this.#self && admins.has(by),
-    );
-    const isAdmittedAsAdmin = ofSelf.some((record) => admitsAdmin(record) && this.#isFollowed(record));
+    const ofSelf = this.#admissionsOfSelf.filter(({ by }) => by === BY_CHECKPOINT || admins.has(by));
+    const isAdmittedAsAdmin = ofSelf.some((record) => admitsAdmin(record) && this.isFollowed(record));
     const isAdmittedAsMember = ofSelf.some((record) => !admitsAdmin(record));
     const isOnlyMember = isAdmittedAsMember && !isAdmittedAsAdmin;
     if (!isOnlyMember) admins.add(this.#self);
     return admins;
   }
 
-  /** Follows the admissions of `from` and of admins breadth-first. An admission as admin takes precedence. */
-  #walk(from: string): Reached {
-    const admins = new Map<string, AdmissionRecord | undefined>([[from, undefined]]);
+  /** Follows the admissions of the local key and of admins breadth-first. An admission as admin takes precedence. */
+  #walk(): Reached {
+    const admins = new Map<string, AdmissionRecord | undefined>([
+      [this.#self, undefined],
+      [BY_CHECKPOINT, undefined],
+    ]);
     const restricted = new Map<string, AdmissionRecord>();
     // The iteration also visits the admins that it adds.
     for (const key of admins.keys()) {
-      for (const admission of this.#listAdmissionsBy(key)) {
+      for (const admission of this.listAdmissionsBy(key)) {
         const { subject } = admission.statement;
-        if (admins.has(subject) || !this.#isFollowed(admission)) continue;
+        if (admins.has(subject) || !this.isFollowed(admission)) continue;
         if (admitsAdmin(admission)) admins.set(subject, admission);
         else restricted.set(subject, admission);
       }
     }
     const reached = new Map(admins);
+    reached.delete(BY_CHECKPOINT);
     for (const [key, admission] of restricted) {
       if (!admins.has(key)) reached.set(key, admission);
     }
     return reached;
   }
 }
+
+const toAdmission = ({ subject, name, role, labels, at }: SettledKey): AdmissionRecord => ({
+  id: subject,
+  by: BY_CHECKPOINT,
+  statement: { kind: 'admit', subject, name, role, labels, at },
+  json: '',
+});
 
 const admitsAdmin = ({ statement }: AdmissionRecord): boolean => statement.role === undefined;
 

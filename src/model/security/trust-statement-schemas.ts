@@ -22,8 +22,31 @@ export type ClusterRoot = z.output<typeof clusterRoot>;
  * A list schema that stops at the first invalid item. `z.array` would build an error for every invalid item,
  * which is expensive if an attacker sends 100,000 of them.
  */
-export const failFastList = (item: z.ZodString): z.ZodType<string[]> =>
-  z.custom<string[]>((list) => Array.isArray(list) && list.every((value) => item.safeParse(value).success));
+export const failFastList = <T>(item: z.ZodType<T>): z.ZodType<T[]> =>
+  z.custom<T[]>((list) => Array.isArray(list) && list.every((value) => item.safeParse(value).success));
+
+/** When a key joined its cluster, and the digest of that cluster's root key. */
+export const keyOrigin = z.object({ cluster: digest, at: epochMs });
+export type KeyOrigin = z.output<typeof keyOrigin>;
+
+/** Identifies a checkpoint. */
+export const checkpointRef = z.object({ subject: digest, cutoff: epochMs });
+export type CheckpointRef = z.output<typeof checkpointRef>;
+
+/** What a checkpoint retains of the admissions of one key. `labels` and `at` are from its latest invitation. */
+const settledKey = z.object({
+  subject: digest,
+  name: label,
+  role: z.literal('member').optional(),
+  labels: signedLabels.optional(),
+  at: epochMs.optional(),
+  rank: z.number().optional(),
+  /** Of an evicted key: the earlier forms of its eviction, which cluster fingerprints may still list. */
+  formerlyKept: failFastList(failFastList(digest)).optional(),
+});
+export type SettledKey = z.output<typeof settledKey>;
+
+const serial = z.int().nonnegative();
 
 const statement = z.discriminatedUnion('kind', [
   /**
@@ -43,6 +66,10 @@ const statement = z.discriminatedUnion('kind', [
     at: epochMs.optional(),
     /** The key from which the signer counts seniority. */
     root: clusterRoot.optional(),
+    /** Present if `subject` was unknown to the signer, but already belonged to a cluster. */
+    origin: keyOrigin.optional(),
+    /** The checkpoint that `subject` has offered to the signer. */
+    offered: checkpointRef.optional(),
   }),
   /**
    * Permanently evicts the public key `subject` from the cluster. What that key has signed becomes invalid,
@@ -53,9 +80,10 @@ const statement = z.discriminatedUnion('kind', [
     subject: digest,
     kept: failFastList(digest),
     records: failFastList(digest).optional(),
+    at: epochMs.optional(),
   }),
   /** Declares that the signer has the peer id `subject`. */
-  z.object({ kind: z.literal('peer'), subject: z.string().refine(isId) }),
+  z.object({ kind: z.literal('peer'), subject: z.string().refine(isId), serial: serial.optional() }),
   /** `subject` is the digest of a token. Times are milliseconds since 1970. */
   z.object({
     kind: z.literal('token'),
@@ -64,15 +92,59 @@ const statement = z.discriminatedUnion('kind', [
     grants: failFastList(z.string()),
     createdAt: epochMs,
     expiresAt: epochMs.nullable(),
+    /** Increases with each token of the signer. Default: `createdAt`. */
+    serial: serial.optional(),
   }),
-  z.object({ kind: z.literal('revoke'), subject: digest }),
+  z.object({
+    kind: z.literal('revoke'),
+    subject: digest,
+    at: epochMs.optional(),
+    /** Identifies the record of the token, so that a peer can tell when that record can no longer return. */
+    token: z.object({ id: digest, by: digest, serial }).optional(),
+  }),
+  /** Ends the tokens of the key `subject` whose serial is at most `upTo`, and is not in `except`. */
+  z.object({
+    kind: z.literal('purge'),
+    subject: digest,
+    upTo: serial,
+    except: failFastList(serial),
+    /** The record of the token with the serial `upTo`. It proves that the purge ends no future token. */
+    last: z.string(),
+    at: epochMs,
+  }),
+  /** The state of the signer, which is also the `subject`. It replaces those with a lower serial. */
+  z.object({
+    kind: z.literal('presence'),
+    subject: digest,
+    serial,
+    /** When the signer was last in sync with its neighbours. */
+    at: epochMs.optional(),
+    /** The checkpoint that the signer has adopted. */
+    checkpoint: digest.optional(),
+    /** When the signer last received a record whose date it could not confirm. */
+    lateAt: epochMs.optional(),
+    /** The evicted keys that the signer's `security.trustedPeers` still lists. */
+    listed: failFastList(digest).optional(),
+  }),
+  /** Replaces the admissions up to the time `cutoff`. `subject` is a digest of the other fields. */
+  z.object({
+    kind: z.literal('checkpoint'),
+    ...checkpointRef.shape,
+    root: clusterRoot,
+    /** The digests of the root keys of this cluster, and of the clusters that have merged with it. */
+    clusters: failFastList(digest),
+    keys: failFastList(settledKey),
+    /** The ids of the records that stay valid although their signers are forgotten. */
+    records: failFastList(digest),
+    /** The forgotten keys that `cutoff` alone does not keep out, each until the cutoff reaches `until`. */
+    banned: failFastList(z.object({ key: digest, until: epochMs })),
+    /** The earlier checkpoints that membership proofs still need. */
+    previous: failFastList(digest),
+  }),
   z.object({ kind: z.literal('catalog'), subject: catalogStatement }),
 ]);
 
-/**
- * A statement that a member can sign. Statements are never deleted. An eviction or revocation is itself a new
- * statement.
- */
+/** A statement that a member can sign. An eviction or revocation is itself a new statement. */
 export type TrustStatement = z.output<typeof statement>;
 export type StatementOf<K extends TrustStatement['kind']> = Extract<TrustStatement, { kind: K }>;
 

@@ -1,18 +1,25 @@
 import { RumeurError } from '../base/errors.js';
+import {
+  computeCheckpointId,
+  findNewestCheckpoint,
+  isNewerCheckpoint,
+  toCheckpointHead,
+} from './checkpoint.js';
 import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.js';
-import { type SignedRecord, TrustState } from './trust-state.js';
-import { readRecord, type TrustStatement } from './trust-statement-schemas.js';
+import { hasKind, type SignedRecord } from './signed-record.js';
+import { getTokenSerial } from './token-table.js';
+import { TrustState } from './trust-state.js';
+import {
+  type CheckpointRef,
+  readRecord,
+  type StatementOf,
+  type TrustStatement,
+} from './trust-statement-schemas.js';
 
-/**
- * Once the store has this many records, the local peer stops issuing admissions and client tokens. The limit
- * exists because all records are verified at every startup. Evictions and revocations are still allowed.
- */
-export const MAX_TRUST_RECORDS = 20_000;
+/** The number of tokens that are neither expired nor revoked. No other kind of record counts against it. */
+export const MAX_TOKENS = 20_000;
 
-function isRefusedWhenFull(statement: TrustStatement): boolean {
-  if (statement.kind === 'catalog') return statement.subject.kind !== 'delete';
-  return statement.kind === 'admit' || statement.kind === 'token';
-}
+type RecordFilter = (by: string, statement: TrustStatement, id: string) => boolean;
 
 /** Adds a domain separator, so that a handshake signature cannot be used as a record signature. */
 const signable = (says: string): string => `rumeur record\n${says}`;
@@ -28,8 +35,12 @@ export class TrustStore {
   declarations = 0;
   /** Increases whenever a record is added or discarded. */
   version = 0;
+  /** The keys in `security.trustedPeers`. Their evictions are never forgotten. */
+  listedKeys: readonly string[] = [];
   readonly #records = new Map<string, SignedRecord>();
-  readonly #countsBySigner = new Map<string, number>();
+  /** The number of records by signer and kind. */
+  readonly #counts = new Map<string, number>();
+  #offered: CheckpointRef | undefined;
   readonly #onChanged: () => void;
   #state: TrustState | undefined;
 
@@ -69,7 +80,7 @@ export class TrustStore {
     return this.#records.has(id);
   }
 
-  /** The cluster members and client tokens. The result is cached until a record is added. */
+  /** The cluster members and client tokens. Read it again after `version` has changed. */
   get state(): TrustState {
     this.#state ??= this.evaluateWith([]);
     return this.#state;
@@ -96,6 +107,33 @@ export class TrustStore {
     return urls;
   }
 
+  /** Whether a sweep has ever found this peer in sync with its neighbours. */
+  get hasSynced(): boolean {
+    return this.state.presences.get(this.self)?.statement.at !== undefined;
+  }
+
+  /** The checkpoint that this peer adopts without a check, as soon as it has the record. */
+  get offeredCheckpoint(): CheckpointRef | undefined {
+    const { state } = this;
+    const recorded = state.listAdmissionsBy(this.self).map(({ statement }) => statement.offered);
+    const newest = findNewestCheckpoint([this.#offered, ...recorded]);
+    return newest && isNewerCheckpoint(newest, state.checkpoint?.statement) ? newest : undefined;
+  }
+
+  offerCheckpoint(checkpoint: CheckpointRef): void {
+    this.#offered = findNewestCheckpoint([this.#offered, checkpoint]);
+  }
+
+  /** Signs a presence record that differs from the last one by `changes`. */
+  renewPresence(changes: Pick<StatementOf<'presence'>, 'at' | 'lateAt' | 'checkpoint'>): void {
+    const { state, self } = this;
+    const last = state.presences.get(self)?.statement;
+    const listed = state.isRestricted ? [] : this.listedKeys.filter((key) => state.isEvicted(key));
+    const serial = (last?.serial ?? 0) + 1;
+    const checkpoint = state.checkpoint?.statement.subject;
+    this.declare({ ...last, kind: 'presence', subject: self, serial, checkpoint, listed, ...changes });
+  }
+
   /** @throws RumeurError `FORBIDDEN` if the local peer has the role `member` */
   checkAdmin(): void {
     if (this.state.isRestricted) {
@@ -107,19 +145,11 @@ export class TrustStore {
 
   /**
    * Signs a statement and adds it. Returns the record.
-   * @throws RumeurError `OVERLOADED`, `ARGUMENT_INVALID`
+   * @throws RumeurError `LIMIT_REACHED`, `ARGUMENT_INVALID`
    */
   declare(statement: TrustStatement): string {
     const { kind } = statement;
-    if (isRefusedWhenFull(statement) && this.size >= MAX_TRUST_RECORDS) {
-      throw new RumeurError(
-        'OVERLOADED',
-        `this cluster has reached the limit of ${MAX_TRUST_RECORDS} member, token and bucket records`,
-        {
-          hint: 'records are never deleted: move the data to a new cluster, and create one token per program instead of one per session',
-        },
-      );
-    }
+    if (kind === 'token') this.#checkTokenLimit(statement.createdAt);
     const says = JSON.stringify(statement);
     const record = { says, key: this.signer.publicKey, signature: this.signer.sign(signable(says)) };
     if (!this.add(JSON.stringify(record))) {
@@ -132,32 +162,57 @@ export class TrustStore {
     return JSON.stringify(record);
   }
 
+  #checkTokenLimit(now: number): void {
+    const { tokens, tokenTable } = this.state;
+    if (tokens.size < MAX_TOKENS || tokenTable.countUnexpired(now) < MAX_TOKENS) return;
+    throw new RumeurError(
+      'LIMIT_REACHED',
+      `this cluster has reached the limit of ${MAX_TOKENS} valid tokens`,
+      {
+        hint: 'revoke the tokens that are no longer used. For one token per user or session, use security.jwt, which stores nothing',
+      },
+    );
+  }
+
   /**
    * Adds a record received from a member or read from the local disk. A record from an unknown signer is
    * accepted, because the signer's admission may arrive later.
    * @returns whether the record is valid and is now in the store
    */
-  add(json: string, isWanted: (by: string, statement: TrustStatement) => boolean = () => true): boolean {
+  add(json: string, isWanted: RecordFilter = () => true): boolean {
     const record = readRecord(json);
     if (!record) return false;
     const { says, key, signature, statement } = record;
     const by = computeFingerprint(key);
     const id = computeDigest(by + says);
     if (this.has(id)) return true;
-    if (!isWanted(by, statement) || !this.signer.verify(key, signable(says), signature)) return false;
-    this.#countsBySigner.set(by, this.countSignedBy(by) + 1);
-    this.#records.set(id, { id, by, statement, json: JSON.stringify({ says, key, signature }) });
-    this.#state = undefined;
+    if (!isWanted(by, statement, id) || !this.signer.verify(key, signable(says), signature)) return false;
+    if (!this.#isConsistent(statement)) return false;
+    const added = { id, by, statement, json: JSON.stringify({ says, key, signature }) };
+    this.#records.set(id, added);
+    this.#count(added, 1);
+    if (!this.#state?.tryAdd(added)) this.#state = undefined;
     this.version++;
     this.#onChanged();
     return true;
   }
 
+  #isConsistent(statement: TrustStatement): boolean {
+    if (statement.kind === 'checkpoint')
+      return statement.subject === computeCheckpointId(toCheckpointHead(statement));
+    if (statement.kind !== 'purge') return true;
+    const proof = new TrustStore(this.signer);
+    proof.add(statement.last, (by, { kind }) => kind === 'token' && by === statement.subject);
+    return proof.records.some(
+      (last) => hasKind(last, 'token') && getTokenSerial(last.statement) === statement.upTo,
+    );
+  }
+
   /** Removes records that other records have made redundant. Each peer decides this for itself. */
   discard(records: readonly SignedRecord[]): void {
     const sizeBefore = this.size;
-    for (const { id, by } of records) {
-      if (this.#records.delete(id)) this.#countsBySigner.set(by, this.countSignedBy(by) - 1);
+    for (const record of records) {
+      if (this.#records.delete(record.id)) this.#count(record, -1);
     }
     if (this.size === sizeBefore) return;
     this.#state = undefined;
@@ -165,8 +220,14 @@ export class TrustStore {
     this.#onChanged();
   }
 
-  countSignedBy(key: string): number {
-    return this.#countsBySigner.get(key) ?? 0;
+  countSignedBy(key: string, kind: TrustStatement['kind']): number {
+    return this.#counts.get(key + kind) ?? 0;
+  }
+
+  #count({ by, statement: { kind } }: SignedRecord, change: number): void {
+    const count = this.countSignedBy(by, kind) + change;
+    if (count === 0) this.#counts.delete(by + kind);
+    else this.#counts.set(by + kind, count);
   }
 
   /**

@@ -26,7 +26,7 @@ export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupH
   if (!trust) throw createInvalidError('corrupt', 'its trust records are invalid');
   for (const record of trust.records) trustStore.add(record);
   if (trust.self !== trustStore.self) {
-    const { root, isRestricted } = new TrustState(trust.self, trustStore.records);
+    const { root, isRestricted, checkpoint, cutoff } = new TrustState(trust.self, trustStore.records);
     // An admission would make the old key an admin, and would validate everything that it has signed.
     if (isRestricted) {
       throw new RumeurError(
@@ -35,20 +35,22 @@ export async function restoreTrust(keyring: Keyring, { sections, peer }: BackupH
         { hint: 'rebuild from a backup of an admin, or from one without keys' },
       );
     }
-    trustStore.declare({ kind: 'admit', subject: trust.self, name: peer.name, root });
+    if (checkpoint) trustStore.renewPresence({ checkpoint: checkpoint.statement.subject });
+    const at = Math.max(Math.floor(keyring.hooks.clock()), cutoff + 1);
+    trustStore.declare({ kind: 'admit', subject: trust.self, name: peer.name, root, at });
     const pem = sections[PRIVATE_KEY_SECTION];
-    if (pem !== undefined) admitWithOldKey(keyring, pem);
+    if (pem !== undefined) admitWithOldKey(keyring, pem, at);
   }
   await keyring.save();
 }
 
-function admitWithOldKey({ trustStore, config, hooks }: Keyring, pem: string): void {
+function admitWithOldKey({ trustStore, config }: Keyring, pem: string, at: number): void {
   const oldSigner = new TrustStore(new KeyPair(pem));
   oldSigner.declare({
     kind: 'admit',
     subject: trustStore.self,
     name: config.name,
-    at: Math.floor(hooks.clock()),
+    at,
   });
   for (const { json } of oldSigner.records) trustStore.add(json);
 }

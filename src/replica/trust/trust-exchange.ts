@@ -1,5 +1,5 @@
 import { addRecordsFromMember } from '../../model/security/record-intake.js';
-import type { SignedRecord } from '../../model/security/trust-state.js';
+import { limitBatch, type SignedRecord } from '../../model/security/signed-record.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -10,8 +10,7 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { EvictionWatcher } from './eviction-watcher.js';
 
-/** A link gets one message of about this size per interval. */
-const MESSAGE_LENGTH = 2 ** 17;
+/** A link gets one message per interval. */
 const INTERVAL_MS = 20;
 
 interface Outbox {
@@ -115,14 +114,8 @@ const isCatalogRecord = ({ statement }: SignedRecord): boolean => statement.kind
 
 /** Removes the records of one message from the outbox. */
 function takeBatch({ sent, unsent }: Outbox): string[] {
-  const records: string[] = [];
-  let length = 0;
-  for (const { id, json } of unsent.slice(0, MAX_SENT_TRUST_RECORDS)) {
-    if (length >= MESSAGE_LENGTH) break;
-    records.push(json);
-    sent.add(id);
-    length += json.length;
-  }
-  unsent.splice(0, records.length);
-  return records;
+  const batch = limitBatch(unsent, MAX_SENT_TRUST_RECORDS);
+  unsent.splice(0, batch.length);
+  for (const { id } of batch) sent.add(id);
+  return batch.map(({ json }) => json);
 }

@@ -1,5 +1,8 @@
 import type { Cell } from '../../model/cell.js';
 import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
+import { adoptOfferedCheckpoint } from '../../model/security/adopt-checkpoint.js';
+import { listOldPeerIds } from '../../model/security/dead-records.js';
+import { compareNewestFirst, limitBatch } from '../../model/security/signed-record.js';
 import { getSweepIntervalMs } from '../../model/security/retention.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -40,7 +43,10 @@ export class TrustReplication implements Component {
   #sweepAt = Infinity;
   #writeAt = 0;
 
-  readonly on: EventListeners = { banned: (turn, { peer }) => this.#liftInvalidBan(turn, peer) };
+  readonly on: EventListeners = {
+    linked: ({ wall }) => adoptOfferedCheckpoint(this.#trustStore, Math.floor(wall)),
+    banned: (turn, { peer }) => this.#liftInvalidBan(turn, peer),
+  };
 
   constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
     this.#core = core;
@@ -53,9 +59,18 @@ export class TrustReplication implements Component {
     const { view, options, self } = this.#core;
     for (const cell of view.cells(TRUST_BUCKET, {})) this.#loadCell(cell);
     // Record this peer's id in the trust store only if the peer is durable. An in-memory peer gets a new id
-    // at every start, and trust records are never deleted, so its records would pile up.
-    if (options.durable) this.#trustStore.declare({ kind: 'peer', subject: self.peer });
+    // at every start, and each id would cost a record.
+    if (options.durable) this.#declarePeerId(self.peer);
     this.#hasBegun = true;
+  }
+
+  #declarePeerId(peer: PeerId): void {
+    const store = this.#trustStore;
+    const own = store.state.all('peer').filter(({ by }) => by === store.self);
+    const newest = own.sort(compareNewestFirst)[0]?.statement;
+    if (newest?.subject === peer) return;
+    store.declare({ kind: 'peer', subject: peer, serial: (newest?.serial ?? 0) + 1 });
+    store.discard(listOldPeerIds(store.state));
   }
 
   end(turn: Turn): void {
@@ -70,6 +85,7 @@ export class TrustReplication implements Component {
     if (hasNewVersion || this.#changed.size > 0) this.#scheduleSweep(turn);
     if (!hasNewVersion) return;
     if (this.#evictions.hasNew(this.#trustStore.state)) this.#reloadCatalogRecords(turn);
+    adoptOfferedCheckpoint(this.#trustStore, Math.floor(turn.wall));
     this.#appliedVersion = this.#trustStore.version;
     turn.emit({ kind: 'trustChanged' });
     for (const { statement } of this.#trustStore.state.all('peer')) {
@@ -145,7 +161,7 @@ export class TrustReplication implements Component {
     const { records, version } = this.#trustStore;
     // A record that another peer has just deleted waits for the sweep, because this peer may discard it too.
     const missing = records.filter(({ id }) => !this.#inBucket.has(id) && !this.#changed.has(id));
-    const ops = missing.slice(0, MAX_RECORDS_PER_WRITE).map(({ id, json }) => ({ key: id, value: json }));
+    const ops = limitBatch(missing, MAX_RECORDS_PER_WRITE).map(({ id, json }) => ({ key: id, value: json }));
     if (!this.#write(turn, ops)) this.#writeAt = turn.now + RETRY_MS;
     else if (ops.length === missing.length) this.#storedVersion = version;
   }

@@ -5,6 +5,9 @@ import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
 import { checkChannelBinding } from '../inbound-tls.js';
 import { type ServerVerifier, verificationError } from './pinning-agent.js';
 
+/** The optional part of a cluster fingerprint that follows the anchor, in milliseconds since 1970. */
+const CUTOFF = /^\d{1,15}$/;
+
 /** Returns the fingerprint of the certificate's public key. */
 export const getFingerprint = ({ publicKey }: X509Certificate): string =>
   computeDigest(publicKey.export({ type: 'spki', format: 'der' }));
@@ -21,6 +24,7 @@ export function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean 
 export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
   const [prefix, anchor = '', ...evictions] = fingerprint.split('.');
+  const cutoff = CUTOFF.test(evictions[0] ?? '') ? Number(evictions.shift()) : -1;
   const hasValidDigests = [anchor, ...evictions].every((digest) => DIGEST.test(digest));
   if (prefix !== 'cluster' || !hasValidDigests) {
     throw new RumeurError(
@@ -38,7 +42,7 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   // Import lazily, because the schemas of the proof slow down the start of the CLI.
   const load = async (): Promise<ServerVerifier> => {
     const { MembershipVerifier } = await import('./membership-verifier.js');
-    return new MembershipVerifier(anchor, evictions);
+    return new MembershipVerifier(anchor, evictions, { cutoff });
   };
   let loading: Promise<ServerVerifier> | undefined;
   return {

@@ -8,6 +8,8 @@ import {
   type Eviction,
   getEvictionDigest,
   isChainEvicted,
+  mayLackEviction,
+  type VerifiedProof,
   verifyMembershipProof,
 } from '../../protocol/membership-proof.js';
 import { getChannelBinding } from '../inbound-tls.js';
@@ -29,6 +31,7 @@ export class MembershipVerifier implements ServerVerifier {
   readonly ca = [];
   readonly #anchor: string;
   readonly #requiredEvictions: readonly string[];
+  readonly #cutoff: number;
   readonly #recheckMs: number;
   readonly #keyPair = new KeyPair();
   /** The chain of admissions of each open connection. */
@@ -37,7 +40,12 @@ export class MembershipVerifier implements ServerVerifier {
   #evictions: ReadonlyMap<string, Eviction> = new Map();
 
   /** @param requiredEvictions the digests of the evictions that the cluster fingerprint lists */
-  constructor(anchor: string, requiredEvictions: readonly string[], recheckMs = RECHECK_INTERVAL_MS) {
+  constructor(
+    anchor: string,
+    requiredEvictions: readonly string[],
+    { cutoff = -1, recheckMs = RECHECK_INTERVAL_MS } = {},
+  ) {
+    this.#cutoff = cutoff;
     this.#anchor = anchor;
     this.#requiredEvictions = requiredEvictions;
     this.#recheckMs = recheckMs;
@@ -47,13 +55,19 @@ export class MembershipVerifier implements ServerVerifier {
     if (socket.destroyed) throw closedError(url);
     // Before TLS 1.3, an attacker can give two connections the same channel binding (RFC 9266, section 4.2).
     if (socket.getProtocol() !== 'TLSv1.3') throw notMemberError(url);
-    const context = { anchor: this.#anchor, binding: getChannelBinding(socket), verifier: this.#keyPair };
+    const context = {
+      anchor: this.#anchor,
+      binding: getChannelBinding(socket),
+      verifier: this.#keyPair,
+      cutoff: this.#cutoff,
+    };
     const proofText = await fetchProof(socket, url, this.#anchor);
     const proof = verifyMembershipProof(proofText, context);
     if (!proof) throw notMemberError(url);
     const evictionsByDigest = new Map(this.#evictions);
     for (const eviction of proof.evictions) evictionsByDigest.set(getEvictionDigest(eviction), eviction);
-    const lacksEviction = this.#requiredEvictions.some((digest) => !evictionsByDigest.has(digest));
+    const missing = this.#requiredEvictions.filter((digest) => !evictionsByDigest.has(digest));
+    const lacksEviction = missing.some((digest) => !mayLackEviction(proof, digest, this.#cutoff));
     if (lacksEviction || isChainEvicted(proof.chain, [...evictionsByDigest.values()])) {
       throw verificationError(
         url,
@@ -61,15 +75,20 @@ export class MembershipVerifier implements ServerVerifier {
         'use another peer, and run getPeers there to check whether this peer is still a member',
       );
     }
-    if (evictionsByDigest.size > this.#evictions.size) this.#remember(evictionsByDigest);
+    if (evictionsByDigest.size > this.#evictions.size) this.#remember(evictionsByDigest, proof);
     this.#track(socket, url, proof.chain);
   }
 
-  #remember(evictionsByDigest: ReadonlyMap<string, Eviction>): void {
+  #remember(evictionsByDigest: ReadonlyMap<string, Eviction>, proof: VerifiedProof): void {
     const evictions = [...evictionsByDigest.values()];
     const keptRecords = evictions.reduce((sum, { kept }) => sum + kept.length, 0);
     const digestCount = evictions.length + keptRecords;
-    if (digestCount <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByDigest;
+    if (digestCount <= MAX_REMEMBERED_DIGESTS) {
+      this.#evictions = evictionsByDigest;
+    } else if (proof.cutoff > this.#cutoff) {
+      // The cluster has dropped the old evictions. The client does the same, to make room for the new ones.
+      this.#evictions = new Map(proof.evictions.map((eviction) => [getEvictionDigest(eviction), eviction]));
+    }
     for (const [socket, chain] of this.#chains) {
       if (isChainEvicted(chain, evictions)) socket.destroy();
     }
@@ -124,5 +143,5 @@ const notMemberError = (url: string): RumeurError =>
   verificationError(
     url,
     'did not prove that it is a member of the cluster that the fingerprint identifies',
-    'check the address, and compare the fingerprint with "fingerprint --cluster". A new peer can prove its membership after its first sync. If a proxy terminates TLS, verify its certificate with a CA instead (--ca-file or tls.ca)',
+    'check the address, and compare the fingerprint with "fingerprint --cluster". A fingerprint expires some time after the peer that printed it has left. A new peer can prove its membership after its first sync. If a proxy terminates TLS, verify its certificate with a CA instead (--ca-file or tls.ca)',
   );

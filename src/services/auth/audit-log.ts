@@ -71,7 +71,7 @@ export class AuditLog {
 
   /**
    * @param isForced bypasses the rate limit. Use it only for actions that add a record to the trust store.
-   *   The size limit of the trust store prevents those actions from flooding the log.
+   *   Only an administrator, or a peer with a credential, can cause those actions.
    */
   record(category: AuditCategory, line: AuditRecord, isForced = false): void {
     const isRateLimited = BASE_CATEGORIES.includes(category) && !isForced;

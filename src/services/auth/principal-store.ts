@@ -1,5 +1,4 @@
 import QuickLRU from 'quick-lru';
-import { getOrCreate } from '../../model/base/collections.js';
 import type { RumeurError } from '../../model/base/errors.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
@@ -52,7 +51,8 @@ export class PrincipalStore {
   readonly #keyring: Keyring;
   readonly #adminDigest: string;
   readonly #anonymousGrants: readonly Grant[];
-  readonly #byDigest = new Map<string, Principal>();
+  /** An entry ends when the trust store discards its token. */
+  readonly #byToken = new WeakMap<TokenStatement, Principal>();
   readonly #byAddress = new QuickLRU<string, Principal>({ maxSize: 16_384 });
 
   constructor(keyring: Keyring) {
@@ -67,7 +67,10 @@ export class PrincipalStore {
     const digest = computeDigest(secret.trim());
     if (digest === this.#adminDigest) return ADMINISTRATOR;
     const token = this.#keyring.trustStore.state.tokens.get(digest);
-    return token && getOrCreate(this.#byDigest, digest, () => this.#createPrincipal(token));
+    if (!token) return undefined;
+    const principal = this.#byToken.get(token) ?? this.#createPrincipal(token);
+    this.#byToken.set(token, principal);
+    return principal;
   }
 
   getAnonymous(address: string): Principal {

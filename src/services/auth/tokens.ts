@@ -58,6 +58,7 @@ export class Tokens {
     const token = PREFIX + createSecret();
     const createdAt = Math.floor(this.#keyring.hooks.clock());
     const expiresAt = ttlMs === undefined ? null : createdAt + ttlMs;
+    const { state, self } = this.#keyring.trustStore;
     const statement: TokenStatement = {
       kind: 'token',
       subject: computeDigest(token),
@@ -65,6 +66,7 @@ export class Tokens {
       grants: [...grants],
       createdAt,
       expiresAt,
+      serial: state.tokenTable.getNextSerial(self, createdAt),
     };
     await this.#keyring.declare(statement);
     return { token, ...toTokenInfo(statement) };
@@ -84,7 +86,10 @@ export class Tokens {
         hint: 'look it up in the list of tokens',
       });
     }
-    await Promise.all(matches.map(({ subject }) => this.#keyring.declare({ kind: 'revoke', subject })));
+    const { tokenTable } = this.#keyring.trustStore.state;
+    const now = Math.floor(this.#keyring.hooks.clock());
+    const revocations = matches.map(({ subject }) => tokenTable.buildRevocation(subject, now));
+    await Promise.all(revocations.map((revocation) => this.#keyring.declare(revocation)));
     return { count: matches.length };
   }
 

@@ -125,7 +125,8 @@ export class Admissions {
   /** Evicts a key from the cluster. Its records stay valid as far as this peer has them. */
   async evict(key: string): Promise<void> {
     const { state } = this.#keyring.trustStore;
-    if (!state.isEvicted(key)) await this.#keyring.declare(state.buildEviction(key));
+    const now = Math.floor(this.#keyring.hooks.clock());
+    if (!state.isEvicted(key)) await this.#keyring.declare(state.buildEviction(key, now));
   }
 }
 

@@ -1,7 +1,5 @@
 /** Each case counts what remains after its subject is gone. A fix must add a wait for its clean-up here. */
 import { expect } from '@jest/globals';
-import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import { createTrustStore } from '../../simulation/security/handshake.js';
 import { BUCKET, op, push, TestReplica } from '../../unit/replica/builders.js';
 import { describeKnownIssue } from './known-issue.js';
 
@@ -14,12 +12,4 @@ describeKnownIssue('the number of ids of departed writers without any key', 0, (
   subject.advance(120_000);
   expect(subject.storage.get(BUCKET, 'k')).toEqual([]);
   return subject.bucket.vector.size;
-});
-
-describeKnownIssue('the number of security records of an expired token', 0, () => {
-  const store = createTrustStore('a');
-  const before = store.records.length;
-  const subject = computeDigest('old');
-  store.declare({ kind: 'token', subject, name: 'old', grants: [], createdAt: 0, expiresAt: 1 });
-  return store.records.length - before;
 });

@@ -154,7 +154,7 @@ function fuzzWorld(world: SecureWorld): number {
   const [memberLink] = victim.replica.core.links.values();
   const buckets = memberLink?.hello?.buckets ?? [];
   const pickCaptured = (): Uint8Array => random.pick(captured) ?? new Uint8Array();
-  const { state } = getTrustStore(victim);
+  const { version } = getTrustStore(victim);
   let ended = 0;
   for (let i = 0; i < MESSAGES_PER_WORLD; i++) {
     const link = (1000 + ended) as LinkId;
@@ -179,7 +179,7 @@ function fuzzWorld(world: SecureWorld): number {
     ended++;
   }
   assert(!victim.hasLogged('component-error'), 'no message may cause a component error');
-  assert(getTrustStore(victim).state === state, 'no message may add a trust record');
+  assert(getTrustStore(victim).version === version, 'no message may add a trust record');
   for (const { key, value } of [...victim.view.cells(BUCKET, {})].flat()) {
     assert(
       /^(early|late) "sound"$/.test(`${key} ${value}`),

@@ -112,8 +112,8 @@ class PartitionModel {
     if (!first) return [];
     const trusted = listTrusted(first);
     for (const peer of valid) expect(listTrusted(peer)).toEqual(trusted);
-    const validEvictions = this.#evictions.filter(([by]) => this.#isValidMember(by));
-    for (const [, target] of validEvictions) expect(trusted).not.toContain(getKey(target));
+    const evictionRecords = this.#evictions.filter(([by]) => this.#isValidMember(by));
+    for (const [, target] of evictionRecords) expect(trusted).not.toContain(getKey(target));
     expect(trusted.filter((subject) => this.#isVoid(subject))).toEqual([]);
     for (const [subject, by] of this.#granted) {
       const wasEvicted = this.#evictions.some(([, target]) => getKey(target) === subject);

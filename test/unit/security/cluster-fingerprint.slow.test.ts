@@ -6,6 +6,7 @@ import { connect as connectTls, createServer, type TlsOptions, type TLSSocket } 
 import { connect, type TlsOptions as ClientTls } from '../../../src/client/connect.js';
 import { Peer } from '../../../src/index.js';
 import { toRumeurError } from '../../../src/model/base/errors.js';
+import { findPeerPath } from '../../../src/model/security/admission-paths.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { buildMembershipProof, formatClusterFingerprint } from '../../../src/protocol/membership-proof.js';
 import { getChannelBinding } from '../../../src/security/inbound-tls.js';
@@ -118,10 +119,7 @@ async function expectRefused(attacker: { port: number; received: string[] }, tls
   expect(attacker.received.join()).not.toContain(token);
 }
 
-const getGenuinePath = (): string[] =>
-  readKeys(b)
-    .state.path(readKeys(a).self, readKeys(b).self)
-    .map(({ json }) => json);
+const getGenuinePath = (): string[] => findPeerPath(readKeys(b).state, readKeys(a).self, readKeys(b).self);
 
 beforeAll(async () => {
   a = await peers.open('a');
@@ -322,7 +320,7 @@ test('a peer serves one proof per connection', async () => {
 
 test('after the anchor is evicted, clients accept the other members and refuse its key', async () => {
   const stolen = readKeys(a);
-  const running = { agent: new PinningAgent(new MembershipVerifier(stolen.self, [], 100)) };
+  const running = { agent: new PinningAgent(new MembershipVerifier(stolen.self, [], { recheckMs: 100 })) };
   const atA = await connect(`127.0.0.1:${a.port}`, { token, tls: running });
   const atC = await connect(`127.0.0.1:${c.port}`, { token, tls: running });
   const changes = atA.watch({ prefix: 'none' })[Symbol.asyncIterator]();

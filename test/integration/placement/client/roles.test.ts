@@ -126,7 +126,7 @@ test('a member can add only a few records about itself, and cannot take the id o
   const stranger = createTrustStore('stranger');
   stranger.declare(TOKEN);
   expect(addRecordsFromMember(a, listJson(shop, stranger))).toBe(true);
-  expect(a.records.length - before).toBe(MAX_MEMBER_RECORDS - 1);
+  expect(a.records.length - before).toBe(MAX_MEMBER_RECORDS);
   receive(a, shop);
   expect(a.state.findKey(id(0))).toEqual(b.self);
   expect(a.state.findKey(id(1))).toEqual(shop.self);

@@ -1,0 +1,70 @@
+/** Finds the records that have no effect, and that would have none if an old peer sent them again. */
+import { getOrCreate } from '../base/collections.js';
+import { isNewerCheckpoint } from './checkpoint.js';
+import { compareNewestFirst, hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
+import { getTokenSerial } from './token-table.js';
+import type { TrustState } from './trust-state.js';
+import type { TrustStore } from './trust-store.js';
+
+/** A key gets a new peer id with each data directory. It keeps this many of them. */
+const KEPT_PEER_IDS = 16;
+
+/** Call it only while the store is in sync, because the admission of a signer may arrive after its records. */
+export function listDeadRecords(store: TrustStore): SignedRecord[] {
+  const { state, records } = store;
+  const replaced = records.filter((record) => isReplaced(state, record));
+  // The checkpoint that is on its way may know more keys.
+  const hasAllKeys = state.checkpoint !== undefined && store.offeredCheckpoint === undefined;
+  const orphaned = hasAllKeys ? records.filter((record) => isOrphaned(state, record)) : [];
+  return [
+    ...replaced,
+    ...orphaned,
+    ...state.tokenTable.listRedundantPurges(),
+    ...listOldPeerIds(state),
+    ...listUnusedCheckpoints(state),
+  ];
+}
+
+export function listOldPeerIds(state: TrustState): SignedRecord[] {
+  const bySigner = new Map<string, RecordOf<'peer'>[]>();
+  for (const record of state.all('peer')) getOrCreate(bySigner, record.by, () => []).push(record);
+  return [...bySigner.values()].flatMap((records) => records.sort(compareNewestFirst).slice(KEPT_PEER_IDS));
+}
+
+/** Whether a checkpoint, a purge or a newer presence record stands for this record. */
+export function isReplaced({ checkpoint, tokenTable, presences }: TrustState, record: SignedRecord): boolean {
+  if (hasKind(record, 'presence')) return compareNewestFirst(presences.get(record.by) ?? record, record) < 0;
+  const { by, statement } = record;
+  if (statement.kind === 'admit') return checkpoint?.replaces(by, statement) ?? false;
+  if (statement.kind === 'token') return tokenTable.isPurged(by, getTokenSerial(statement));
+  if (statement.kind !== 'revoke' || !statement.token) return false;
+  return tokenTable.isPurged(statement.token.by, statement.token.serial);
+}
+
+/** Whether a record is by or about a forgotten key. */
+function isOrphaned(state: TrustState, record: SignedRecord): boolean {
+  if (hasKind(record, 'checkpoint') || state.isInherited(record)) return false;
+  const { by, statement } = record;
+  if (!state.wasAdmitted(by)) return true;
+  if (statement.kind !== 'evict' && statement.kind !== 'revoke' && statement.kind !== 'purge') return false;
+  // A peer that has not adopted the checkpoint yet may need the record.
+  if ((statement.at ?? 0) > state.cutoff) return false;
+  if (statement.kind === 'revoke') {
+    const { token } = statement;
+    return token !== undefined && !state.wasAdmitted(token.by) && !state.isInherited(token);
+  }
+  return !state.wasAdmitted(statement.subject);
+}
+
+function listUnusedCheckpoints(state: TrustState): SignedRecord[] {
+  const ofAdmins = [...state.presences.values()].filter(({ by }) => state.getRole(by) === 'admin');
+  const adopted = new Set(ofAdmins.map(({ statement }) => statement.checkpoint));
+  const all = state.all('checkpoint');
+  return all.filter((record) => {
+    const { by, statement } = record;
+    if (state.checkpoint?.includes(statement.subject) || adopted.has(statement.subject)) return false;
+    if (!isNewerCheckpoint(statement, state.checkpoint?.statement) || !state.isValid(record)) return true;
+    // Each admin has at most one open proposal.
+    return all.some((other) => other.by === by && isNewerCheckpoint(other.statement, statement));
+  });
+}

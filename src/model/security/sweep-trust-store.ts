@@ -1,0 +1,145 @@
+/**
+ * Reclaims the records of ended tokens and departed keys. "Security records" in docs/internals/ageing.md
+ * explains why the rules are safe. The caller must be in sync with its neighbours.
+ */
+import { adoptCheckpoint } from './adopt-checkpoint.js';
+import { buildPurges } from './build-purges.js';
+import { type CheckpointStatement, findNewestCheckpoint, isNewerCheckpoint } from './checkpoint.js';
+import { CheckpointDraft } from './checkpoint-draft.js';
+import { listDeadRecords } from './dead-records.js';
+import { KeyActivity } from './key-activity.js';
+import { getProbationMs, getRenewalIntervalMs, type SweepContext } from './retention.js';
+import type { SignedRecord } from './signed-record.js';
+import type { TrustState } from './trust-state.js';
+import type { TrustStore } from './trust-store.js';
+
+/** A checkpoint forgets at least this many keys. */
+const MIN_FORGOTTEN_KEYS = 32;
+
+export function sweepTrustStore(store: TrustStore, context: SweepContext): void {
+  if (store.state.isEvicted(store.self)) return;
+  store.discard(listDeadRecords(store));
+  const { version } = store;
+  const mayPropose = !context.isTemporary && !store.state.isRestricted;
+  const activity = new KeyActivity(store, context);
+  if (store.state.isAdmitted || store.state.members.size > 0) renewPresence(store, activity, context);
+  if (!isOnProbation(store, context)) {
+    const acceptable = listProposals(store.state).filter((proposal) =>
+      mayAdopt(store, activity, proposal, context),
+    );
+    const newest = findNewestCheckpoint(acceptable);
+    if (newest) adoptCheckpoint(store, newest, context.now);
+    else if (mayPropose) propose(store, activity, context);
+  }
+  if (mayPropose) {
+    for (const purge of buildPurges(store, context)) store.declare(purge);
+  }
+  if (store.version !== version) store.discard(listDeadRecords(store));
+}
+
+/** Lists the admins that have adopted a newer checkpoint than this peer. */
+export function listAdminsAhead(state: TrustState): string[] {
+  return listProposals(state).flatMap((proposal) => listAdopters(state, proposal));
+}
+
+function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepContext): void {
+  const { now, retentionMs } = context;
+  const presence = store.state.presences.get(store.self);
+  if (presence?.statement.at === undefined) {
+    store.renewPresence({ at: now });
+    return;
+  }
+  const { records, state } = store;
+  // A cluster with few keys forgets none, so it needs no signs of life.
+  if (!state.checkpoint && activity.joinedAt.size < MIN_FORGOTTEN_KEYS) return;
+  // The order of arrival survives a restart.
+  const arrived = records.slice(records.indexOf(presence) + 1);
+  const hasLateRecord = arrived.some((record) => isLate(state, activity, record, context));
+  const isDue = Math.abs(now - presence.statement.at) >= getRenewalIntervalMs(retentionMs);
+  if (hasLateRecord) store.renewPresence({ at: now, lateAt: now });
+  else if (isDue) store.renewPresence({ at: now });
+}
+
+/**
+ * Whether a checkpoint could make a new record permanent at once. A stolen key could backdate such a record, so
+ * the eviction of that key must have the time to arrive.
+ */
+function isLate(
+  state: TrustState,
+  activity: KeyActivity,
+  { by, statement }: SignedRecord,
+  { now, retentionMs }: SweepContext,
+): boolean {
+  // A `member` must not be able to delay the checkpoints.
+  if (state.wasAdmitted(by) && !state.wasAdmin(by)) return false;
+  if (statement.kind === 'admit' || statement.kind === 'evict')
+    return Math.abs(now - (statement.at ?? 0)) > retentionMs;
+  const isInheritable = statement.kind === 'token' || statement.kind === 'catalog';
+  return isInheritable && state.isMember(by) && now - activity.getLastSeen(by) > retentionMs;
+}
+
+function isOnProbation({ state, self }: TrustStore, { now, retentionMs }: SweepContext): boolean {
+  const lateAt = state.presences.get(self)?.statement.lateAt;
+  return lateAt !== undefined && Math.abs(now - lateAt) < getProbationMs(retentionMs);
+}
+
+const listProposals = ({ checkpoints, checkpoint }: TrustState): CheckpointStatement[] =>
+  [...checkpoints.values()].filter((proposal) => isNewerCheckpoint(proposal, checkpoint?.statement));
+
+function listAdopters(state: TrustState, { subject }: CheckpointStatement): string[] {
+  const presences = [...state.presences.values()].filter(({ statement }) => statement.checkpoint === subject);
+  return presences.map(({ by }) => by).filter((key) => state.getRole(key) === 'admin');
+}
+
+function mayAdopt(
+  store: TrustStore,
+  activity: KeyActivity,
+  proposal: CheckpointStatement,
+  { linked }: SweepContext,
+): boolean {
+  const { state, self } = store;
+  const adopters = listAdopters(state, proposal);
+  if (isMajority(state, activity, adopters)) return true;
+  if (proposal.cutoff > activity.maxCutoff) return false;
+  // A second admin checks a proposal first, in case its proposer lacks records.
+  const signers = state.all('checkpoint').filter(({ statement }) => statement.subject === proposal.subject);
+  const isUnconfirmed = adopters.length === 0 && signers.every(({ by }) => by === self);
+  if (isUnconfirmed && [...linked].some((key) => state.getRole(key) === 'admin')) return false;
+  const spared = new Set([self, ...linked, ...proposal.keys.map(({ subject }) => subject)]);
+  return new CheckpointDraft(state, activity, proposal.cutoff, spared).matches(proposal);
+}
+
+/**
+ * Whether most of the established admins are among `adopters`. This settles a disagreement, as when a key has
+ * returned to some peers while the others forgot it. An admin that another key has evicted still counts, so
+ * that a stolen key cannot evict its way to a majority.
+ */
+function isMajority(state: TrustState, activity: KeyActivity, adopters: readonly string[]): boolean {
+  const retirements = state.evictionRecords.filter(({ by, statement }) => by === statement.subject);
+  const retired = new Set(retirements.map(({ by }) => by));
+  const voters = [...activity.joinedAt].filter(([key, joinedAt]) => {
+    if (!state.wasAdmin(key) || !state.presences.has(key) || retired.has(key)) return false;
+    return joinedAt <= activity.establishedBy && activity.getLastSeen(key) > activity.maxCutoff;
+  });
+  const votes = voters.filter(([key]) => adopters.includes(key)).length;
+  return votes > 1 && votes > voters.length / 2;
+}
+
+function propose(store: TrustStore, activity: KeyActivity, { now, retentionMs, linked }: SweepContext): void {
+  const { state, self } = store;
+  const cutoff = activity.maxCutoff;
+  if (cutoff <= state.cutoff || store.offeredCheckpoint) return;
+  const hasRecent = [...state.checkpoints.values()].some(
+    (other) => Math.abs(cutoff - other.cutoff) < getRenewalIntervalMs(retentionMs),
+  );
+  if (hasRecent) return;
+  // A peer that is behind most admins may lack the records that they have already discarded.
+  const isRunningAdmin = (key: string): boolean =>
+    state.getRole(key) === 'admin' && now - activity.getLastSeen(key) < getProbationMs(retentionMs);
+  const running = [...state.presences.keys()].filter(isRunningAdmin);
+  if (listAdminsAhead(state).filter(isRunningAdmin).length > running.length / 2) return;
+  const draft = new CheckpointDraft(state, activity, cutoff, new Set([self, ...linked]));
+  if (draft.forgotten.size < MIN_FORGOTTEN_KEYS) return;
+  const proposal = draft.build();
+  if (proposal) store.declare(proposal);
+}

@@ -1,0 +1,17 @@
+import { AssertionError } from 'node:assert';
+import { REPLICA_SCENARIOS } from './replicas.js';
+import { SCENARIOS } from './scenarios.js';
+
+/** Runs the scenarios whose names contain `filter`, and describes those that fail. */
+export function findFailures(filter = ''): string[] {
+  const failures: string[] = [];
+  for (const [name, run] of Object.entries({ ...SCENARIOS, ...REPLICA_SCENARIOS })) {
+    try {
+      if (name.includes(filter)) run();
+    } catch (error) {
+      if (!(error instanceof AssertionError)) throw error;
+      failures.push(`${name}: ${error.stack}`);
+    }
+  }
+  return failures;
+}

@@ -1,0 +1,132 @@
+import assert from 'node:assert/strict';
+import { Random } from '../../../src/model/base/random.js';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import { createClient } from './scenarios.js';
+import { DAY_MS, TrustCluster } from './trust-cluster.js';
+
+const ROUNDS = 14;
+const PEERS = 6;
+const SKEW_MS = 400 * DAY_MS;
+
+/**
+ * Partitions a cluster for days at a time. Both sides admit, issue, revoke, evict and sweep. After each
+ * partition, the peers also receive all records of a peer that left earlier.
+ */
+class TrustFuzzer {
+  readonly #random: Random;
+  readonly #cluster = new TrustCluster();
+  readonly #liveTokens = new Set<string>();
+  readonly #revoked: string[] = [];
+  readonly #evicted: TrustStore[] = [];
+  readonly #departed: TrustStore[] = [];
+  #deletedBuckets = 0;
+
+  constructor(seed: number) {
+    this.#random = Random.fromNumber(seed);
+  }
+
+  /** @returns the number of checkpoints that a peer had adopted at the end of a round */
+  run(): number {
+    const cluster = this.#cluster;
+    const cutoffs = new Set<number>();
+    for (let round = 0; round < ROUNDS; round++) {
+      this.#refill();
+      this.#partition();
+      const old = this.#random.pick(this.#departed);
+      if (old) cluster.copy(old, this.#pick());
+      cluster.passDays(1);
+      this.#check();
+      cutoffs.add(this.#pick().state.cutoff);
+    }
+    cluster.passDays(20);
+    this.#check();
+    const anchor = this.#pick();
+    const accepts = createClient(anchor);
+    for (const store of cluster.online) {
+      assert.equal(store.state.hash, anchor.state.hash, 'the peers must converge');
+      assert(accepts(store), 'a client must accept each running admin');
+    }
+    for (const store of this.#evicted)
+      assert(!accepts(store, { cutoff: cluster.now }), 'a client must refuse an evicted key');
+    assert(anchor.state.members.size < 200, 'departed keys must be forgotten');
+    return cutoffs.size - 1;
+  }
+
+  #pick(stores = [...this.#cluster.online]): TrustStore {
+    const store = this.#random.pick(stores);
+    assert(store);
+    return store;
+  }
+
+  /** Adds what every peer knows before the partition, and what therefore must survive it. */
+  #refill(): void {
+    const cluster = this.#cluster;
+    const skewed = this.#pick();
+    if (this.#random.float() < 0.2) cluster.skews.set(skewed, this.#random.pick([SKEW_MS, -SKEW_MS]) ?? 0);
+    while (cluster.online.size < PEERS) cluster.join(this.#pick());
+    for (let i = 0; i < 4; i++) this.#liveTokens.add(cluster.issue(this.#pick()));
+    const issuer = this.#pick();
+    for (let i = 0; i < 35; i++) cluster.issue(issuer, DAY_MS);
+    issuer.declare({
+      kind: 'catalog',
+      subject: { kind: 'delete', name: `b${this.#deletedBuckets++}`, id: 'config' },
+    });
+    cluster.sweep();
+    cluster.skews.delete(skewed);
+    cluster.sweep();
+  }
+
+  #partition(): void {
+    const cluster = this.#cluster;
+    const random = this.#random;
+    const all = [...cluster.online];
+    const left = this.#pick(all);
+    const right = this.#pick(all.filter((store) => store !== left));
+    const rest = all.filter((store) => store !== left && store !== right);
+    const cut = random.integer(0, rest.length);
+    const sides = new Map([
+      [left, rest.slice(0, cut)],
+      [right, rest.slice(cut)],
+    ]);
+    for (let days = random.integer(1, 6); days > 0; days--) {
+      cluster.now += DAY_MS;
+      for (const [actor, others] of sides) {
+        this.#act(actor, this.#pick(rest));
+        const group = [actor, ...others.filter(({ self }) => actor.state.isMember(self))];
+        cluster.admitVanishing(this.#pick(group), random.integer(0, 10));
+        cluster.sweep(group);
+      }
+    }
+  }
+
+  #act(actor: TrustStore, target: TrustStore): void {
+    const cluster = this.#cluster;
+    const roll = this.#random.float();
+    const token = this.#random.pick([...this.#liveTokens]);
+    if (roll < 0.2) {
+      cluster.evict(actor, target);
+      this.#evicted.push(target);
+      this.#departed.push(target);
+    } else if (roll < 0.3) {
+      cluster.online.delete(target);
+      this.#departed.push(target);
+    } else if (roll < 0.6 && token !== undefined) {
+      cluster.revoke(actor, token);
+      this.#liveTokens.delete(token);
+      this.#revoked.push(token);
+    }
+  }
+
+  #check(): void {
+    const { online } = this.#cluster;
+    for (const { state } of online) {
+      for (const { self } of online) assert(state.isMember(self), 'a running peer must stay a member');
+      for (const { self } of this.#evicted) assert(!state.isMember(self), 'an evicted key must not return');
+      for (const token of this.#liveTokens) assert(state.tokens.has(token), 'a live token must stay');
+      for (const token of this.#revoked) assert(!state.tokens.has(token), 'a revoked token must not return');
+      assert.equal(state.catalog.length, this.#deletedBuckets, 'a deleted bucket must not return');
+    }
+  }
+}
+
+export const fuzzSeed = (seed: number): number => new TrustFuzzer(seed).run();

@@ -1,0 +1,51 @@
+/* `npm run simulate -- trust`: checks that the records of tokens and keys are reclaimed safely. */
+import { fileURLToPath } from 'node:url';
+import { Command } from 'commander';
+import { parseWholeNumber } from '../long/options.js';
+import { importPatched } from '../source-patches.js';
+import { findFailures } from './find-failures.js';
+import { fuzzSeed } from './fuzz-seed.js';
+import { churnPeers, churnTokens } from './lifetime.js';
+import { MUTANTS } from './mutants.js';
+import { churnReplicas } from './replicas.js';
+
+/** The repository root, relative to the compiled file in `dist/`. */
+const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
+
+const { tokens, peers, replicas, seeds, from, mutants } = new Command('npm run simulate -- trust')
+  .description('Ages secure clusters. A count of 0 skips that part. Exits with 1 if a check fails.')
+  .option('--tokens <n>', 'tokens in two years', parseWholeNumber, 100_000)
+  .option('--peers <n>', 'replaced keys in two years', parseWholeNumber, 10_000)
+  .option('--replicas <n>', 'replaced peers among real replicas, at least 110', parseWholeNumber, 300)
+  .option('--seeds <n>', 'seeds with partitions and concurrent evictions', parseWholeNumber, 50)
+  .option('--from <n>', 'first seed', parseWholeNumber, 1)
+  .option('--mutants', 'run the mutants instead; each must make its scenario fail', false)
+  .parse()
+  .opts<Record<'tokens' | 'peers' | 'replicas' | 'seeds' | 'from', number> & { mutants: boolean }>();
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+async function runMutants(): Promise<void> {
+  for (const { name, scenario, patch } of MUTANTS) {
+    const patched = await importPatched<{ findFailures: typeof findFailures }>(
+      ROOT,
+      'test/simulation/trust/find-failures.ts',
+      [patch],
+    );
+    const isFound = patched.findFailures(scenario).length > 0;
+    print(`| ${name} | ${isFound ? 'found' : 'NOT FOUND'} |`);
+    if (!isFound) process.exitCode = 1;
+  }
+}
+
+function runSimulations(): void {
+  for (let seed = from; seed < from + seeds; seed++) print(`seed ${seed}: ${fuzzSeed(seed)} checkpoints`);
+  if (tokens > 0) print(`${tokens} tokens: yearly peaks of ${churnTokens(tokens).join(' and ')} records`);
+  if (replicas > 0) print(`${replicas} replaced replicas: a peak of ${churnReplicas(replicas)} records`);
+  if (peers > 0) print(`${peers} replaced keys: yearly peaks of ${churnPeers(peers).join(' and ')} records`);
+}
+
+const failures = findFailures();
+if (failures.length > 0) throw new Error(failures.join('\n'));
+if (mutants) await runMutants();
+else runSimulations();

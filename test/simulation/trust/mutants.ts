@@ -1,0 +1,170 @@
+import type { SourcePatch } from '../source-patches.js';
+
+interface TrustMutant {
+  readonly name: string;
+  /** A part of the name of the scenario that must fail. */
+  readonly scenario: string;
+  readonly patch: SourcePatch;
+}
+
+export const MUTANTS: readonly TrustMutant[] = [
+  {
+    name: 'purge: ends live tokens',
+    scenario: 'purged token',
+    patch: ['model/security/token-table', ' && !except.has(serial)', ''],
+  },
+  {
+    name: 'purge: an eviction voids it',
+    scenario: 'purged token',
+    patch: [
+      'model/security/trust-state',
+      "this.all('purge').filter((record) => this.isByFormerAdmin(record))",
+      "this.#listValid('purge')",
+    ],
+  },
+  {
+    name: 'purge: a member replays its tokens',
+    scenario: 'purged token',
+    patch: ['model/security/record-intake', 'isReplaced(state, { id, by, statement, json })', 'false'],
+  },
+  {
+    name: 'purge: needs no proof',
+    scenario: 'future tokens',
+    patch: ['model/security/trust-store', "statement.kind !== 'purge'", 'true'],
+  },
+  {
+    name: 'clock: needs no confirmation',
+    scenario: 'clock that is ahead',
+    patch: ['replica/trust/trust-sweeper', 'Math.min(0, Math.max(...offsets))', '0'],
+  },
+  {
+    name: 'clock: an isolated peer sweeps',
+    scenario: 'clock that is ahead',
+    patch: ['replica/trust/trust-sweeper', 'if (hasOtherAdmins)', 'if (false)'],
+  },
+  {
+    name: 'bucket: a deleted record stays deleted',
+    scenario: 'trust bucket',
+    patch: ['replica/trust/trust-replication', 'this.#changed.clear();', ''],
+  },
+  {
+    name: 'cutoff: needs few joins',
+    scenario: 'small cluster',
+    patch: ['model/security/key-activity', 'MIN_LATER_JOINS = 64', 'MIN_LATER_JOINS = 1'],
+  },
+  {
+    name: 'cutoff: recent joins count',
+    scenario: 'stolen key',
+    patch: ['model/security/key-activity', 'at <= this.establishedBy', 'true'],
+  },
+  {
+    name: 'cutoff: is not checked',
+    scenario: 'stolen key',
+    patch: ['model/security/sweep-trust-store', 'proposal.cutoff > activity.maxCutoff', 'false'],
+  },
+  {
+    name: 'probation: is skipped',
+    scenario: 'stolen key',
+    patch: ['model/security/sweep-trust-store', '!isOnProbation(store, context)', 'true'],
+  },
+  {
+    name: 'origin: the handshake ignores it',
+    scenario: 'forgotten key and',
+    patch: ['model/security/trust-history', 'state.checkpoint?.hasForgotten(key, theirs.origin)', 'false'],
+  },
+  {
+    name: 'origin: an admission ignores it',
+    scenario: 'forgotten key and',
+    patch: ['model/security/checkpoint', 'this.hasForgotten(subject, origin)', 'false'],
+  },
+  {
+    name: 'checkpoint: orphans stay',
+    scenario: 'forgotten key and',
+    patch: ['model/security/dead-records', 'if (!state.wasAdmitted(by)) return true;', ''],
+  },
+  {
+    name: 'checkpoint: loses bucket statements',
+    scenario: 'concurrent eviction',
+    patch: ['model/security/checkpoint-draft', ', ...state.catalogRecords', ''],
+  },
+  {
+    name: 'checkpoint: loses ranks',
+    scenario: 'seniority',
+    patch: ['model/security/checkpoint-draft', 'ranks.get(key.subject)', 'undefined'],
+  },
+  {
+    name: 'check: ignores keys',
+    scenario: 'differs',
+    patch: ['model/security/checkpoint-draft', 'describeKeys(own) !== describeKeys(proposal)', 'false'],
+  },
+  {
+    name: 'check: ignores missing records',
+    scenario: 'differs',
+    patch: ['model/security/checkpoint-draft', '!includesAll(proposal.records, own.records)', 'false'],
+  },
+  {
+    name: 'check: ignores unknown records',
+    scenario: 'differs',
+    patch: ['model/security/checkpoint-draft', '[...inheritable,', '[...proposal.records,'],
+  },
+  {
+    name: 'check: ignores earlier checkpoints',
+    scenario: 'differs',
+    patch: ['model/security/checkpoint-draft', 'this.#isHarmless(id)', 'true'],
+  },
+  {
+    name: 'offer: a key is enough',
+    scenario: 'differs',
+    patch: ['protocol/peer-authentication', "if (by !== 'record') return true;", 'return true;'],
+  },
+  {
+    name: 'ban: none for a wrong clock',
+    scenario: 'stays out',
+    patch: ['model/security/checkpoint-draft', 'this.forgotten.has(statement.subject)', 'false'],
+  },
+  {
+    name: 'ban: none for a listed key',
+    scenario: 'stays out',
+    patch: ['model/security/checkpoint-draft', 'of listed)', 'of [])'],
+  },
+  {
+    name: 'ban: none for a guest',
+    scenario: 'stays out',
+    patch: ['model/security/checkpoint-draft', 'isReplaced && ', 'false && '],
+  },
+  {
+    name: 'adoption: ignores the majority',
+    scenario: 'returns during',
+    patch: ['model/security/sweep-trust-store', 'votes > 1', 'false'],
+  },
+  {
+    name: 'adoption: loses an eviction',
+    scenario: 'returns during',
+    patch: ['model/security/adopt-checkpoint', 'isUndone && ', 'false && '],
+  },
+  {
+    name: 'adoption: loses a revocation',
+    scenario: 'returns during',
+    patch: ['model/security/adopt-checkpoint', 'if (isRevived)', 'if (false)'],
+  },
+  {
+    name: 'client: accepts old admissions',
+    scenario: 'fingerprint',
+    patch: ['protocol/membership-proof', '(statement.at ?? 0) <= cutoff', 'false'],
+  },
+  {
+    name: 'client: excuses any eviction',
+    scenario: 'fingerprint',
+    patch: ['protocol/membership-proof', 'key.startsWith(prefix)', 'false'],
+  },
+  {
+    name: 'merge: of two old clusters',
+    scenario: 'merges',
+    patch: ['model/security/trust-history', 'ours.checkpoint && theirs.checkpoint', 'false'],
+  },
+  {
+    name: 'member: old peer ids stay',
+    scenario: 'data directories',
+    patch: ['model/security/dead-records', '...listOldPeerIds(state),', ''],
+  },
+];

@@ -1,0 +1,119 @@
+/** Reclamation among real replicas, with a retention time of seconds. */
+import assert from 'node:assert/strict';
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { World } from '../../../simulator/world.js';
+import { TRUST_BUCKET } from '../../../src/model/base/ids.js';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
+import type { PeerRole } from '../../../src/model/security/role.js';
+import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
+
+const RETENTION_MS = 16_000;
+const DAY_MS = 86_400_000;
+
+class AgeingWorld extends World {
+  constructor() {
+    super(1);
+    this.network.authenticate = authenticate;
+  }
+
+  admit(by?: SimPeer, role: PeerRole = 'admin', temporary = false): SimPeer {
+    const trustStore = createTrustStore(`peer ${this.peers.length}`);
+    if (by)
+      invite(by, trustStore, { ...REDEEMER, getAccess: () => ({ role, labels: {} }) }, Math.floor(this.time));
+    return this.addPeer({
+      settings: { trustStore, temporary, evictAfterMs: RETENTION_MS, deltaChunkBytes: 2 ** 18 },
+    });
+  }
+
+  issue(at: SimPeer, ttlMs: number): string {
+    const store = getTrustStore(at);
+    const subject = computeDigest(this.random.id());
+    const createdAt = Math.floor(this.time);
+    const serial = store.state.tokenTable.getNextSerial(store.self, createdAt);
+    store.declare({
+      kind: 'token',
+      subject,
+      name: 'job',
+      grants: [],
+      createdAt,
+      expiresAt: createdAt + ttlMs,
+      serial,
+    });
+    return subject;
+  }
+
+  advance(ms: number): void {
+    this.run(this.now + ms);
+  }
+}
+
+/**
+ * Replaces one admin each second, next to an admin, a `member` and an invited temporary peer that stay.
+ * @returns the highest number of records at the admin that stays
+ */
+export function churnReplicas(replacements: number): number {
+  const world = new AgeingWorld();
+  const root = world.admit();
+  const store = getTrustStore(root);
+  const staying = [root, world.admit(root, 'member'), world.admit(root, 'admin', true)];
+  const first = world.admit(root);
+  const token = world.issue(first, DAY_MS);
+  world.advance(3000);
+  let current = first;
+  let peak = 0;
+  for (let i = 0; i < replacements; i++) {
+    const next = world.admit(current);
+    world.issue(root, 1);
+    world.advance(1000);
+    current.leave();
+    if (i % 2 === 0) store.declare(store.state.buildEviction(getKey(current), Math.floor(world.time)));
+    current = next;
+    peak = Math.max(peak, store.size);
+  }
+  first.start();
+  world.advance(3 * RETENTION_MS);
+  for (const peer of [...staying, current]) {
+    const { state } = getTrustStore(peer);
+    assert(!state.wasAdmitted(getKey(first)), `${peer.url} must forget a departed key`);
+    assert(state.tokens.has(token), 'a live token must stay');
+    // The admissions that a temporary peer signs stay local, so it has no hash.
+    if (!peer.options.settings.temporary)
+      assert.equal(state.hash, store.state.hash, 'the peers must converge');
+    assert(!peer.hasLogged('component-error'));
+  }
+  const isSwept = world.run(world.now + RETENTION_MS, () => root.getBucket(TRUST_BUCKET).keys === store.size);
+  assert(isSwept, 'the bucket must hold only the stored records');
+  assert(store.size < 600, `${store.size} records remain`);
+  return peak;
+}
+
+export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
+  'a clock that is ahead purges no live token, with or without neighbours'() {
+    const world = new AgeingWorld();
+    const a = world.admit();
+    world.admit(a);
+    for (let i = 0; i < 50; i++) world.issue(a, DAY_MS);
+    world.advance(3000);
+    a.options.skewMs = 365 * DAY_MS;
+    world.advance(2 * RETENTION_MS);
+    world.network.split(new Set([a]));
+    world.advance(4 * RETENTION_MS);
+    assert.equal(getTrustStore(a).state.tokens.size, 50);
+  },
+
+  'a delete in the trust bucket hides no record from a new peer'() {
+    const world = new AgeingWorld();
+    const a = world.admit();
+    const thief = world.admit(a);
+    const token = world.issue(a, DAY_MS);
+    world.advance(3000);
+    thief.write(TRUST_BUCKET, ...getTrustStore(a).records.map(({ id }) => ({ key: id, value: null })));
+    world.run(world.now + 1000, () => a.getBucket(TRUST_BUCKET).tombstones >= getTrustStore(a).size);
+    assert(a.getBucket(TRUST_BUCKET).tombstones > 0);
+    thief.crash();
+    const newcomer = world.admit(a);
+    world.advance(RETENTION_MS);
+    assert(getTrustStore(newcomer).state.tokens.has(token));
+  },
+};

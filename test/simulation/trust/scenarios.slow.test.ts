@@ -1,0 +1,13 @@
+import { expect, test } from '@jest/globals';
+import { patchSources } from '../source-patches.js';
+import { MUTANTS } from './mutants.js';
+import { REPLICA_SCENARIOS } from './replicas.js';
+import { SCENARIOS } from './scenarios.js';
+
+test.each(Object.entries({ ...SCENARIOS, ...REPLICA_SCENARIOS }))('%s', (_name, run) => {
+  expect(run).not.toThrow();
+});
+
+test('each mutant matches the source', () => {
+  for (const { patch } of MUTANTS) expect(patchSources(process.cwd(), [patch]).size).toBe(1);
+});

@@ -1,0 +1,284 @@
+/** One scenario for each rule that reclaims security records. Each throws an `AssertionError` if the rule fails. */
+import assert from 'node:assert/strict';
+import {
+  type CheckpointStatement,
+  computeCheckpointId,
+  toCheckpointHead,
+} from '../../../src/model/security/checkpoint.js';
+import { CheckpointDraft } from '../../../src/model/security/checkpoint-draft.js';
+import { KeyActivity } from '../../../src/model/security/key-activity.js';
+import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
+import { addRecordsFromMember } from '../../../src/model/security/record-intake.js';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import {
+  buildMembershipProof,
+  formatClusterFingerprint,
+  getEvictionDigest,
+  isChainEvicted,
+  mayLackEviction,
+  verifyMembershipProof,
+} from '../../../src/protocol/membership-proof.js';
+import { createTrustStore } from '../security/handshake.js';
+import { DAY_MS, TrustCluster } from './trust-cluster.js';
+
+const YEAR_MS = 365 * DAY_MS;
+
+/** Three admins in sync, from the most senior to the most junior. */
+function setUp(): { cluster: TrustCluster; a: TrustStore; b: TrustStore; c: TrustStore } {
+  const cluster = new TrustCluster();
+  const b = cluster.join();
+  const c = cluster.join(b);
+  cluster.sweep();
+  return { cluster, a: cluster.root, b, c };
+}
+
+/** Signs and adopts a checkpoint as a peer with modified code would. */
+function forge(
+  cluster: TrustCluster,
+  by: TrustStore,
+  cutoff?: number,
+  alter?: (draft: CheckpointStatement) => unknown,
+  deceived = by,
+): void {
+  const activity = new KeyActivity(by, cluster.getContext(by));
+  const draft = new CheckpointDraft(
+    by.state,
+    activity,
+    cutoff ?? activity.maxCutoff,
+    new Set([by.self, deceived.self]),
+  ).build();
+  assert(draft);
+  alter?.(draft);
+  const subject = computeCheckpointId(toCheckpointHead(draft));
+  by.declare({ ...draft, subject });
+  by.renewPresence({ checkpoint: subject });
+}
+
+function isAlteredAdopted(alter: (draft: CheckpointStatement) => unknown): boolean {
+  const { cluster, a, b, c } = setUp();
+  cluster.issue(b);
+  cluster.sync();
+  cluster.online.delete(b);
+  cluster.prepareCheckpoint();
+  forge(cluster, c, undefined, alter);
+  cluster.meet(c, a);
+  cluster.sweep([a, c]);
+  return a.state.checkpoint !== undefined;
+}
+
+/** Returns a client that has the current cluster fingerprint of `anchor`. */
+export function createClient(anchor: TrustStore): (server: TrustStore, forgery?: object) => boolean {
+  const { cutoff } = anchor.state;
+  const required = formatClusterFingerprint(anchor)
+    .split('.')
+    .slice(anchor.state.checkpoint ? 3 : 2);
+  return (server, forgery) => {
+    const honest = JSON.parse(buildMembershipProof(server, anchor.self, 'x')) as object;
+    const context = { anchor: anchor.self, binding: 'x', verifier: anchor.signer, cutoff };
+    const proof = verifyMembershipProof(JSON.stringify({ ...honest, ...forgery }), context);
+    if (!proof || isChainEvicted(proof.chain, proof.evictions)) return false;
+    const shown = proof.evictions.map(getEvictionDigest);
+    return required.every((digest) => shown.includes(digest) || mayLackEviction(proof, digest, cutoff));
+  };
+}
+
+export const SCENARIOS: Readonly<Record<string, () => void>> = {
+  'a purged token does not return with an old peer, even if the purger is evicted'() {
+    const { cluster, a, b, c } = setUp();
+    const live = cluster.issue(b);
+    const revoked = cluster.issue(b);
+    for (let i = 0; i < 50; i++) cluster.issue(b, 1000);
+    cluster.sync();
+    cluster.revoke(a, revoked);
+    cluster.passDays(10, [a, b]);
+    addRecordsFromMember(
+      a,
+      c.records.map(({ json }) => json),
+    );
+    assert.equal(a.state.all('token').length, 1);
+    assert.equal(a.state.all('revoke').length, 0);
+    cluster.evict(c, b);
+    cluster.sync();
+    for (const { state } of [a, c]) assert.deepEqual([...state.tokens.keys()], [live]);
+  },
+
+  'a purge cannot end future tokens'() {
+    const { cluster, a, c } = setUp();
+    cluster.issue(a);
+    const last = a.state.all('token')[0]?.json ?? '';
+    assert.throws(() =>
+      c.declare({ kind: 'purge', subject: a.self, upTo: 2 ** 52, except: [], last, at: 0 }),
+    );
+  },
+
+  'a small cluster forgets no key'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.admitVanishing(a, 40);
+    cluster.passDays(10, [a, b]);
+    cluster.admitVanishing(a, 10);
+    cluster.passDays(40, [a, b]);
+    assert.equal(cluster.meet(c, a), 'accepted');
+    cluster.sweep([a]);
+    assert.equal(a.state.all('presence').length, 3);
+  },
+
+  'a forgotten key and its revoked token return neither directly nor through a new peer'() {
+    const { cluster, a, b, c } = setUp();
+    const token = cluster.issue(c);
+    cluster.sync();
+    cluster.revoke(a, token);
+    cluster.evict(a, c);
+    cluster.age();
+    assert(!a.records.some(({ by, json }) => by === c.self || json.includes(c.self)));
+    assert.equal(cluster.meet(c, a, 'secret'), 'forgotten');
+    const bridge = cluster.join(c, 'secret');
+    assert.equal(cluster.meet(bridge, a, 'secret'), 'accepted');
+    cluster.sweep();
+    for (const { state } of [a, b, bridge]) {
+      assert(!state.isMember(c.self));
+      assert.equal(state.tokens.size, 0);
+    }
+  },
+
+  'the records of a forgotten key survive a concurrent eviction of the proposer'() {
+    const { cluster, a, b, c } = setUp();
+    const gone = cluster.join();
+    const shop = cluster.join(gone, 'member');
+    const token = cluster.issue(gone);
+    gone.declare({ kind: 'catalog', subject: { kind: 'delete', name: 'old', id: 'config' } });
+    cluster.sync();
+    cluster.evict(a, gone);
+    cluster.prepareCheckpoint();
+    cluster.passDays(2, [b, c]);
+    assert(!c.state.wasAdmitted(gone.self));
+    cluster.evict(a, b);
+    const newcomer = cluster.join(c);
+    cluster.passDays(6);
+    for (const { state } of [a, c, shop, newcomer]) {
+      assert(!state.wasAdmitted(gone.self));
+      assert(state.tokens.has(token));
+      assert.equal(state.catalog.length, 1);
+      assert.equal(state.getRole(shop.self), 'member');
+      assert.deepEqual(state.getLabels(shop.self), { as: 'member' });
+    }
+  },
+
+  'seniority survives the root'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.evict(b, a);
+    cluster.age(b);
+    const witness = cluster.join(b);
+    cluster.sync();
+    cluster.evict(b, c);
+    cluster.evict(c, b);
+    cluster.sync([witness, b, c]);
+    assert(witness.state.isMember(b.self));
+    assert(!witness.state.isMember(c.self));
+  },
+
+  'a peer refuses a checkpoint that differs from its records'() {
+    assert(isAlteredAdopted(() => undefined));
+    assert(!isAlteredAdopted(({ keys }) => keys.push({ subject: computeDigest('second key'), name: 'x' })));
+    assert(!isAlteredAdopted(({ records }) => records.pop()));
+    assert(!isAlteredAdopted(({ records }) => records.push(computeDigest('withheld token'))));
+    assert(!isAlteredAdopted(({ banned, keys }) => banned.push({ key: keys[0]?.subject ?? '', until: 1 })));
+    assert(!isAlteredAdopted(({ previous }) => previous.push(computeDigest('withheld checkpoint'))));
+  },
+
+  'a stolen key cannot make an old peer forget the others'() {
+    for (const backdatedMs of [0, 50 * DAY_MS]) {
+      const { cluster, a, b, c } = setUp();
+      cluster.evict(a, c);
+      cluster.now += 100 * DAY_MS;
+      cluster.admitVanishing(c, 100, cluster.now - backdatedMs);
+      forge(cluster, c, cluster.now - 60 * DAY_MS, undefined, b);
+      cluster.passDays(3, [b, c]);
+      assert.equal(cluster.meet(a, b), 'accepted');
+      cluster.passDays(10);
+      assert.deepEqual([...b.state.members.keys()], [a.self]);
+    }
+  },
+
+  'an evicted key stays out if a wrong clock dated its admission, or if the config lists it'() {
+    const { cluster, a, b, c } = setUp();
+    a.listedKeys = [c.self];
+    cluster.skews.set(b, 10 * YEAR_MS);
+    const misdated = cluster.join(b);
+    cluster.skews.delete(b);
+    const guest = cluster.createStore();
+    cluster.sync();
+    for (const target of [misdated, c, guest]) cluster.evict(a, target);
+    cluster.age();
+    cluster.age();
+    for (const target of [misdated, c, guest]) assert.equal(cluster.meet(target, a), 'evicted');
+  },
+
+  'the evictions and revocations of a key that returns during a checkpoint stay'() {
+    const { cluster, a, b, c } = setUp();
+    const late = cluster.join();
+    const victim = cluster.join();
+    const token = cluster.issue(a);
+    const majority = [a, b, cluster.join(), cluster.join()];
+    cluster.sweep();
+    cluster.online.delete(late);
+    cluster.prepareCheckpoint();
+    cluster.evict(late, victim);
+    cluster.revoke(late, token);
+    cluster.sync([late, c]);
+    cluster.passDays(2, majority);
+    cluster.passDays(2);
+    assert.equal(c.state.cutoff, a.state.cutoff);
+    assert(a.state.isEvicted(victim.self));
+    assert(!a.state.tokens.has(token));
+  },
+
+  'a cluster fingerprint outlasts checkpoints, and accepts no forgotten key'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.evict(a, b);
+    const oldClient = createClient(a);
+    cluster.age();
+    const newClient = createClient(a);
+    cluster.age();
+    const newcomer = cluster.join(c);
+    cluster.evict(c, a);
+    cluster.sync();
+    for (const accepts of [oldClient, newClient]) {
+      assert(accepts(c));
+      assert(accepts(newcomer));
+      assert(!accepts(b, { cutoff: cluster.now }));
+    }
+  },
+
+  'a cluster with a checkpoint merges with a young cluster, and refuses another old one'() {
+    const { cluster, a } = setUp();
+    const young = createTrustStore('young');
+    const token = cluster.issue(young);
+    const youngPair = [young, cluster.join(young)];
+    for (const store of youngPair) cluster.online.delete(store);
+    cluster.age();
+    assert.equal(cluster.meet(young, a, 'admin'), 'unrelated');
+    for (const store of youngPair) {
+      assert.equal(cluster.meet(store, a, 'secret'), 'accepted');
+      cluster.online.add(store);
+    }
+    cluster.age();
+    for (const { state } of cluster.online) assert(state.tokens.has(token));
+    const old = createTrustStore('old');
+    cluster.online.clear();
+    cluster.online.add(old);
+    cluster.join(old);
+    cluster.age(old);
+    assert.equal(cluster.meet(old, a, 'secret'), 'unrelated');
+  },
+
+  'a member can have any number of data directories'() {
+    const { cluster, a } = setUp();
+    const shop = cluster.join(a, 'member');
+    for (let serial = 1; serial <= 100; serial++) {
+      const subject = String(serial).padStart(21, '0');
+      addRecordsFromMember(a, [shop.declare({ kind: 'peer', subject, serial })]);
+      assert.equal(a.state.findKey(subject), shop.self);
+      cluster.sweep([a]);
+    }
+  },
+};
