@@ -34,6 +34,12 @@ export class Choices {
     return items.filter((item) => item === required || this.chance(0.5));
   }
 
+  shuffle<T>(items: readonly T[]): T[] {
+    const shuffled: T[] = [];
+    for (const item of items) shuffled.splice(this.integer(0, shuffled.length), 0, item);
+    return shuffled;
+  }
+
   /** Returns the seed of an independent sequence of choices. */
   nextSeed(): number {
     return this.#random.uint32();

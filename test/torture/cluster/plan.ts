@@ -39,6 +39,9 @@ export const ACTIONS = [
   'restore-old',
   'rebuild',
 ] as const;
+/** The work and the actions that leave records behind. Only an ageing seed has them. */
+export const AGEING_WORKLOADS = ['reconnects', 'jwt'] as const;
+export const AGEING_ACTIONS = ['deploy', 'replace', 'churn-tokens', 'churn-buckets'] as const;
 export const FAULTS = [
   'kill',
   'freeze',
@@ -57,11 +60,15 @@ export const MAX_PEERS = 6;
 const STEPS_PER_SEED = 6;
 /** The seeds with `openShared` come at a fixed interval, so that even a short run has one. */
 const SHARED_SEED_INTERVAL = 4;
+/** So do the ageing seeds, of which every second one is secure. */
+const AGEING_SEED_INTERVAL = 3;
+/** After its ageing actions, a seed takes this many of its ordinary steps. */
+const STEPS_AFTER_AGEING = 3;
 const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
-export type WorkloadName = (typeof WORKLOADS)[number];
-export type OperatorActionName = (typeof ACTIONS)[number];
+export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number];
+export type OperatorActionName = (typeof ACTIONS | typeof AGEING_ACTIONS)[number];
 export type FaultName = (typeof FAULTS)[number];
 export type TakeoverName = (typeof TAKEOVERS)[number];
 
@@ -96,6 +103,8 @@ export interface ClusterPlan {
   readonly listsAllPeers: boolean;
   /** Whether the application opens its embedded peer with `openShared`, in several processes. */
   readonly isShared: boolean;
+  /** Whether the seed has the ageing actions, and a retention time that ends while it runs. */
+  readonly isAgeing: boolean;
   readonly peers: readonly PeerChoice[];
   /** The number of voters of the leader buckets in the configs. */
   readonly voters: number;
@@ -112,7 +121,7 @@ export function createPlan(seed: number): ClusterPlan {
   const isShared = seed % SHARED_SEED_INTERVAL === 1;
   const peers = planPeers(choose, isShared || interfaces.includes('embedded'));
   const permanentPeers = peers.filter((peer) => !peer.isTemporary);
-  const plan = {
+  const ordinary = {
     seed,
     isSecure: choose.chance(0.4),
     hasDiscovery: choose.chance(0.6),
@@ -124,8 +133,32 @@ export function createPlan(seed: number): ClusterPlan {
     steps: planSteps(choose, workloads.includes('connector')),
     listsAllPeers: choose.chance(0.5),
     isShared,
+    isAgeing: false,
   };
+  const plan = seed % AGEING_SEED_INTERVAL === 1 ? addAgeing(choose, ordinary) : ordinary;
   return isShared ? { ...plan, steps: addTakeovers(choose, plan.steps) } : plan;
+}
+
+function addAgeing(choose: Choices, plan: ClusterPlan): ClusterPlan {
+  const isSecure = plan.seed % 2 === 0;
+  const actions = AGEING_ACTIONS.filter((action) => isSecure || action !== 'churn-tokens');
+  const workloads = AGEING_WORKLOADS.filter((workload) => isSecure || workload !== 'jwt');
+  const faults = FAULTS.filter((fault) => !fault.endsWith('connector'));
+  const ageingSteps = choose.shuffle(actions).map((action) => ({
+    action,
+    fault: choose.chance(0.65) ? choose.one(faults) : undefined,
+    seed: choose.nextSeed(),
+  }));
+  const steps = [...ageingSteps, ...plan.steps.slice(0, STEPS_AFTER_AGEING)];
+  const counters = { name: 'data-counters', policy: 'counter', layout: choose.one(LAYOUTS) } as const;
+  return {
+    ...plan,
+    isAgeing: true,
+    isSecure,
+    buckets: [counters, ...plan.buckets],
+    workloads: [...new Set<WorkloadName>([...plan.workloads, 'ttls', ...workloads])],
+    steps: steps.map((step, index) => ({ ...step, number: index + 1 })),
+  };
 }
 
 function addTakeovers(choose: Choices, steps: readonly PlannedStep[]): PlannedStep[] {

@@ -1,5 +1,7 @@
 import {
   ACTIONS,
+  AGEING_ACTIONS,
+  AGEING_WORKLOADS,
   describeStep,
   FAULTS,
   INTERFACES,
@@ -11,8 +13,17 @@ import {
 } from './plan.js';
 import type { PlanResult } from './run-plan.js';
 
-const FEATURES = [...WORKLOADS, ...POLICIES, ...LAYOUTS, ...INTERFACES, 'shared', 'secure', 'temporary'];
-const EVENTS = [...ACTIONS, ...FAULTS, ...TAKEOVERS];
+const FEATURES = [
+  ...WORKLOADS,
+  ...AGEING_WORKLOADS,
+  ...POLICIES,
+  ...LAYOUTS,
+  ...INTERFACES,
+  'shared',
+  'secure',
+  'temporary',
+];
+const EVENTS = [...ACTIONS, ...AGEING_ACTIONS, ...FAULTS, ...TAKEOVERS];
 const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;

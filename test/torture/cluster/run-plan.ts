@@ -14,6 +14,8 @@ import { type OperatorActionName, type ClusterPlan, describeStep, type PlannedSt
 import { describeError, type HistoryRecorder } from './recorder.js';
 import * as backupActions from './steps/backup-actions.js';
 import * as bucketActions from './steps/bucket-actions.js';
+import { churnBuckets, churnTokens } from './steps/churn-actions.js';
+import { deploy } from './steps/deploy.js';
 import { BEGIN_FAULT } from './steps/faults.js';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
 import * as peerActions from './steps/peer-actions.js';
@@ -44,6 +46,10 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   restore: backupActions.restore,
   'restore-old': backupActions.restoreOld,
   rebuild: backupActions.rebuild,
+  deploy,
+  replace: peerActions.replace,
+  'churn-tokens': churnTokens,
+  'churn-buckets': churnBuckets,
 };
 
 export interface PlanResult {

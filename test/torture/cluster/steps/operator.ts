@@ -15,7 +15,7 @@ export interface StepContext extends RunContext {
 
 /** An action whose peers and buckets are chosen. */
 export interface PreparedAction {
-  /** The peers that the action starts or stops. The fault leaves their processes alone. */
+  /** The peers that the action starts, stops or depends on. The fault leaves their processes alone. */
   readonly peers?: readonly OperatedPeer[];
   /** Runs while the fault is active. */
   run(): Promise<unknown>;

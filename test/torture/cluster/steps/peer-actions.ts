@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BucketDetails, Leadership } from '../../../../src/index.js';
 import { checkpoint } from '../checkpoint.js';
-import { MAX_PEERS, RACKS } from '../plan.js';
+import { MAX_PEERS, type PeerChoice, RACKS } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { operate, type OperatorAction, type PreparedAction, type StepContext } from './operator.js';
@@ -21,12 +21,17 @@ export const join: OperatorAction = (context) => {
   const { deployment, choose } = context;
   const room = Math.min(MAX_JOINING_PEERS, MAX_PEERS - deployment.peers.length, deployment.freeHosts);
   if (room === 0) return undefined;
-  const temporaryPeers = deployment.peers.filter((peer) => peer.isTemporary);
   const planned = Array.from({ length: choose.integer(1, room) }, () => ({
     rack: choose.one(RACKS),
     isTemporary: choose.chance(0.15),
     isEmbedded: false,
   }));
+  return prepareJoin(context, planned);
+};
+
+function prepareJoin(context: StepContext, planned: readonly PeerChoice[]): PreparedAction {
+  const { deployment } = context;
+  const temporaryPeers = deployment.peers.filter((peer) => peer.isTemporary);
   const peers = deployment.addPeers(planned);
   return {
     peers,
@@ -41,7 +46,7 @@ export const join: OperatorAction = (context) => {
       await Promise.all(peers.map((peer) => peer.start()));
     },
   };
-};
+}
 
 /** Stops a peer, calls `whileStopped`, and starts the peer again. */
 function prepareRestart(
@@ -128,9 +133,12 @@ async function chooseDispensable(
 }
 
 export const decommission: OperatorAction = async (context) => {
-  const { deployment } = context;
   const peer = await chooseDispensable(context, { isDead: false });
-  if (!peer) return undefined;
+  return peer && prepareDecommission(context, peer);
+};
+
+function prepareDecommission(context: StepContext, peer: OperatedPeer): PreparedAction {
+  const { deployment } = context;
   return {
     peers: [peer],
     async run() {
@@ -139,6 +147,18 @@ export const decommission: OperatorAction = async (context) => {
       await deployment.removePeer(peer);
     },
   };
+}
+
+/** Adds a peer to the rack of an old one, and then decommissions the old one. */
+export const replace: OperatorAction = async (context) => {
+  const { deployment, application, choose } = context;
+  const old = choose.oneIfAny(deployment.permanentPeers.filter(({ isProcess }) => isProcess));
+  if (!old || deployment.freeHosts === 0) return undefined;
+  const rack = String(old.config.labels?.['rack']);
+  await prepareJoin(context, [{ rack, isTemporary: false, isEmbedded: false }]).run();
+  await checkpoint(context);
+  application.resume(choose);
+  return prepareDecommission(context, old);
 };
 
 /** Destroys a peer, and removes it with a command at another peer. */

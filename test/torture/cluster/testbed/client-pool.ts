@@ -20,6 +20,8 @@ export interface PooledClient<Calls = DataCalls> {
 export class ClientPool {
   /** The clients that implement all of `Database`. */
   library: PooledClient<Database>[] = [];
+  /** The peers that the application uses. A new peer is among them from its first checkpoint. */
+  peers: readonly OperatedPeer[] = [];
   #http: PooledClient[] = [];
   #token: string | undefined;
   readonly #plan: ClusterPlan;
@@ -39,6 +41,7 @@ export class ClientPool {
     const { interfaces, isSecure } = this.#plan;
     const permanentPeers = peers.filter((peer) => !peer.isTemporary);
     if (isSecure) this.#token ??= await createToken(choose.one(permanentPeers));
+    this.peers = [...peers];
     // Streams, locks and transactions need a library client.
     const needsOneUrl = interfaces.includes('one-url') || interfaces.every((kind) => kind === 'http');
     for (const peer of peers) {
@@ -70,6 +73,7 @@ export class ClientPool {
   }
 
   async disconnectFrom(peer: OperatedPeer): Promise<void> {
+    this.peers = this.peers.filter((other) => other !== peer);
     await this.#close((client) => client.peer === peer);
   }
 

@@ -3,12 +3,19 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConfigInput } from '../../../../src/index.js';
+import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.js';
 import { BucketModel } from '../model.js';
 import type { ClusterPlan, PlannedBucket, PeerChoice } from '../plan.js';
 import { type CallOutcome, HistoryRecorder } from '../recorder.js';
 import { ClientPool, type PooledClient } from './client-pool.js';
 import { OperatedPeer } from './operated-peer.js';
-import { APPLICATION_HOST, MAX_HOSTS, RoutedNetwork } from './routed-network.js';
+import { APPLICATION_HOST, MAX_HOSTS, POD_HOST, RoutedNetwork } from './routed-network.js';
+
+/** The retention time of an ageing seed. It outlasts the longest fault and the restart that follows. */
+const SHORT_RETENTION_MS = 15_000;
+/** The test tries dead tokens all the time, from the address of the application. */
+const AGEING_LIMITS = { failuresPerSecond: 1000 };
+const JWT_SETTINGS = { ...JWT_CLAIMS, grants: ['read,write default:users/{sub}/*'] };
 
 /** One lifetime of a bucket. A bucket that is created again gets a new object. */
 export interface LiveBucket extends PlannedBucket {
@@ -31,16 +38,20 @@ export class Deployment {
   readonly folder = mkdtempSync(join(tmpdir(), 'rumeur-cluster-test-'));
   readonly network = new RoutedNetwork();
   readonly recorder = new HistoryRecorder();
+  readonly jwtSigner = new JwtSigner();
   readonly clients: ClientPool;
   peers: OperatedPeer[] = [];
   buckets: LiveBucket[] = [];
   readonly #secretFile = join(this.folder, 'secret');
+  readonly #jwtKeyFile = join(this.folder, 'jwt.pub');
+  #pod: OperatedPeer | undefined;
   #nextHost = APPLICATION_HOST + 1;
 
   constructor(plan: ClusterPlan) {
     this.plan = plan;
     this.clients = new ClientPool(plan, this.recorder);
     writeFileSync(this.#secretFile, randomBytes(32).toString('base64'), { mode: 0o600 });
+    writeFileSync(this.#jwtKeyFile, this.jwtSigner.pem);
   }
 
   get permanentPeers(): OperatedPeer[] {
@@ -73,8 +84,16 @@ export class Deployment {
     return added;
   }
 
+  /** Configures a temporary peer that ends within its step, and is therefore not among `peers`. */
+  configurePod(): OperatedPeer {
+    const config = this.#buildConfig({ rack: 'pods', isTemporary: true, isEmbedded: false });
+    const peers = this.permanentPeers.map(({ url }) => url);
+    this.#pod = new OperatedPeer(this, POD_HOST, { ...config, peers });
+    return this.#pod;
+  }
+
   #buildConfig({ rack, isTemporary }: PeerChoice): Partial<ConfigInput> {
-    const { isSecure, hasDiscovery, voters } = this.plan;
+    const { isSecure, isAgeing, hasDiscovery, voters, workloads } = this.plan;
     const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
     for (const { name, policy, layout } of this.plan.buckets) {
       if (layout !== 'config') continue;
@@ -82,6 +101,8 @@ export class Deployment {
     }
     return {
       ...(isSecure && { cluster: { secretFile: this.#secretFile } }),
+      ...(workloads.includes('jwt') && { security: { jwt: { ...JWT_SETTINGS, keyFile: this.#jwtKeyFile } } }),
+      ...(isAgeing && { limits: AGEING_LIMITS }),
       buckets,
       labels: { rack },
       temporary: isTemporary,
@@ -92,6 +113,7 @@ export class Deployment {
         durableWatermarkIntervalMs: 300,
         dialBackoffMs: [100, 500],
         antiEntropyMs: [500, 2000],
+        ...(isAgeing && { evictAfterMs: SHORT_RETENTION_MS }),
       },
       // All peers share one machine, whose load must not cause elections.
       leader: { heartbeatMs: 200, electionTimeoutMs: 1000 },
@@ -128,6 +150,7 @@ export class Deployment {
   async close(): Promise<void> {
     await this.clients.disconnectAll();
     await Promise.all(this.peers.map((peer) => peer.stop('SIGKILL')));
+    await this.#pod?.stop('SIGKILL');
     await this.network.close();
   }
 }

@@ -27,8 +27,9 @@ export interface DataCalls {
 function formatQuery(options: object): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(options)) {
+    if (value === undefined) continue;
     if (name === 'ttlMs') query.set('ttl', String(Number(value) / 1000));
-    else if (value !== undefined) query.set(name, String(value));
+    else query.set(name, String(value));
   }
   return query.toString();
 }

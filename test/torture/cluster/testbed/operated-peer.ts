@@ -50,6 +50,11 @@ export class OperatedPeer {
     return this.config.temporary === true;
   }
 
+  /** Absent while the process runs, and after a signal has killed it. */
+  get exitCode(): number | undefined {
+    return this.#process?.child.exitCode ?? undefined;
+  }
+
   /** A client with this peer's own admin token. */
   get admin(): HttpDataClient {
     const file = join(this.#path, 'keys/admin.token');

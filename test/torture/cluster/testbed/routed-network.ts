@@ -6,6 +6,8 @@ import { PEER_HOST, PROXY_HOST, type ProxyRoutes, setRoutes } from './routes.js'
 export const APPLICATION_HOST = 0;
 /** Each peer gets a host that no earlier peer has used. */
 export const MAX_HOSTS = 10;
+/** One further host runs the short-lived peers of all deploys, one at a time. */
+export const POD_HOST = MAX_HOSTS;
 
 interface Route {
   readonly from: number;
@@ -19,7 +21,7 @@ export class RoutedNetwork {
   #ports: number[] = [];
 
   async open(): Promise<void> {
-    this.#ports = await findFreePorts(MAX_HOSTS, 0, PEER_HOST);
+    this.#ports = await findFreePorts(POD_HOST + 1, 0, PEER_HOST);
     for (const from of this.#ports.keys()) {
       for (const [to, port] of this.#ports.entries()) {
         if (from === to) continue;

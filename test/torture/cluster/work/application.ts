@@ -4,9 +4,11 @@ import type { WorkloadName } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import { createBankWorkloads } from './bank.js';
 import { ConnectorWorkload } from './connector.js';
+import { JwtUser } from './jwt-user.js';
 import { createKeyWorkloads } from './keys.js';
 import { createLockWorkloads } from './locks.js';
 import { createReaderWorkloads } from './readers.js';
+import { RemovalChecker } from './removal-checker.js';
 import type { ClusterWorkload } from './workload.js';
 
 /** A caller pauses for up to this long for each peer and each caller, so that any plan fits into two cores. */
@@ -20,6 +22,9 @@ const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkloa
   ephemeral: (deployment) => createKeyWorkloads(deployment, 'ephemeral'),
   counters: (deployment) => createKeyWorkloads(deployment, 'counters'),
   sessions: (deployment) => createKeyWorkloads(deployment, 'sessions'),
+  // A connection costs far more than a call, so one caller is enough.
+  reconnects: (deployment) => createKeyWorkloads(deployment, 'reconnects').slice(0, 1),
+  jwt: (deployment) => [new JwtUser(deployment)],
   locks: createLockWorkloads,
   transactions: createBankWorkloads,
   watch: (deployment) => createReaderWorkloads(deployment, 'watch'),
@@ -32,6 +37,7 @@ const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkloa
 export class TestApplication {
   readonly workloads: readonly ClusterWorkload[];
   readonly connector: ConnectorWorkload | undefined;
+  readonly removals: RemovalChecker;
   /** When the last call ended, in milliseconds since 1970. */
   lastCallAt = 0;
   readonly #deployment: Deployment;
@@ -40,7 +46,9 @@ export class TestApplication {
 
   constructor(deployment: Deployment) {
     this.#deployment = deployment;
-    this.workloads = deployment.plan.workloads.flatMap((name) => FACTORIES[name](deployment));
+    this.removals = new RemovalChecker(deployment);
+    const planned = deployment.plan.workloads.flatMap((name) => FACTORIES[name](deployment));
+    this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }
 

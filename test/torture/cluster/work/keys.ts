@@ -243,6 +243,17 @@ async function setEphemeralAndClose(round: Round): Promise<void> {
   round.model.writeTransient(toValueState(value), status);
 }
 
+async function setOnNewConnection(round: Round): Promise<void> {
+  round.useNewKey();
+  const { deployment, choose, key, value, options } = round;
+  const peer = choose.oneIfAny(deployment.clients.peers);
+  if (!peer) return;
+  await round.write(`connect to ${peer.name} and set`, value, async () => {
+    const db = await deployment.clients.connectTo(peer);
+    return db.set(key, value, options).finally(() => db.close());
+  });
+}
+
 async function increment(round: Round): Promise<void> {
   const { client, key, options } = round;
   const amount = round.choose.one([-2, 1, 3]);
@@ -291,6 +302,7 @@ const OPERATIONS = {
   tags: { lww: TAGS, leader: TAGS },
   ephemeral: { lww: [setEphemeral, setEphemeral, setEphemeral, remove, remove, setEphemeralAndClose] },
   counters: { counter: COUNTERS, leader: COUNTERS },
+  reconnects: { lww: [setOnNewConnection], leader: [setOnNewConnection] },
   sessions: {
     lww: [continueSession],
     fww: [continueSession],

@@ -1,0 +1,82 @@
+/** The operator action that runs short-lived temporary peers, as a deploy of an application does. */
+import { type RunContext, waitForNoViolation } from '../checkpoint.js';
+import { toValueState } from '../model.js';
+import type { CallOutcome } from '../recorder.js';
+import type { LiveBucket } from '../testbed/deployment.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
+import type { OperatorAction } from './operator.js';
+
+/** The second pod can reuse the writer id of the first. The third must not reuse that of the second. */
+const POD_ENDINGS = ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const;
+/** All pods increment one key, so a total that is lost or counted twice under a reused writer id shows. */
+const COUNTER_KEY = 'deploys/count';
+const WAIT_FOR_MEMBERS = { acks: 'majority' };
+let lastValue = 0;
+
+type Status = CallOutcome<unknown>['status'];
+
+interface PodWrite {
+  readonly status: Status;
+  addToModel(status: Status): void;
+}
+
+async function write(
+  { deployment }: RunContext,
+  pod: OperatedPeer,
+  bucket: LiveBucket,
+  quorum: object,
+): Promise<PodWrite> {
+  const db = pod.admin;
+  const client = { name: `http@${pod.name}`, kind: 'http', db, peer: pod } as const;
+  const options = { bucket: bucket.name, ...quorum };
+  if (bucket.policy === 'counter') {
+    const target = { feature: 'counters', client, bucket };
+    const { status } = await deployment.call(target, `${COUNTER_KEY} incr 1`, () =>
+      db.incr(COUNTER_KEY, 1, options),
+    );
+    return { status, addToModel: (final) => bucket.model.counter(COUNTER_KEY).add(1, final) };
+  }
+  lastValue++;
+  const value = `v${lastValue}`;
+  const key = `deploys/${value}`;
+  const target = { feature: 'values', client, bucket };
+  const { status } = await deployment.call(target, `${key} set`, () => db.set(key, value, options));
+  return { status, addToModel: (final) => bucket.model.register(key).write(toValueState(value), final) };
+}
+
+function writeEachBucket(context: RunContext, pod: OperatedPeer, quorum: object = {}): Promise<PodWrite[]> {
+  const buckets = context.deployment.listBuckets(['lww', 'fww', 'siblings', 'counter']);
+  return Promise.all(buckets.map((bucket) => write(context, pod, bucket, quorum)));
+}
+
+async function runPod(context: RunContext, signal: (typeof POD_ENDINGS)[number]): Promise<void> {
+  const { deployment } = context;
+  const pod = deployment.configurePod();
+  await pod.start();
+  await waitForNoViolation(deployment, async () => {
+    await pod.admin.send('GET', '/readyz');
+    return [];
+  });
+  const replicated = await writeEachBucket(context, pod, WAIT_FOR_MEMBERS);
+  for (const each of replicated) each.addToModel(each.status);
+
+  const unconfirmed = await writeEachBucket(context, pod);
+  if (signal === 'SIGKILL') deployment.recorder.isHealthy = false;
+  await pod.stop(signal);
+  pod.wipe();
+  const hasHandedOver = pod.exitCode === 0;
+  if (!hasHandedOver && deployment.recorder.isHealthy) {
+    deployment.recorder.fail(`failure in a healthy cluster: ${pod.name} did not hand over its writes`);
+  }
+  for (const each of unconfirmed) {
+    // A limit: a write is lost with its only copy.
+    const mayBeLost = each.status === 'acknowledged' && !hasHandedOver;
+    each.addToModel(mayBeLost ? 'unknown' : each.status);
+  }
+}
+
+export const deploy: OperatorAction = (context) => ({
+  async run() {
+    for (const signal of POD_ENDINGS) await runPod(context, signal);
+  },
+});
