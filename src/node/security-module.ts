@@ -81,7 +81,7 @@ export async function openSecurityModule(
     serveMembershipProof: createMembershipHandler(keyring, secureListener),
     registerTables: (tables) => {
       jwt?.registerTables(tables);
-      authenticator.logins.registerTables(tables);
+      authenticator.registerTables(tables);
       secureListener.rateLimiter.registerTables(tables);
     },
     close: async () => {

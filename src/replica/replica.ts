@@ -12,7 +12,7 @@ import { findLargest, TableRegistry } from '../model/base/table-registry.js';
 import type { ConfigBucket } from '../model/placement/config-buckets.js';
 import { AddressBook } from '../protocol/address-book.js';
 import { countDefinedBuckets, MAX_DEFINED_BUCKETS } from './placement/bucket-changes.js';
-import { MAX_BUCKETS, MAX_WRITER_IDS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
+import { MAX_BUCKETS, PROTOCOL_MAX, PROTOCOL_MIN } from '../protocol/limits.js';
 import type { StoredState, StoreView } from './state/store-interface.js';
 import { type BucketState, openBucket } from './core/bucket-state.js';
 import { HybridClock } from './core/hybrid-clock.js';
@@ -61,7 +61,7 @@ import { TrustSweeper } from './trust/trust-sweeper.js';
 import { TrustExchange } from './trust/trust-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
-import { MAX_PEER_INTERVALS } from './state/vector-limits.js';
+import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
 
 export interface ReplicaSettings extends ReplicaOptions {
   readonly cluster: string;
@@ -249,7 +249,7 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   const { tables, buckets, addresses } = core;
   const findLargestBucket = (readSize: (bucket: BucketState) => number): number =>
     findLargest(buckets.values(), readSize);
-  tables.register('writers', MAX_WRITER_IDS, () => findLargestBucket(({ vector }) => vector.size));
+  tables.register('writers', MAX_WRITABLE_WRITERS, () => findLargestBucket(({ vector }) => vector.size));
   tables.register('vector_intervals', MAX_PEER_INTERVALS, () => countBucketIntervals(buckets.values()));
   tables.register('collected_tombstones', MAX_REMOVALS, () =>
     findLargestBucket(({ removals }) => removals.size),

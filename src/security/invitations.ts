@@ -5,6 +5,9 @@ import type { PeerAccess } from '../model/security/role.js';
 import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
+/** A `QuickLRU` holds up to twice its `maxSize`, so only the newer half of these is certain to stay. */
+const MAX_OPEN_INVITATIONS = 2048;
+
 interface IssuedInvitation {
   /**
    * The expiry time on both the monotonic and the wall clock. Neither is reliable alone: the monotonic clock
@@ -20,7 +23,7 @@ interface IssuedInvitation {
  * enforce single use without consensus, and restoring a backup cannot revive an invitation.
  */
 export class Invitations {
-  readonly #issued = new QuickLRU<string, IssuedInvitation>({ maxSize: 1024 });
+  readonly #issued = new QuickLRU<string, IssuedInvitation>({ maxSize: MAX_OPEN_INVITATIONS / 2 });
   readonly #clock: () => number;
 
   constructor(clock: () => number) {

@@ -73,6 +73,14 @@ export const CAPACITIES = {
     subject: 'topic subscriptions',
     remedy: 'end the unused subscriptions, or spread the clients over more peers',
   },
+  token_connections: {
+    subject: 'the connections of one token',
+    remedy: 'give each application its own token, or raise `limits.token.connections`',
+  },
+  token_watches: {
+    subject: 'the watches of one token',
+    remedy: 'give each application its own token, or raise `limits.token.watches`',
+  },
   tokens: {
     subject: 'valid tokens',
     remedy: 'revoke the tokens that are no longer needed',

@@ -75,6 +75,8 @@ const MAX_REMOTE_WRITERS = MAX_WRITER_IDS - RESERVED_OWN_WRITERS;
  * number is about ten times the size of the largest clusters.
  */
 const RESERVED_UNSYNCED_WRITERS = 4096;
+/** A bucket with this many writer ids refuses local writes. */
+export const MAX_WRITABLE_WRITERS = MAX_REMOTE_WRITERS - RESERVED_UNSYNCED_WRITERS;
 /** The minimum interval between logs about the writer id limit. */
 const LOG_INTERVAL_MS = 60_000;
 
@@ -92,7 +94,7 @@ export function findWriterLimitError(
   bucket: BucketState | undefined,
 ): RumeurError | undefined {
   if (bucket?.copy !== 'serving') return undefined;
-  if (bucket.vector.size < MAX_REMOTE_WRITERS - RESERVED_UNSYNCED_WRITERS) {
+  if (bucket.vector.size < MAX_WRITABLE_WRITERS) {
     return findTotalLimitError(core, bucket);
   }
   const message = `bucket '${toUserName(bucket.name)}' is read-only, because it has reached its limit of writer ids`;

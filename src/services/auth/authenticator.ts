@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
+import type { TableRegistry } from '../../model/base/table-registry.js';
 import { ALL_KEYS, EVERYWHERE } from '../../model/security/grant.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { SecureListener } from '../../security/secure-listener.js';
@@ -82,6 +83,11 @@ export class Authenticator {
     this.#jwtPrincipals = jwtPrincipals;
     this.#audit = audit;
     keyring.onChange(() => this.#endExpiredClients());
+  }
+
+  registerTables(tables: TableRegistry): void {
+    this.logins.registerTables(tables);
+    this.#principals.registerTables(tables);
   }
 
   /**

@@ -155,6 +155,10 @@ export class CallerQuota {
     return undefined;
   }
 
+  getHeld(resource: QuotaResource): number {
+    return this.#held[resource];
+  }
+
   release(resource: QuotaResource, count: number): void {
     this.#held[resource] -= count;
   }

@@ -1,5 +1,6 @@
 import QuickLRU from 'quick-lru';
 import type { RumeurError } from '../../model/base/errors.js';
+import { findLargest, type TableRegistry } from '../../model/base/table-registry.js';
 import { type Grant, parseGrant } from '../../model/security/grant.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import type { TokenStatement } from '../../model/security/trust-state.js';
@@ -59,6 +60,18 @@ export class PrincipalStore {
     this.#keyring = keyring;
     this.#adminDigest = computeDigest(keyring.adminToken);
     this.#anonymousGrants = parseGrants(keyring.config.security.anonymousGrants);
+  }
+
+  /** An application with a single token reaches the quota of that token before any limit of the peer. */
+  registerTables(tables: TableRegistry): void {
+    const { connections, watches } = this.#keyring.config.limits.token;
+    tables.register('token_connections', connections, () => this.#findMostHeld('connections'));
+    tables.register('token_watches', watches, () => this.#findMostHeld('watches'));
+  }
+
+  #findMostHeld(resource: 'connections' | 'watches'): number {
+    const { tokens } = this.#keyring.trustStore.state;
+    return findLargest(tokens.values(), (token) => this.#byToken.get(token)?.quota?.getHeld(resource) ?? 0);
   }
 
   findByToken(secret: unknown): Principal | undefined {

@@ -56,6 +56,21 @@ test('a single caller causes a warning before it has used up its fair share', as
   expect(limitWarnings).toMatchObject([{ table: 'idempotency_bytes', usage: expect.closeTo(0.7, 1) }]);
 }, 30_000);
 
+test('the quota of a token is a capacity', async () => {
+  const peer = await peers.open('a', { limits: { token: { connections: 4 } } });
+  const { token } = await peer.createToken('shop', { grants: ['read *:*'] });
+  while (clients.length < 3) clients.push(await connect(peer.url, { token }));
+  expect((await peer.status()).limitWarnings).toMatchObject([{ table: 'token_connections', usage: 0.75 }]);
+}, 30_000);
+
+test('each shard counts towards the limit on run-time buckets', async () => {
+  const peer = await peers.open('a', { storage: 'memory' });
+  for (const name of ['one', 'two', 'three']) await peer.createBucket(name, { shards: 180, replicas: 1 });
+  expect((await peer.status()).limitWarnings).toMatchObject([{ table: 'runtime_buckets', usage: 540 / 768 }]);
+  const creating = peer.createBucket('four', { shards: 256 });
+  await expect(creating).rejects.toMatchObject({ code: 'LIMIT_REACHED', retryable: false });
+}, 60_000);
+
 test('a permanent refusal is not retryable, and its remedy ends it', async () => {
   const peer = await peers.open('a', { storage: 'memory' });
   for (let i = 0; i < 64; i++) await peer.retainChanges(`consumer-${i}`);
