@@ -110,7 +110,7 @@ export const MUTANTS: readonly BucketMutant[] = [
     'by !== signer',
     'true',
   ),
-  mutant('fallback: it keeps its rank', 'secure: stolen key', SIGNED, ', isFallback: true', ''),
+  mutant('fallback: it keeps its rank', 'secure: peer deceived for days', SIGNED, ', isFallback: true', ''),
   mutant('late adoption: no wait', 'secure: stolen key', SIGNED, 'this.#core.options.evictAfterMs', '0'),
   mutant(
     'late adoption: invalid deletions too',

@@ -158,18 +158,22 @@ const SECURE: Record<string, Scenario> = {
 
   'peer deceived for days'(cluster, a, _deceived, thief) {
     const bucket = cluster.create(thief, 'orders');
+    const placed = cluster.create(thief, 'placed');
     cluster.run();
     cluster.isolate(a);
     cluster.evictKey(a, thief);
     cluster.delete(thief, bucket);
+    for (let i = 0; i < MANY; i++) cluster.update(thief, placed, ['shop=thief']);
     cluster.run();
     thief.crash();
     cluster.passDays(2);
     cluster.heal();
+    cluster.expectLive(placed);
     cluster.expectLive(bucket);
   },
 
-  'deceived member'(cluster, a, _b, thief) {
+  'deceived member'(cluster, a, b, thief) {
+    b.leave();
     const member = cluster.add('member');
     const bucket = cluster.create(a, 'orders');
     cluster.run();
@@ -221,7 +225,7 @@ const SECURE: Record<string, Scenario> = {
     cluster.expectLive(placed);
   },
 
-  'thief evicts itself'(cluster, a, b, thief) {
+  'thief evicts itself'(cluster, thief, a, b) {
     const deleted = cluster.delete(thief, cluster.create(a, 'deleted'));
     cluster.run();
     thief.crash();
@@ -229,7 +233,7 @@ const SECURE: Record<string, Scenario> = {
     const eviction = getTrustStore(thief).declare({
       kind: 'evict',
       subject: getKey(thief),
-      kept: [getKey(a)],
+      kept: [getKey(a), getKey(b)],
     });
     getTrustStore(b).add(eviction);
     cluster.heal();
