@@ -24,7 +24,11 @@ export function toDatabase(invoker: Invoker, session: PlainSession, features: La
 }
 
 const BROWSER_PLATFORM: ClientPlatform = {
-  explainFailure: async (...args) => (await import('./platform/on-demand.js')).explainBrowserFailure(...args),
+  async explainFailure(url, failure) {
+    // Copy these now, because Engine.IO resets its XMLHttpRequest while the import is pending.
+    const { status = 0, responseText = '' } = failure.context ?? {};
+    return (await import('./platform/on-demand.js')).explainBrowserFailure(url, status, responseText);
+  },
 };
 
 async function loadPlatform(): Promise<ClientPlatform> {

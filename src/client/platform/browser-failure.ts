@@ -1,16 +1,9 @@
 import type { ErrorBody } from '../../model/base/errors.js';
-import type { ConnectFailure } from './client-platform.js';
-import { toFailedAttempt } from './failed-attempt.js';
 import { explainHttpFailure } from './http-failure.js';
 
 /** Explains a failed attempt in a browser, which hides network and certificate errors from scripts. */
-export async function explainBrowserFailure(
-  url: string,
-  failure: ConnectFailure,
-  tlsHint?: string,
-): Promise<ErrorBody> {
-  const attempt = toFailedAttempt(url, failure, tlsHint);
-  if (attempt.status > 0) return explainHttpFailure(attempt);
+export async function explainBrowserFailure(url: string, status: number, body: string): Promise<ErrorBody> {
+  if (status > 0) return explainHttpFailure({ url, status, body });
   if (await isTlsRejected(url)) {
     return {
       code: 'PEER_REFUSED',

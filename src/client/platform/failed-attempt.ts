@@ -5,14 +5,14 @@ import type { ConnectFailure } from './client-platform.js';
 export interface FailedAttempt {
   readonly url: string;
   /** The code of the system error, if the platform reveals it. */
-  readonly code: string | undefined;
+  readonly code?: string | undefined;
   /** The error of a custom HTTP agent that failed to verify the peer's identity. */
-  readonly agentError: ErrorBody | undefined;
+  readonly agentError?: ErrorBody | undefined;
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly body: string;
   /** Replaces the hint for a peer that requires TLS. */
-  readonly tlsHint: string | undefined;
+  readonly tlsHint?: string | undefined;
 }
 
 export function toFailedAttempt(url: string, failure: ConnectFailure, tlsHint?: string): FailedAttempt {

@@ -19,7 +19,9 @@ test("a user cannot read another's keys, and a feed misses nothing across an exp
   const signer = new JwtSigner();
   writeFileSync(join(cluster.folder, 'app.pub'), signer.pem);
   const jwt = { ...JWT_CLAIMS, keyFile: 'app.pub', grants: ['read,write default:{sub}/*'] };
-  const { url } = await cluster.start('a', { port: 0, allowedOrigins: [site.origin], security: { jwt } });
+  const peer = await cluster.start('a', { port: 0, allowedOrigins: [site.origin], security: { jwt } });
+  // A client on the same machine needs no TLS.
+  const url = peer.url.replace('https:', 'http:');
   const annElsewhere = track(await connect(url, { token: signer.sign('ann') }));
   const bob = track(await connect(url, { token: signer.sign('bob') }));
   await bob.set('bob/secret', 1);
@@ -54,6 +56,7 @@ test("a user cannot read another's keys, and a feed misses nothing across an exp
     await sleep(50);
   }
   await page.waitForFunction(`seen.every((keys) => keys.length >= ${written.length})`);
-  for (const keys of await page.evaluate<string[][]>('seen'))
+  for (const keys of await page.evaluate<string[][]>('seen')) {
     expect(keys.toSorted()).toEqual(written.toSorted());
+  }
 }, 60_000);

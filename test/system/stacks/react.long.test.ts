@@ -48,8 +48,9 @@ test(
     const cluster = new Cluster(project.directory);
     track({ close: () => cluster.stop() });
     const { folder } = cluster;
-    for (const [, command = ''] of guide.text.matchAll(/`(openssl \w*pkey .*?)`/g))
+    for (const [, command = ''] of guide.text.matchAll(/`(openssl \w*pkey .*?)`/g)) {
       await runIn(folder, command.split(' '));
+    }
     const signerCode = findBlock('SignJWT').replace("'10m'", `'${TTL_SECONDS}s'`);
     writeFileSync(join(folder, 'sign.js'), `${signerCode}\nconsole.log(await signToken('ann'));`);
     const token = (): Promise<string> => runIn(folder, [process.execPath, 'sign.js']);
@@ -58,11 +59,13 @@ test(
     const peer = cluster.configure('a', { ...config, port: 0, allowedOrigins: [origin] });
     peer.build = join(project.directory, 'node_modules/rumeur/cli.js');
     await peer.start();
-    const contents = findBlock('useEntries').replace('https://db.shop.example', peer.url) + RENDER;
+    // A client on the same machine needs no TLS.
+    const url = peer.url.replace('https:', 'http:');
+    const contents = findBlock('useEntries').replace('https://db.shop.example', url) + RENDER;
     const stdin = { contents, loader: 'jsx', resolveDir: folder } as const;
     await build({ stdin, bundle: true, format: 'esm', jsx: 'automatic', outfile: join(folder, 'app.js') });
 
-    const carts = track(await connect(peer.url, { token })).bucket('carts');
+    const carts = track(await connect(url, { token })).bucket('carts');
     await carts.set('ann/tea', 1);
     const page = await track(await launchChromium()).newPage();
     const errors: Error[] = [];

@@ -1,6 +1,5 @@
-import { FairShare } from '../../../model/base/fair-share.js';
+import { FairShare, findCallerGroup } from '../../../model/base/fair-share.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { findCallerGroup } from '../../../model/base/fair-share.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
 import {

@@ -1,9 +1,10 @@
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../../src/client/connect.js';
 import type { Peer } from '../../../../src/index.js';
+import { FairShare, findCallerGroup } from '../../../../src/model/base/fair-share.js';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
 import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
 import { JwtSigner } from '../../../tools/jwt-signer.js';
@@ -169,6 +170,29 @@ describe('access', () => {
       expect(await write(holder, 'ann')).toBe(first);
       await write(front, 'bob');
       expect(await holder.get('users/bob/k', { bucket })).toBe(1);
+    }
+  });
+
+  test('the holder of a shard divides the share of a member among its subjects', async () => {
+    const labels = { site: 'shop' };
+    const admin = await peers.open('admin', { labels });
+    const member = await peers.open('member');
+    const { invitation } = await admin.invite({ role: 'member', labels });
+    await member.join(invitation);
+    await admin.createBucket('carts', { on: ['site=shop'], shards: 16, replicas: 1 });
+    const charge = jest.spyOn(FairShare.prototype, 'charge');
+    try {
+      for (const subject of ['ann', 'bob', 'ann']) {
+        const db = await connectAs(member, subject);
+        await eventuallyPasses('all shards serve', () =>
+          db.invalidate({ bucket: 'carts', prefix: `users/${subject}/` }),
+        );
+      }
+      const callers = charge.mock.calls.map(([caller = '']) => caller).filter(findCallerGroup);
+      expect(new Set(callers).size).toBe(2);
+      expect(new Set(callers.map(findCallerGroup)).size).toBe(1);
+    } finally {
+      charge.mockRestore();
     }
   });
 
