@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, RumeurError } from '../../../src/index.js';
+import { type Database, type ErrorCode, RumeurError } from '../../../src/index.js';
 import type { SoakCluster, SoakPeer } from './soak-cluster.js';
 
 const TEMPORARY_PEERS = 2;
@@ -60,7 +60,7 @@ export class SoakWorkload {
     this.counts.replacements++;
     if (this.counts.replacements % 2 === 0) return;
     const admin = this.#admins[0] as Database;
-    await this.#retry(() => admin.removePeer(old.id, { evict: true }));
+    await this.#retryChange(() => admin.removePeer(old.id, { evict: true }), 'NOT_FOUND');
   }
 
   /** Issues a token, and connects with it repeatedly. A third of the tokens is revoked, and the rest expires. */
@@ -73,7 +73,7 @@ export class SoakWorkload {
     this.counts.tokens++;
     const { token } = await this.#retry(() => admin.createToken(name, options));
     for (let i = 0; i < CONNECTIONS_PER_TOKEN; i++) await this.#retry(() => this.#visit(url, token));
-    if (this.counts.tokens % 3 === 0) await this.#retry(() => admin.revokeToken(name));
+    if (this.counts.tokens % 3 === 0) await this.#retryChange(() => admin.revokeToken(name), 'NOT_FOUND');
   }
 
   /** Disconnects with an open feed, as a browser does. */
@@ -94,9 +94,23 @@ export class SoakWorkload {
     const admin = this.#admins[this.counts.buckets % this.#admins.length] as Database;
     const bucket = `job${this.counts.buckets}`;
     this.counts.buckets++;
-    await this.#retry(() => admin.createBucket(bucket));
+    await this.#retryChange(() => admin.createBucket(bucket), 'BUCKET_EXISTS');
     await this.#retry(() => admin.set('result', 1, { bucket }));
-    await this.#retry(() => admin.deleteBucket(bucket));
+    await this.#retryChange(() => admin.deleteBucket(bucket), 'BUCKET_UNKNOWN');
+  }
+
+  /** @param appliedCode the error of a retry whose earlier attempt was applied */
+  async #retryChange(change: () => Promise<unknown>, appliedCode: ErrorCode): Promise<void> {
+    let attempts = 0;
+    try {
+      await this.#retry(() => {
+        attempts++;
+        return change();
+      });
+    } catch (error) {
+      const wasApplied = attempts > 1 && error instanceof RumeurError && error.code === appliedCode;
+      if (!wasApplied) throw error;
+    }
   }
 
   /** Repeats a call that a busy machine has delayed. A permanent refusal is thrown at once. */
