@@ -22,9 +22,9 @@ const scratch: [number, number, number, number] = [0, 0, 0, 0];
 
 /**
  * The number of writer ids whose hash seeds are cached. The cache is large enough for all writers that are
- * active at the same time.
+ * active at the same time, and for the past writers that a replay meets in each bucket.
  */
-const MAX_CACHED_SEEDS = 1024;
+const MAX_CACHED_SEEDS = 4096;
 
 const seeds = new QuickLRU<WriterId, Hash128>({ maxSize: MAX_CACHED_SEEDS });
 /**

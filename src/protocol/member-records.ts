@@ -1,6 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import { assert } from '../model/base/errors.js';
-import { digest128, utf8 } from '../model/base/bytes.js';
+import { digest128, toHex, utf8 } from '../model/base/bytes.js';
 import type { BucketName, WriterId, PeerId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.js';
@@ -170,7 +170,8 @@ export function formatAnnouncement({
   isVacating,
   borrowedUpTo,
 }: MemberRecord): string {
-  const rows = vectors.map(([bucket, vector]) => `${bucket} ${vector.toText()}`).sort();
+  const format = (vector: VersionVector): string => (vector.isLarge ? toHex(vector.hash()) : vector.toText());
+  const rows = vectors.map(([bucket, vector]) => `${bucket} ${format(vector)}`).sort();
   return JSON.stringify([name, url, writerIds, rows, copies, labels, isVacating, borrowedUpTo?.toString()]);
 }
 

@@ -18,6 +18,8 @@ export interface LiveData {
 /** What only the aged store has been through. */
 export interface History {
   readonly writers: number;
+  /** How many of the newest writer ids have written the live values. */
+  readonly authors: number;
   readonly replacements: number;
   readonly tokens: number;
   readonly deletedBuckets: number;
@@ -43,16 +45,23 @@ export function buildConfig(dataDir: string, { counters }: LiveData): ConfigInpu
   };
 }
 
-/** Creates the data directory of a secure peer. Without a history, one writer id has written everything. */
-export async function createStore(directory: string, data: LiveData, history?: History): Promise<void> {
+function buildSeedConfig(directory: string, data: LiveData): ConfigInput {
   const gossip = { evictAfterMs: RETENTION_MS, durableWatermarkIntervalMs: 100 };
-  const config = { ...buildConfig(directory, data), name: 'seed', durability: 'buffered', gossip } as const;
-  // The churn comes first, so that each replacement need not copy the live data.
+  return { ...buildConfig(directory, data), name: 'seed', durability: 'buffered', gossip };
+}
+
+/** Creates the data directory of a secure peer without data, so that each replacement joins quickly. */
+export async function createEmptyStore(directory: string, data: LiveData, history?: History): Promise<void> {
+  const config = buildSeedConfig(directory, data);
   const founder = await Peer.open(config);
   if (history) await replayChurn(founder, { ...config, dataDir: `${directory}-replaced` }, history);
   await founder.close();
-  await addLiveData(directory, data, history?.writers ?? 1);
-  const peer = await Peer.open(config);
+}
+
+/** Adds the live data. Without a history, one writer id has written everything. */
+export async function fillStore(directory: string, data: LiveData, history?: History): Promise<void> {
+  await addLiveData(directory, data, history ?? { writers: 1, authors: 1 });
+  const peer = await Peer.open(buildSeedConfig(directory, data));
   if (history) await collectTombstones(peer, data);
   await sleep(RETENTION_MS);
   await peer.close();
@@ -102,8 +111,12 @@ async function collectTombstones(peer: Peer, { counters }: LiveData): Promise<vo
   }
 }
 
-/** Commits the live data directly to the store, spread evenly over the writer ids. */
-async function addLiveData(directory: string, data: LiveData, writers: number): Promise<void> {
+/** Commits the live data directly to the store, spread evenly over its authors. */
+async function addLiveData(
+  directory: string,
+  data: LiveData,
+  { writers, authors }: Pick<History, 'writers' | 'authors'>,
+): Promise<void> {
   const opened = await openStore({ directory, newId: nanoid });
   const store = await opened.begin();
   const writerIds = Array.from({ length: writers }, () => nanoid<WriterId>());
@@ -114,8 +127,9 @@ async function addLiveData(directory: string, data: LiveData, writers: number): 
     const length = isCounter ? writers : keysPerBucket;
     const begunAt = Date.now() - length;
     const lastSeqs = new Map(writerIds.map((writerId) => [writerId, SUPERSEDED_WRITES]));
+    const liveIds = isCounter ? writerIds : writerIds.slice(-authors);
     const entries = Array.from({ length }, (_, n) => {
-      const writerId = writerIds[Math.floor((n * writers) / length)] as WriterId;
+      const writerId = liveIds[Math.floor((n * liveIds.length) / length)] as WriterId;
       const seq = (lastSeqs.get(writerId) as number) + 1;
       lastSeqs.set(writerId, seq);
       const content = isCounter ? { key: 'hits', value: total } : { key: `key-${n}`, value: VALUE };

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp, rename, rm } from 'node:fs/promises';
+import { cp, mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -7,7 +7,7 @@ import { Command } from 'commander';
 import { parsePositive } from '../../../test/tools/parse-positive.js';
 import { formatNumber, median } from '../../harness/stats.js';
 import { formatAlignedTable } from '../../report/result-table.js';
-import { createStore, type History, type LiveData } from './create-store.js';
+import { createEmptyStore, fillStore, type History, type LiveData } from './create-store.js';
 import { type Figures, measureStore } from './measure-store.js';
 
 const options = new Command('npm run bench -- ageing')
@@ -15,9 +15,10 @@ const options = new Command('npm run bench -- ageing')
   .option('--keys <n>', 'live keys', parsePositive, 100_000)
   .option('--counters <n>', 'how many of the 10 buckets hold a counter, up to 9', parsePositive, 1)
   .option('--writers <n>', 'past writer ids in each bucket', parsePositive, 3000)
-  .option('--replacements <n>', 'secure peers that join and are evicted', parsePositive, 300)
-  .option('--tokens <n>', 'tokens that expire', parsePositive, 2000)
-  .option('--deleted-buckets <n>', 'buckets that are created and deleted', parsePositive, 500)
+  .option('--authors <n>', 'how many of those ids have written the live values', parsePositive, 3000)
+  .option('--replacements <n>', 'secure peers that join and are evicted', parsePositive, 150)
+  .option('--tokens <n>', 'tokens that expire', parsePositive, 1000)
+  .option('--deleted-buckets <n>', 'buckets that are created and deleted', parsePositive, 200)
   .option('--rounds <n>', 'rounds for each store; the table shows medians', parsePositive, 5)
   .option('--idle-seconds <n>', 'how long the last round counts idle traffic; 0 skips it', Number, 60)
   .option('--stores <folder>', 'keep the generated stores in this folder, and reuse them')
@@ -26,19 +27,29 @@ const options = new Command('npm run bench -- ageing')
 
 const folder = options.stores ?? (await mkdtemp(join(tmpdir(), 'rumeur-ageing-')));
 
-/** Returns the directory of a store, which is named for everything that its content depends on. */
-async function prepareStore(history?: History): Promise<string> {
-  const age = history
-    ? ['aged', history.writers, history.replacements, history.tokens, history.deletedBuckets]
-    : ['new'];
-  const directory = join(folder, [options.keys, options.counters, ...age].join('-'));
+/** Returns the directory of a store, whose name lists everything that its content depends on. */
+async function getOrCreateStore(name: string, create: (directory: string) => Promise<void>): Promise<string> {
+  const directory = join(folder, name);
   if (existsSync(directory)) return directory;
   const unfinished = `${directory}-unfinished`;
   await rm(unfinished, { recursive: true, force: true });
-  await createStore(join(unfinished, 'seed'), options, history);
+  await create(join(unfinished, 'seed'));
   await rename(join(unfinished, 'seed'), directory);
   await rm(unfinished, { recursive: true });
   return directory;
+}
+
+async function prepareStore(history?: History): Promise<string> {
+  const churn = history ? ['aged', history.replacements, history.tokens, history.deletedBuckets] : ['new'];
+  const emptyName = [...churn, options.counters].join('-');
+  const empty = await getOrCreateStore(emptyName, (directory) =>
+    createEmptyStore(directory, options, history),
+  );
+  const writers = history ? [history.writers, history.authors] : [];
+  return getOrCreateStore([emptyName, options.keys, ...writers].join('-'), async (directory) => {
+    await cp(empty, directory, { recursive: true });
+    await fillStore(directory, options, history);
+  });
 }
 
 const findMedian = (rounds: readonly Figures[], label: string): number =>

@@ -84,6 +84,7 @@ export function union(a: Intervals, b: Intervals): Intervals {
 /** Returns the numbers that are in `a` but not in `b`. */
 export function subtract(a: Intervals, b: Intervals): Intervals {
   if (a.length === 0 || b.length === 0) return a;
+  if (equal(a, b)) return NO_INTERVALS;
   const out: number[] = [];
   let j = 0;
   for (let i = 0; i < a.length; i += 2) {

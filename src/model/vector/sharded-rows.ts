@@ -8,7 +8,7 @@
 import { Buffer } from 'node:buffer';
 import { digest128, digestToHex } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
-import { count, equal, type Intervals, NO_INTERVALS } from '../base/intervals.js';
+import { count, equal, type Intervals, NO_INTERVALS, intersect, subtract } from '../base/intervals.js';
 
 const SHARDS = 128;
 
@@ -131,6 +131,28 @@ export class ShardedRows {
     return differing;
   }
 
+  /** Returns the versions that `other` lacks. Working shard by shard avoids looking up the shard of each row. */
+  minus(other: ShardedRows): ShardedRows {
+    const rest = new ShardedRows();
+    for (const [i, ours] of this.#shards.entries()) {
+      const theirs = other.#shards[i] as Shard;
+      if (ours === theirs) continue;
+      const rows: Shard['rows'] = new Map();
+      ours.rows.forEach((set, writerId) => {
+        const left = subtract(set, theirs.rows.get(writerId) ?? NO_INTERVALS);
+        if (left.length > 0) rows.set(writerId, left);
+      });
+      rest.#shards[i] = createShard(rows);
+      rest.size += rows.size;
+    }
+    return rest;
+  }
+
+  /** Whether any version is in both objects. */
+  overlaps(other: ShardedRows): boolean {
+    return this.#shards.some(({ rows }, i) => haveCommonVersion(rows, (other.#shards[i] as Shard).rows));
+  }
+
   /** Returns the number of shards and rows that a comparison with `other` visits. */
   measureComparison(other: ShardedRows): number {
     let visited = SHARDS;
@@ -162,6 +184,17 @@ export class ShardedRows {
     const hashes = this.#shards.map(hashShard);
     return digest128(Buffer.from(hashes.join(''), 'hex'));
   }
+}
+
+type Rows = Shard['rows'] | ShardedRows;
+
+export function haveCommonVersion(a: Rows, b: Rows): boolean {
+  if (a.size > b.size) return haveCommonVersion(b, a);
+  for (const [writerId, set] of a.entries()) {
+    const otherSet = b.get(writerId);
+    if (otherSet && intersect(set, otherSet).length > 0) return true;
+  }
+  return false;
 }
 
 export function hashShard(shard: Shard): string {

@@ -3,7 +3,7 @@ import { digest128, utf8 } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
 import type { Dot } from './dot.js';
 import { type Intervals, NO_INTERVALS } from '../base/intervals.js';
-import { countVersions, rowsToText, type Shard, ShardedRows } from './sharded-rows.js';
+import { countVersions, haveCommonVersion, rowsToText, type Shard, ShardedRows } from './sharded-rows.js';
 
 /**
  * Above this many writer ids, a vector counts as large. Large vectors are sharded in memory, and are stored
@@ -228,6 +228,14 @@ export class VersionVector {
       return rest;
     }
     const rest = new VersionVector();
+    const isRestLarge = this.size - other.size > maxSmallWriterIds;
+    if (isRestLarge && this.#rows instanceof ShardedRows && other.#rows instanceof ShardedRows) {
+      rest.#rows = this.#rows.minus(other.#rows);
+      rest.forEach((set) => {
+        rest.#boundCount += set.length;
+      });
+      return rest;
+    }
     for (const [writerId, set] of this.#rowsToCompare(other)) {
       rest.#set(writerId, intervals.subtract(set, other.get(writerId)));
     }
@@ -240,6 +248,13 @@ export class VersionVector {
     if (this.isLarge && !other.isLarge) return other.intersect(this);
     const onlyHere = this.minus(other);
     return this.minus(onlyHere);
+  }
+
+  /** Whether any version is in both vectors. */
+  overlaps(other: VersionVector): boolean {
+    if (this.#rows instanceof Map || other.#rows instanceof Map)
+      return haveCommonVersion(this.#rows, other.#rows);
+    return this.#rows.overlaps(other.#rows);
   }
 
   /** Whether `other` contains every version in this vector. */

@@ -49,6 +49,8 @@ export interface FrameSource {
 
 /** The size of the largest frame that `load` reads into memory. */
 const MAX_LOADED_BYTES = 2 ** 18;
+/** For fewer elements, a plain array takes less memory. Past writers leave many such frames. */
+const MIN_TYPED_ARRAY_LENGTH = 8;
 const LITTLE_ENDIAN = true;
 
 /**
@@ -73,8 +75,8 @@ export class Frame {
   readonly #keysEnd: number;
   readonly #contextsAt: number;
   readonly #valuesAt: number;
-  readonly #seqs: Uint32Array | undefined;
-  readonly #stamps: BigUint64Array | undefined;
+  readonly #seqs: Uint32Array | number[] | undefined;
+  readonly #stamps: BigUint64Array | bigint[] | undefined;
   #bytes: Buffer | undefined;
   #source: FrameSource | undefined;
   #at = 0;
@@ -107,8 +109,9 @@ export class Frame {
     this.writerId = bytes.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId;
     this.bucket = bytes.toString('latin1', FIXED_HEADER_BYTES, findRows(bytes)) as BucketName;
     if ((this.#flags & LISTED) === 0) return;
-    const seqs = new Uint32Array(this.count);
-    const stamps = new BigUint64Array(this.count);
+    const isShort = this.count < MIN_TYPED_ARRAY_LENGTH;
+    const seqs = isShort ? new Array<number>(this.count) : new Uint32Array(this.count);
+    const stamps = isShort ? new Array<bigint>(this.count) : new BigUint64Array(this.count);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     // The listed rows follow the last ordinary row.
     const listedRowsAt = this.#getRowOffset(this.count);
@@ -308,13 +311,21 @@ export class Frame {
   /** The lowest timestamp. */
   get minStamp(): Stamp {
     if (!this.#stamps) return this.#stamp;
-    return this.#stamps.reduce((a, b) => (a < b ? a : b)) as Stamp;
+    let lowest = this.stamp(0);
+    for (const stamp of this.#stamps) {
+      if (stamp < lowest) lowest = stamp as Stamp;
+    }
+    return lowest;
   }
 
   /** The highest timestamp. */
   get maxStamp(): Stamp {
     if (!this.#stamps) return this.stamp(this.count - 1);
-    return this.#stamps.reduce((a, b) => (a > b ? a : b)) as Stamp;
+    let highest = this.stamp(0);
+    for (const stamp of this.#stamps) {
+      if (stamp > highest) highest = stamp as Stamp;
+    }
+    return highest;
   }
 
   /** Whether each write's timestamp is exactly one higher than that of the previous write. */

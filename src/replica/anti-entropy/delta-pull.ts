@@ -194,7 +194,7 @@ export class DeltaPull {
     // Some entries would exceed the limit on writer ids.
     if (overLimit.size > 0) return false;
     // Some entries have arrived by another path.
-    if (frameDots.intersect(pull.bucket.vector).size > 0) return false;
+    if (frameDots.overlaps(pull.bucket.vector)) return false;
     return !frames.some(({ maxStamp }) => this.#core.clock.isBeyondHorizon(maxStamp, turn.wall));
   }
 
@@ -368,7 +368,7 @@ export class DeltaPull {
     this.#end(turn, pull);
     bucket.backoff.add(link, turn.now);
     if (wanted.within(bucket.vector)) return;
-    const isResponseOutdated = wanted.intersect(bucket.vector).size > 0;
+    const isResponseOutdated = wanted.overlaps(bucket.vector);
     if (isResponseOutdated && !pull.isRetry) this.#retries.add(bucket);
     else turn.emit({ kind: 'repairRequired', link, bucket });
   }

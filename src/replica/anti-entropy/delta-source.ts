@@ -277,7 +277,7 @@ function recordSent({ link, bucket, covered }: OutgoingDelta, { last, frames, cl
 
 /** Returns whether this peer has garbage-collected tombstones that the requester may not have received. */
 const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
-  !bucket.gcWatermark.minus(covered).within(request.gcWatermark);
+  !bucket.gcWatermark.minus(request.gcWatermark).within(covered);
 
 /** The next entry of one writer, and the entries that follow it. */
 interface WriterCursor {

@@ -20,6 +20,12 @@ export interface BlockHash {
  */
 type Blocks = Map<number, Map<number, SetHash>>;
 
+/** The only block of a writer. Most past writers have at most one, and two maps would triple their memory. */
+interface OnlyBlock {
+  readonly index: number;
+  readonly sum: SetHash;
+}
+
 /**
  * A Merkle-style tree over a bucket's live entries. It holds one hash for the whole bucket, and one hash for
  * each block of consecutive dots (write ids). Repair compares the block hashes to locate differences.
@@ -31,7 +37,7 @@ export class RangeHashTree {
   readonly total = new SetHash();
   /** Values with a TTL are hashed separately. */
   readonly ttl = new TtlHash();
-  readonly #writerIds = new Map<WriterId, Blocks>();
+  readonly #writerIds = new Map<WriterId, Blocks | OnlyBlock>();
   /** Caches the most recently changed block, because most writes have consecutive sequence numbers. */
   #last: { readonly writerId: WriterId; readonly index: number; readonly sum: SetHash } | undefined;
 
@@ -44,20 +50,32 @@ export class RangeHashTree {
     // The block has become empty.
     this.#last = undefined;
     const blocks = this.#writerIds.get(writerId);
+    if (!(blocks instanceof Map)) {
+      this.#writerIds.delete(writerId);
+      return;
+    }
     const coarseIndex = getBlockIndex(seq, COARSEST);
-    const fine = blocks?.get(coarseIndex);
-    if (!blocks || !fine) return;
+    const fine = blocks.get(coarseIndex);
+    if (!fine) return;
     fine.delete(getBlockIndex(seq, FINEST));
     if (fine.size === 0) blocks.delete(coarseIndex);
+    if (blocks.size === 0) this.#writerIds.delete(writerId);
   }
 
   #getBlock(writerId: WriterId, seq: number): SetHash {
     const index = getBlockIndex(seq, FINEST);
     if (this.#last?.index === index && this.#last.writerId === writerId) return this.#last.sum;
-    const blocks = getOrCreate(this.#writerIds, writerId, createBlocks);
-    const fine = getOrCreate(blocks, getBlockIndex(seq, COARSEST), createHashes);
-    this.#last = { writerId, index, sum: getOrCreate(fine, index, createHash) };
+    this.#last = { writerId, index, sum: this.#findOrAddBlock(writerId, index) };
     return this.#last.sum;
+  }
+
+  #findOrAddBlock(writerId: WriterId, index: number): SetHash {
+    const stored = getOrCreate(this.#writerIds, writerId, () => ({ index, sum: new SetHash() }));
+    if ('index' in stored && stored.index === index) return stored.sum;
+    const blocks = toBlocks(stored);
+    this.#writerIds.set(writerId, blocks);
+    const fine = getOrCreate(blocks, toEnclosingIndex(index, FINEST, COARSEST), createHashes);
+    return getOrCreate(fine, index, createHash);
   }
 
   /**
@@ -70,8 +88,9 @@ export class RangeHashTree {
     from: number,
     to: number,
   ): Generator<BlockHash, undefined, undefined> {
-    const all = this.#writerIds.get(writerId);
-    if (!all) return undefined;
+    const stored = this.#writerIds.get(writerId);
+    if (!stored) return undefined;
+    const all = toBlocks(stored);
     const first = toEnclosingIndex(from, level, COARSEST);
     const last = toEnclosingIndex(to, level, COARSEST);
     const coarse = [...all.keys()].filter((index) => index >= first && index <= last);
@@ -89,7 +108,12 @@ export class RangeHashTree {
   }
 }
 
-const createBlocks = (): Blocks => new Map();
+function toBlocks(stored: Blocks | OnlyBlock): Blocks {
+  if (stored instanceof Map) return stored;
+  const fine = new Map([[stored.index, stored.sum]]);
+  return new Map([[toEnclosingIndex(stored.index, FINEST, COARSEST), fine]]);
+}
+
 const createHashes = (): Map<number, SetHash> => new Map();
 const createHash = (): SetHash => new SetHash();
 

@@ -31,7 +31,7 @@ export class PurgeRecord {
 
   /** The record is fresh until an unchecked write arrives, because that write may be a deleted value. */
   get isFresh(): boolean {
-    return this.#unchecked.intersect(this.#copy.vector).size === 0;
+    return !this.#unchecked.overlaps(this.#copy.vector);
   }
 
   /**

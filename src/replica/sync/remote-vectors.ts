@@ -70,9 +70,11 @@ export function remoteHas(link: Link, { name }: BucketState, writerId: WriterId,
 /**
  * Returns the dots (write ids) that the remote peer has and the local peer lacks. The result omits deferred
  * writes, and writes that would take the bucket over its limit on the number of writer ids.
+ * @param among the dots to consider. Default: all
  */
-export function findMissingDots(link: Link, bucket: BucketState): VersionVector {
-  const remoteVector = link.vectors.get(bucket.name);
+export function findMissingDots(link: Link, bucket: BucketState, among?: VersionVector): VersionVector {
+  const whole = link.vectors.get(bucket.name);
+  const remoteVector = among ? whole?.intersect(among) : whole;
   if (!remoteVector || remoteVector.within(bucket.vector)) return new VersionVector();
   const missing = remoteVector.minus(bucket.vector);
   const overLimit = findOverWriterLimit(bucket.vector, missing);

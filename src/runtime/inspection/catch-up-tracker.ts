@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
+import { subtract } from '../../model/base/intervals.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Replica } from '../../replica/replica.js';
@@ -60,10 +61,15 @@ export class CatchUpTracker {
   #isBehind(link: Link, bucket: BucketState): boolean {
     if (!link.shared.has(bucket.name)) return false;
     if (!link.completeVectors.has(bucket.name)) return true;
-    const missing = findMissingDots(link, bucket);
     const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
     // The target is the set of writes that were missing at the first measurement.
-    const target = getOrCreate(targets, bucket.name, () => missing);
-    return target.intersect(missing).size > 0;
+    const target = getOrCreate(targets, bucket.name, () => findMissingDots(link, bucket));
+    // This runs often during a first sync, so stop at the first writer that is still missing.
+    for (const [writerId, set] of target.entries()) {
+      if (subtract(set, bucket.vector.get(writerId)).length === 0) continue;
+      const row = new VersionVector([[writerId, set]]);
+      if (findMissingDots(link, bucket, row).size > 0) return true;
+    }
+    return false;
   }
 }

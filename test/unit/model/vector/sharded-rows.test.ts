@@ -84,3 +84,17 @@ describe('large version vectors', () => {
     );
   });
 });
+
+test('subtracts large vectors of very different sizes', () => {
+  const build = (length: number, set: number[]): VersionVector =>
+    new VersionVector(Array.from({ length }, (_, n) => [writer(n), set]));
+  const all = build(3 * WRITERS, [1, 3]);
+  const some = build(WRITERS + 1, [2, 2]);
+  some.add(writer(0), 1, 3);
+  const expected = all.clone();
+  for (const [writerId, set] of some.entries()) expected.removeAll(writerId, set);
+  const rest = all.minus(some);
+  expect(rest.equals(expected)).toBe(true);
+  expect(rest.overlaps(some)).toBe(false);
+  expect(rest.overlaps(all)).toBe(true);
+});
