@@ -9,8 +9,9 @@ import type { Turn } from '../core/turn.js';
 
 /** The maximum number of writer ids that a peer keeps for one key with the role `member`. */
 const MAX_RESERVED_WRITER_IDS = 16;
-/** The minimum interval between checks for the missing writes of pooled ids. */
-const RECHECK_MS = 100;
+/** The interval between checks for the missing writes of pooled ids. It doubles, because they may be lost. */
+const FIRST_RECHECK_MS = 50;
+const SLOWEST_RECHECK_MS = 10_000;
 
 /** Whether this peer knows a write of the id beyond its last sequence numbers. Another peer then uses the id. */
 export function hasLaterWrites({ buckets }: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
@@ -35,6 +36,7 @@ export class WriterPool {
   /** The ids whose writes have not all arrived, or whose clock is ahead. A borrower could not use them yet. */
   #waiting: IdleWriter[] = [];
   #recheckAt = 0;
+  #recheckMs = FIRST_RECHECK_MS;
   /** Increases whenever the ids that this peer may lend change. */
   version = 0;
 
@@ -66,6 +68,9 @@ export class WriterPool {
     const displaced = share.length >= limit ? share[0] : undefined;
     this.#discard((held) => held === displaced || this.#isForDepartedKey(held));
     this.#classify(turn, writer);
+    if (!this.isWaiting(writer)) return;
+    this.#recheckAt = turn.now;
+    this.#recheckMs = FIRST_RECHECK_MS;
   }
 
   #isForDepartedKey({ reservedFor }: IdleWriter): boolean {
@@ -94,7 +99,8 @@ export class WriterPool {
 
   recheck(turn: Turn): void {
     if (this.#waiting.length === 0 || turn.now < this.#recheckAt) return;
-    this.#recheckAt = turn.now + RECHECK_MS;
+    this.#recheckAt = turn.now + this.#recheckMs;
+    this.#recheckMs = Math.min(2 * this.#recheckMs, SLOWEST_RECHECK_MS);
     for (const writer of this.#waiting.splice(0)) this.#classify(turn, writer);
   }
 
