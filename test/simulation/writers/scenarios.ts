@@ -51,6 +51,11 @@ function startSecure() {
   return { world, lender, admit };
 }
 
+function blockSync(world: WriterWorld, peer: SimPeer): void {
+  const carriesWrites = (bytes: Uint8Array): boolean => ['chunk', 'push'].includes(getMessageType(bytes));
+  world.network.tamper = (_from, to, bytes) => (to === peer && carriesWrites(bytes) ? undefined : bytes);
+}
+
 function forge(world: WriterWorld, from: SimPeer, message: PeerMessage): void {
   for (const link of from.replica.core.links.keys()) world.network.send(from, link, encodeMessage(message));
 }
@@ -111,8 +116,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
   'a peer that cannot sync sets values under the borrowed id, and counts under a new one'() {
     const { world, lender } = startWithPool();
     const pod = world.addTemporary([lender]);
-    const carriesWrites = (bytes: Uint8Array): boolean => ['chunk', 'push'].includes(getMessageType(bytes));
-    world.network.tamper = (_from, to, bytes) => (to === pod && carriesWrites(bytes) ? undefined : bytes);
+    blockSync(world, pod);
     pod.set('key', 'value');
     world.finishWrites(pod);
     expectIds(world, 1);
@@ -120,6 +124,18 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     world.network.tamper = undefined;
     deploy(world, pod, world.addTemporary([lender]));
     expectIds(world, 2);
+  },
+
+  'a new member with a slow clock continues the id after a restart, before it has synced'() {
+    const { world, lender } = startWithPool();
+    const member = world.add([lender], { skewMs: -10_000 });
+    blockSync(world, member);
+    world.advance(SETTLE_MS);
+    world.stop(member);
+    member.start();
+    member.set('key', 'value');
+    world.finishWrites(member);
+    expectIds(world, 1);
   },
 
   'an id with lost writes is not lent'() {
