@@ -15,12 +15,13 @@ const log = { level: 'silent' } as const;
 
 test('a token stays short after many restarts, and a new peer serves it after its first sync', async () => {
   const hub = await peers.open('hub', { gossip, security: { mode: 'off' } });
-  const open = (): Promise<Peer> =>
-    Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', peers: [hub.port], gossip, log });
-  // Each start of an in-memory peer adds a writer id.
+  const open = (seeds = [hub.port]): Promise<Peer> =>
+    Peer.open({ cluster: TEST_CLUSTER, port: 0, storage: 'memory', peers: seeds, gossip, log });
+  // Each peer adds a writer id, because it writes before it can borrow one.
   for (let i = 0; i < 34; i++) {
-    await using web = await open();
+    await using web = await open([]);
     await web.set(`k${i}`, i);
+    await web.addPeer(hub.url);
     await eventually('the hub has the write', () => hub.has(`k${i}`));
   }
   const token = await eventually('a scan needs only a pruned row', async () => {

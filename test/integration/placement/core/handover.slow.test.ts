@@ -19,7 +19,7 @@ function addShops<const Shops extends readonly string[]>(cluster: CatalogCluster
 const addConfigured = (cluster: CatalogCluster, shop: string, orders: ConfigBucket): SimPeer =>
   cluster.add({ settings: { labels: { shop }, buckets: { 'rumeur-catalog': { policy: 'fww' }, orders } } });
 
-test('a bucket moves to the peers that match, and back, with a new writer id', () => {
+test('a bucket moves to the peers that match, and back, with the same writer id', () => {
   const cluster = new CatalogCluster();
   const [lyon, paris, nice] = addShops(cluster, 'lyon', 'paris', 'nice');
   cluster.run(2_000);
@@ -44,7 +44,8 @@ test('a bucket moves to the peers that match, and back, with a new writer id', (
   cluster.run(20_000);
   expect(cluster.listStates(stored)).toEqual(['serving', 'none', 'none']);
   expect(read(lyon, stored, 'a')).toBe('1');
-  expect(lyon.replica.core.writerId).not.toBe(writerId);
+  lyon.write(stored, { key: 'b', value: '1' });
+  expect(lyon.view.get(stored, 'b')).toMatchObject([{ writerId, seq: 2 }]);
 });
 
 test('a copy stays while its selector matches no peer', () => {
