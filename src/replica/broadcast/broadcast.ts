@@ -61,8 +61,9 @@ export class Broadcast implements Component {
         graftHandler.forget(link, bucket);
       },
       writerIdBorrowed: () => {
-        for (const name of core.buckets.keys())
+        for (const name of core.buckets.keys()) {
           broadcast.reset?.(toTreeId(core.placement, name, core.writerId));
+        }
       },
       bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),
       unlinked: (_turn, { link }) => broadcast.linkDown(link.id),

@@ -161,8 +161,9 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     world.writeAll(second);
     world.finishWrites(second);
     expectIds(world, 1);
-    if (second.replica.core.counters.pushesSent === 0)
+    if (second.replica.core.counters.pushesSent === 0) {
       throw new Violation('not pushed', 'all links are lazy');
+    }
   },
 
   'a peer with the role member can neither drain, fill nor poison the pool'() {
