@@ -147,7 +147,7 @@ export class BucketCluster {
 
   evictKey(evictor: SimPeer, evicted: SimPeer): void {
     const trustStore = getTrustStore(evictor);
-    trustStore.declare(trustStore.state.buildEviction(getKey(evicted)));
+    trustStore.declare(trustStore.state.buildEviction(getKey(evicted), Math.floor(this.world.time)));
     evictor.take({ kind: 'wake' });
   }
 

@@ -154,4 +154,11 @@ export const MUTANTS: readonly BucketMutant[] = [
     'this.#markCatalogUnsent();',
     ';',
   ),
+  mutant(
+    'late adoption: a final summary is only discarded',
+    'secure: forgotten signer',
+    SIGNED,
+    'if (this.#maySign && !this.#adoptFinal(turn)) return;',
+    '',
+  ),
 ];

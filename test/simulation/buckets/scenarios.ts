@@ -3,7 +3,9 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import { countRanges } from '../../../src/model/placement/deleted-serials.js';
 import { toStoredName } from '../../../src/model/placement/stored-names.js';
-import { getKey, getTrustStore } from '../security/secure-world.js';
+import { MIN_LATER_JOINS } from '../../../src/model/security/key-activity.js';
+import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { getKey, getTrustStore, invite } from '../security/secure-world.js';
 import { BucketCluster, check, DAY_MS, getCatalog, listStatements } from './bucket-cluster.js';
 
 type Scenario = (cluster: BucketCluster, a: SimPeer, b: SimPeer, c: SimPeer) => void;
@@ -12,6 +14,8 @@ type Scenario = (cluster: BucketCluster, a: SimPeer, b: SimPeer, c: SimPeer) => 
 const LONG_DAYS = 9;
 /** More than the revisions that a secure peer keeps. */
 const MANY = 8;
+/** The trust store forgets at least this many keys at a time. */
+const EARLY_KEYS = 32;
 
 export const countStoredRanges = (peer: SimPeer): number =>
   listStatements(peer).reduce((sum, item) => sum + (item.kind === 'summary' ? countRanges(item) : 0), 0);
@@ -222,6 +226,32 @@ const SECURE: Record<string, Scenario> = {
     first.crash();
     second.crash();
     cluster.heal();
+    cluster.expectLive(placed);
+  },
+
+  'forgotten signer'(cluster, a, b, departed) {
+    const deleted = cluster.delete(departed, cluster.create(a, 'deleted'));
+    const placed = cluster.update(departed, cluster.create(a, 'placed'), ['shop=lyon']);
+    cluster.run();
+    departed.leave();
+    for (let i = 0; i < EARLY_KEYS + MIN_LATER_JOINS; i++) {
+      if (i === EARLY_KEYS) cluster.passDays(LONG_DAYS);
+      invite(a, createTrustStore(`later ${i}`), REDEEMER, Math.floor(cluster.world.time));
+    }
+    cluster.passDays(2 * LONG_DAYS);
+    cluster.waitForAll(
+      'the key is forgotten',
+      (peer) => !getTrustStore(peer).state.wasAdmin(getKey(departed)),
+    );
+    // This eviction does not keep the summary that replaces the one of the forgotten key.
+    const eviction = getTrustStore(a).state.buildEviction(getKey(b), Math.floor(cluster.world.time));
+    cluster.delete(b, cluster.create(a, 'other'));
+    cluster.passDays(2);
+    cluster.waitForAll('few ranges remain', (peer) => countStoredRanges(peer) <= 2);
+    b.crash();
+    getTrustStore(a).declare(eviction);
+    cluster.restartAll();
+    cluster.expectDeleted(deleted);
     cluster.expectLive(placed);
   },
 
