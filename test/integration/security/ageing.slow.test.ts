@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { openDestination } from '../../../src/backup/targets/locations.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
@@ -12,7 +13,7 @@ import { connectVerified } from '../../../src/security/server-verification/pinni
 import { eventually } from '../../tools/eventually.js';
 import { isLinked, SecurePeers } from '../../tools/secure-peers.js';
 
-const RETENTION_MS = 1000;
+const RETENTION_MS = 2000;
 const CONFIG: Partial<ConfigInput> = {
   gossip: { dialBackoffMs: [20, 200], evictAfterMs: RETENTION_MS, durableWatermarkIntervalMs: 200 },
 };
@@ -99,4 +100,13 @@ test('a departed key is forgotten, while its token, its bucket and the cluster f
   await returned.close();
   rmSync(join(peers.folder, 'gone', 'keys'), { recursive: true });
   await openLinked('gone', a);
+
+  const destination = await openDestination(join(peers.folder, 'backups/'));
+  const restoreFrom = await destination.write(a.backup({ withKeys: true }));
+  await Promise.all([a.close(), c.close()]);
+  const cluster = { secretFile: peers.write('secret', computeDigest('secret')) };
+  const rebuilt = await peers.open('rebuilt', { cluster }, { restoreFrom });
+  expect(await listTokens(rebuilt)).toEqual(['live']);
+  const guest = await peers.open('guest', { cluster, temporary: true, peers: [rebuilt.url] });
+  await eventually('the guest has the token', async () => (await listTokens(guest)).join() === 'live');
 });

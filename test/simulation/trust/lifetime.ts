@@ -93,12 +93,14 @@ export function churnPeers(count: number): Peaks {
     const { state } = newest;
     assert(!evicted.some(({ self }) => state.isMember(self)), 'an evicted key must not return');
     assert.deepEqual([...state.tokens.keys()], [live]);
+    // A proposer adopts its checkpoint one sweep after the others.
+    cluster.sweep();
+    cluster.sweep();
     const accepts = createClient(newest);
     assert(
       [...cluster.online].every((store) => accepts(store)),
       'a client must accept each running admin',
     );
-    cluster.sweep();
     cluster.skews.set(newest, random.pick([SKEW_MS, -SKEW_MS]) ?? 0);
   });
 }

@@ -207,7 +207,9 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.skews.delete(b);
     const guest = cluster.createStore();
     cluster.sync();
-    for (const target of [misdated, c, guest]) cluster.evict(a, target);
+    cluster.evict(c, misdated);
+    cluster.sync();
+    for (const target of [c, guest]) cluster.evict(a, target);
     cluster.age();
     cluster.age();
     for (const target of [misdated, c, guest]) assert.equal(cluster.meet(target, a), 'evicted');
