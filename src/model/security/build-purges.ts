@@ -18,7 +18,7 @@ export function buildPurges(
   const { tokenTable } = state;
   const byIssuer = new Map<string, RecordOf<'token'>[]>();
   for (const record of state.all('token')) {
-    if (state.isByFormerAdmin(record)) getOrCreate(byIssuer, record.by, () => []).push(record);
+    if (state.wasSignedByAdmin(record)) getOrCreate(byIssuer, record.by, () => []).push(record);
   }
   const ownDelayMs = state.all('token').length > EARLY_PURGE_RECORDS ? 0 : retentionMs;
   const purges: StatementOf<'purge'>[] = [];

@@ -76,8 +76,10 @@ export class CheckpointDraft {
     if (!includesAll([...inheritable, ...(state.checkpoint?.records ?? [])], proposal.records)) return false;
     const bans = new Map(proposal.banned.map(({ key, until }) => [key, until]));
     if (own.banned.some(({ key, until }) => (bans.get(key) ?? -1) < until)) return false;
-    if (proposal.banned.some(({ key }) => this.#retains(key))) return false;
-    return proposal.previous.every((id) => this.#isHarmless(id));
+    // An unknown key could belong to a peer that has joined elsewhere.
+    const bannable = [...this.#listBannable()].filter((key) => !this.#retains(key));
+    if (!includesAll(bannable, [...bans.keys()])) return false;
+    return proposal.previous.every((id) => this.#hasOnlyKnownAdmins(id));
   }
 
   #retains(key: string): boolean {
@@ -85,7 +87,7 @@ export class CheckpointDraft {
   }
 
   /** Whether a checkpoint leads a client to known admins only. */
-  #isHarmless(id: string): boolean {
+  #hasOnlyKnownAdmins(id: string): boolean {
     const state = this.#state;
     if (state.checkpoint?.includes(id)) return true;
     const checkpoint = state.checkpoints.get(id);
@@ -114,7 +116,9 @@ export class CheckpointDraft {
   #listKeys(root: ClusterRoot): SettledKey[] {
     const state = this.#state;
     const keys = new Map<string, SettledKey>();
-    const names = new Map(state.all('admit').map(({ statement }) => [statement.subject, statement.name]));
+    // The valid admissions come last, so their names override those that a `member` has signed.
+    const admissions = [...state.all('admit'), ...this.#activity.admissions];
+    const names = new Map(admissions.map(({ statement }) => [statement.subject, statement.name]));
     const settle = (subject: string): SettledKey => {
       const name =
         state.members.get(subject) ?? state.checkpoint?.keys.get(subject)?.name ?? names.get(subject);
@@ -152,7 +156,7 @@ export class CheckpointDraft {
     const state = this.#state;
     const tokens = state.all('token').filter((record) => state.isValid(record));
     const endings = [...state.all('revoke'), ...state.all('purge')].filter((record) =>
-      state.isByFormerAdmin(record),
+      state.wasSignedByAdmin(record),
     );
     return [...tokens, ...endings, ...state.catalogRecords].filter(({ by }) => !this.#retains(by));
   }
@@ -170,6 +174,19 @@ export class CheckpointDraft {
     });
   }
 
+  /** Lists the keys whose departure is old enough to become permanent. */
+  #listBannable(): Set<string> {
+    const banned = this.#state.checkpoint?.banned ?? [];
+    const evicted = this.#listSettledEvictions().map(({ statement }) => statement.subject);
+    return new Set([...this.forgotten, ...banned, ...evicted]);
+  }
+
+  #listSettledEvictions(): RecordOf<'evict'>[] {
+    return this.#state.evictionRecords.filter(({ by, statement: { at = 0 } }) => {
+      return at <= this.#cutoff || this.forgotten.has(by);
+    });
+  }
+
   #listBanned(): CheckpointContent['banned'] {
     const state = this.#state;
     const bans = new Map<string, number>();
@@ -178,19 +195,23 @@ export class CheckpointDraft {
     };
     for (const { key, until } of state.checkpoint?.statement.banned ?? []) ban(key, until);
     // An admission from a clock that was far ahead outlasts the cutoff.
-    for (const { statement } of this.#activity.admissions) {
+    for (const { by, statement } of this.#activity.admissions) {
       if (this.forgotten.has(statement.subject)) ban(statement.subject, statement.at ?? 0);
+      // In a handshake, the signer may state this date as the time when it joined.
+      if (this.forgotten.has(by)) ban(by, statement.at ?? 0);
     }
-    for (const { by, statement } of state.evictionRecords) {
+    for (const { statement } of this.#listSettledEvictions()) {
       const { subject, at = 0 } = statement;
-      const isReplaced = at <= this.#cutoff || this.forgotten.has(by);
-      if (isReplaced && !state.wasAdmitted(subject)) ban(subject, this.#getGuestBanEnd(at));
+      if (!state.wasAdmitted(subject)) ban(subject, this.#getGuestBanEnd(at));
     }
+    const bannable = this.#listBannable();
     // The config would admit these keys again.
     for (const [signer, { statement }] of state.presences) {
       if (!this.#retains(signer) || state.getRole(signer) !== 'admin') continue;
       const listed = statement.listed?.filter((key) => state.isEvicted(key) && !this.#retains(key)) ?? [];
-      for (const key of listed) ban(key, this.#cutoff + 1);
+      for (const key of listed) {
+        if (bannable.has(key)) ban(key, this.#cutoff + 1);
+      }
     }
     return [...bans].map(([key, until]) => ({ key, until }));
   }

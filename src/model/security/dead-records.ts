@@ -32,12 +32,19 @@ export function listOldPeerIds(state: TrustState): SignedRecord[] {
 }
 
 /** Whether a checkpoint, a purge or a newer presence record stands for this record. */
-export function isReplaced({ checkpoint, tokenTable, presences }: TrustState, record: SignedRecord): boolean {
+export function isReplaced(state: TrustState, record: SignedRecord): boolean {
+  const { checkpoint, tokenTable, presences } = state;
   if (hasKind(record, 'presence')) return compareNewestFirst(presences.get(record.by) ?? record, record) < 0;
   const { by, statement } = record;
   if (statement.kind === 'admit') return checkpoint?.replaces(by, statement) ?? false;
-  if (statement.kind === 'token') return tokenTable.isPurged(by, getTokenSerial(statement));
+  if (statement.kind === 'token') {
+    // A token that the checkpoint lists stays stored, which shows that its purge is still needed.
+    if (state.isInherited(record)) return false;
+    return tokenTable.isPurged(by, getTokenSerial(statement));
+  }
   if (statement.kind !== 'revoke' || !statement.token) return false;
+  // A stolen key could hide a token for a while, with a revocation that names another record.
+  if (tokenTable.needsRevocation(statement.subject)) return false;
   return tokenTable.isPurged(statement.token.by, statement.token.serial);
 }
 
@@ -50,11 +57,16 @@ function isOrphaned(state: TrustState, record: SignedRecord): boolean {
   // A peer that has not adopted the checkpoint yet may need the record.
   if ((statement.at ?? 0) > state.cutoff) return false;
   if (statement.kind === 'revoke') {
+    if (state.tokenTable.needsRevocation(statement.subject)) return false;
     const { token } = statement;
     return token !== undefined && !state.wasAdmitted(token.by) && !state.isInherited(token);
   }
-  return !state.wasAdmitted(statement.subject);
+  if (state.wasAdmitted(statement.subject)) return false;
+  return statement.kind === 'evict' || !hasInheritedToken(state, statement.subject);
 }
+
+const hasInheritedToken = (state: TrustState, issuer: string): boolean =>
+  state.all('token').some((token) => token.by === issuer && state.isInherited(token));
 
 function listUnusedCheckpoints(state: TrustState): SignedRecord[] {
   const ofAdmins = [...state.presences.values()].filter(({ by }) => state.getRole(by) === 'admin');

@@ -30,8 +30,8 @@ export class KeyActivity {
     this.#readSignsOfLife(state);
     const probationMs = getProbationMs(retentionMs);
     this.establishedBy = now - retentionMs - probationMs;
-    // Joins are the clock of a checkpoint. In an isolated or stopped part of the cluster, that clock stands
-    // still. The probation is longer than the time between two presence records of a running peer.
+    // Only joins advance the cutoff, so an isolated or stopped part of the cluster forgets no key.
+    // A running peer renews its presence record within `probationMs`, so it was seen after the cutoff.
     const joins = [...this.joinedAt.values()].filter((at) => at <= this.establishedBy).sort((a, b) => a - b);
     this.maxCutoff = (joins.at(-MIN_LATER_JOINS) ?? 0) - probationMs;
   }

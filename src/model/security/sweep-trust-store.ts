@@ -23,7 +23,7 @@ export function sweepTrustStore(store: TrustStore, context: SweepContext): void 
   const mayPropose = !context.isTemporary && !store.state.isRestricted;
   const activity = new KeyActivity(store, context);
   if (store.state.isAdmitted || store.state.members.size > 0) renewPresence(store, activity, context);
-  if (!isOnProbation(store, context)) {
+  if (!isOnProbation(store.state, store.self, context)) {
     const acceptable = listProposals(store.state).filter((proposal) =>
       mayAdopt(store, activity, proposal, context),
     );
@@ -46,7 +46,7 @@ function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepC
   const { now, retentionMs } = context;
   const presence = store.state.presences.get(store.self);
   if (presence?.statement.at === undefined) {
-    store.renewPresence({ at: now });
+    store.renewPresence({ at: now, lateAt: findInviterProbation(store, context) });
     return;
   }
   const { records, state } = store;
@@ -72,14 +72,37 @@ function isLate(
 ): boolean {
   // A `member` must not be able to delay the checkpoints.
   if (state.wasAdmitted(by) && !state.wasAdmin(by)) return false;
+  if (statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, now - retentionMs))
+    return true;
   if (statement.kind === 'admit' || statement.kind === 'evict')
     return Math.abs(now - (statement.at ?? 0)) > retentionMs;
-  const isInheritable = statement.kind === 'token' || statement.kind === 'catalog';
-  return isInheritable && state.isMember(by) && now - activity.getLastSeen(by) > retentionMs;
+  // A checkpoint keeps the tokens and buckets of a silent key. A backdated presence record feigns that silence.
+  if (statement.kind !== 'token' && statement.kind !== 'catalog' && statement.kind !== 'presence')
+    return false;
+  return state.isMember(by) && now - activity.getLastSeen(by) > retentionMs;
 }
 
-function isOnProbation({ state, self }: TrustStore, { now, retentionMs }: SweepContext): boolean {
-  const lateAt = state.presences.get(self)?.statement.lateAt;
+/** Whether an eviction has voided an old admission by `signer`. A checkpoint would drop the admitted key. */
+function hasVoidAdmission(state: TrustState, signer: string, datedBefore: number): boolean {
+  if (!state.wasAdmin(signer)) return false;
+  const voided = state.listAdmissionsBy(signer).filter((record) => !state.isFollowed(record));
+  return voided.some(({ statement: { at = 0 } }) => at < datedBefore);
+}
+
+/**
+ * A new peer receives all records at once, and cannot tell which were late. It therefore continues the probation
+ * of the peer through which it has joined. Returns the start of that probation.
+ */
+function findInviterProbation({ state, self }: TrustStore, context: SweepContext): number | undefined {
+  const admitted = state.listAdmissionsBy(self).map(({ statement }) => statement.subject);
+  const inviter = admitted.find(
+    (key) => state.getRole(key) === 'admin' && isOnProbation(state, key, context),
+  );
+  return inviter === undefined ? undefined : state.presences.get(inviter)?.statement.lateAt;
+}
+
+function isOnProbation(state: TrustState, key: string, { now, retentionMs }: SweepContext): boolean {
+  const lateAt = state.presences.get(key)?.statement.lateAt;
   return lateAt !== undefined && Math.abs(now - lateAt) < getProbationMs(retentionMs);
 }
 

@@ -14,6 +14,7 @@ export class TokenTable {
   /** The valid, unrevoked tokens by digest. */
   readonly active = new Map<string, StatementOf<'token'>>();
   readonly #records = new Map<string, RecordOf<'token'>>();
+  readonly #unpurged = new Set<string>();
   readonly #revokedAt = new Map<string, number>();
   readonly #purgesByIssuer = new Map<string, Purge[]>();
   readonly #lastSerials = new Map<string, number>();
@@ -30,7 +31,9 @@ export class TokenTable {
     const { id, by, statement } = record;
     const serial = getTokenSerial(statement);
     this.#noteSerial(by, serial);
-    if (this.isPurged(by, serial) || this.#revokedAt.has(statement.subject)) return;
+    if (this.isPurged(by, serial)) return;
+    this.#unpurged.add(statement.subject);
+    if (this.#revokedAt.has(statement.subject)) return;
     // Every peer picks the same one of two records with one digest.
     const rival = this.#records.get(statement.subject);
     if (rival && rival.id > id) return;
@@ -51,6 +54,11 @@ export class TokenTable {
   /** Whether a revocation or a purge has ended the token. */
   isWithdrawn({ by, statement }: RecordOf<'token'>): boolean {
     return this.#revokedAt.has(statement.subject) || this.isPurged(by, getTokenSerial(statement));
+  }
+
+  /** Whether the token with this digest would be active without its revocation. */
+  needsRevocation(digest: string): boolean {
+    return this.#unpurged.has(digest);
   }
 
   isPurged(issuer: string, serial: number): boolean {

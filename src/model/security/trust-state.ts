@@ -102,7 +102,7 @@ export class TrustState {
     }
     this.catalogRecords = this.#listValid('catalog');
     this.catalog = this.catalogRecords.map(({ statement }) => statement.subject);
-    this.tokenTable = new TokenTable(this.all('purge').filter((record) => this.isByFormerAdmin(record)));
+    this.tokenTable = new TokenTable(this.all('purge').filter((record) => this.wasSignedByAdmin(record)));
     this.tokens = this.tokenTable.active;
     for (const record of records) this.#apply(record);
     this.#resolvePeerIds();
@@ -128,7 +128,7 @@ export class TrustState {
       return true;
     }
     if (hasKind(record, 'revoke')) {
-      if (this.isByFormerAdmin(record)) this.tokenTable.revoke(record.statement);
+      if (this.wasSignedByAdmin(record)) this.tokenTable.revoke(record.statement);
       return true;
     }
     if (!hasKind(record, 'presence')) return false;
@@ -273,8 +273,8 @@ export class TrustState {
     return this.checkpoint?.records.has(id) ?? false;
   }
 
-  /** Revocations and purges count even if their signer was evicted, so that an eviction revives no token. */
-  isByFormerAdmin(record: SignedRecord): boolean {
+  /** Whether the signer is or was an admin. That is enough to end a token, so an eviction revives none. */
+  wasSignedByAdmin(record: SignedRecord): boolean {
     return this.#everAdmins.has(record.by) || this.isInherited(record);
   }
 
@@ -295,8 +295,10 @@ export class TrustState {
   buildEviction(subject: string, now = 0): StatementOf<'evict'> {
     const kept = new Set<string>();
     // A cluster fingerprint from the evicted peer reaches the other admins through its checkpoint.
-    const adopted = this.presences.get(subject)?.statement.checkpoint;
-    if (adopted !== undefined && this.#admins.has(subject)) kept.add(adopted);
+    const adopted = this.presences.get(subject)?.statement.checkpoint ?? '';
+    // A stolen key could name a second key or a withheld record instead.
+    const isCheckpoint = this.checkpoints.has(adopted) || this.checkpoint?.includes(adopted);
+    if (isCheckpoint && this.#admins.has(subject)) kept.add(adopted);
     for (const { by, statement } of this.listValidAdmissions()) {
       if (by === BY_CHECKPOINT) continue;
       if (by === subject) {

@@ -18,7 +18,7 @@ export const MUTANTS: readonly TrustMutant[] = [
     scenario: 'purged token',
     patch: [
       'model/security/trust-state',
-      "this.all('purge').filter((record) => this.isByFormerAdmin(record))",
+      "this.all('purge').filter((record) => this.wasSignedByAdmin(record))",
       "this.#listValid('purge')",
     ],
   },
@@ -65,7 +65,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'probation: is skipped',
     scenario: 'stolen key',
-    patch: ['model/security/sweep-trust-store', '!isOnProbation(store, context)', 'true'],
+    patch: ['model/security/sweep-trust-store', '!isOnProbation(store.state, store.self, context)', 'true'],
   },
   {
     name: 'origin: the handshake ignores it',
@@ -110,7 +110,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'check: ignores earlier checkpoints',
     scenario: 'differs',
-    patch: ['model/security/checkpoint-draft', 'this.#isHarmless(id)', 'true'],
+    patch: ['model/security/checkpoint-draft', 'this.#hasOnlyKnownAdmins(id)', 'true'],
   },
   {
     name: 'offer: a key is enough',
@@ -130,7 +130,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'ban: none for a guest',
     scenario: 'stays out',
-    patch: ['model/security/checkpoint-draft', 'isReplaced && ', 'false && '],
+    patch: ['model/security/checkpoint-draft', '!state.wasAdmitted(subject)', 'false'],
   },
   {
     name: 'adoption: ignores the majority',

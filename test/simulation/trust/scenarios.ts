@@ -273,6 +273,122 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert.equal(cluster.meet(old, a, 'secret'), 'unrelated');
   },
 
+  'an eviction keeps no second key that a presence record names as its checkpoint'() {
+    const { cluster, a, c } = setUp();
+    const second = cluster.createStore();
+    c.renewPresence({ checkpoint: second.self });
+    cluster.sync();
+    cluster.evict(a, c);
+    a.add(c.declare({ kind: 'admit', subject: second.self, name: 'second', at: cluster.now }));
+    assert(!a.state.isMember(second.self));
+  },
+
+  'a revocation that names the wrong record stays as long as its token'() {
+    const { cluster, a, c } = setUp();
+    const hidden = cluster.issue(c);
+    c.declare({ kind: 'revoke', subject: hidden, token: { id: hidden, by: a.self, serial: 0 } });
+    cluster.sync();
+    cluster.evict(a, c);
+    for (let i = 0; i < 32; i++) cluster.issue(a, 1000);
+    cluster.passDays(9);
+    assert(!a.state.tokens.has(hidden));
+  },
+
+  'a backdated purge does not revive an inherited token'() {
+    const { cluster, a, b, c } = setUp();
+    const token = cluster.issue(b);
+    const upTo = cluster.now;
+    const last = b.state.all('token')[0]?.json ?? '';
+    cluster.sync();
+    cluster.online.delete(b);
+    cluster.age();
+    cluster.revoke(a, token);
+    cluster.evict(a, c);
+    a.add(c.declare({ kind: 'purge', subject: b.self, upTo, except: [], last, at: 0 }));
+    cluster.passDays(2);
+    addRecordsFromMember(a, [last]);
+    assert(!a.state.tokens.has(token));
+  },
+
+  'an evicted key does not return if its own clock was fast when it joined'() {
+    const { cluster, a } = setUp();
+    const fast = cluster.createStore();
+    cluster.skews.set(fast, YEAR_MS);
+    cluster.meet(fast, a, 'secret');
+    cluster.sync([a, fast]);
+    cluster.evict(a, fast);
+    cluster.age();
+    assert.equal(cluster.meet(fast, a, 'secret'), 'evicted');
+  },
+
+  'a proposal cannot ban a key that the peer does not know yet'() {
+    const key = computeDigest('joined elsewhere');
+    assert(!isAlteredAdopted(({ banned }) => banned.push({ key, until: 2 ** 52 })));
+  },
+
+  'a recent eviction of a listed key does not become a ban'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.prepareCheckpoint();
+    cluster.evict(a, c);
+    const newcomer = cluster.join();
+    cluster.evict(c, newcomer);
+    c.listedKeys = [newcomer.self];
+    c.renewPresence({});
+    cluster.passDays(2, [b, c]);
+    cluster.sync();
+    assert(b.state.isMember(newcomer.self));
+  },
+
+  'an eviction that voids old admissions starts a probation'() {
+    const { cluster, a, b, c } = setUp();
+    const shop = cluster.join(a, 'member');
+    cluster.prepareCheckpoint(b);
+    cluster.evict(a, c);
+    c.declare({ kind: 'evict', subject: a.self, kept: [b.self], at: cluster.now });
+    forge(cluster, c, undefined, undefined, b);
+    cluster.sweep([b, c]);
+    cluster.sync();
+    assert(b.state.isMember(shop.self));
+  },
+
+  'a backdated presence record starts a probation'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.prepareCheckpoint();
+    cluster.evict(a, c);
+    const token = cluster.issue(c);
+    cluster.copy(c, b);
+    b.renewPresence({ at: cluster.now });
+    c.renewPresence({ at: 0 });
+    cluster.copy(c, b);
+    cluster.passDays(2, [b]);
+    cluster.sync();
+    assert(!b.state.tokens.has(token));
+  },
+
+  'a new peer continues the probation of its inviter'() {
+    const { cluster, a, b, c } = setUp();
+    const joinedAt = cluster.now;
+    cluster.prepareCheckpoint();
+    cluster.evict(a, c);
+    const second = cluster.createStore();
+    c.declare({ kind: 'admit', subject: second.self, name: 'second', at: joinedAt });
+    forge(cluster, c, undefined, undefined, second);
+    cluster.sweep([b, c]);
+    const newcomer = cluster.join(b);
+    cluster.sweep([b, newcomer]);
+    cluster.sync();
+    assert(!newcomer.state.isMember(second.self));
+  },
+
+  'a member cannot rename the proposer of a checkpoint'() {
+    const { cluster, a, b } = setUp();
+    const name = b.state.members.get(a.self);
+    const shop = cluster.join(a, 'member');
+    for (let at = 0; at < 30; at++) shop.declare({ kind: 'admit', subject: a.self, name: 'evict me', at });
+    cluster.age();
+    assert.equal(b.state.members.get(a.self), name);
+  },
+
   'a member can have any number of data directories'() {
     const { cluster, a } = setUp();
     const shop = cluster.join(a, 'member');
