@@ -180,7 +180,10 @@ export class TrustState {
 
   /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
   get evictions(): StatementOf<'evict'>[] {
-    return [...this.#bans, ...this.evictionRecords.map(({ statement }) => this.#dropUnknownKeys(statement))];
+    const all = this.evictionRecords.map(({ statement }) => statement);
+    // The next sweep discards an old eviction of a forgotten key, so no cluster fingerprint may require it.
+    const lasting = all.filter(({ subject, at = 0 }) => at > this.cutoff || this.wasAdmitted(subject));
+    return [...this.#bans, ...lasting.map((eviction) => this.#dropUnknownKeys(eviction))];
   }
 
   /** The cutoff of the adopted checkpoint, or -1. New admissions and evictions must have a later date. */
@@ -316,7 +319,7 @@ export class TrustState {
 
   /**
    * Removes from `kept` everything but known keys. An attacker with a member's key can get a second key into
-   * `kept`, as the subject of a token or in its own eviction, and admit that key later. Peers reject that
+   * `kept`, by evicting the stolen key itself, and admit that key later. Peers reject that
    * admission in `addAdmissionPath`, but a client cannot know when it was signed.
    */
   #dropUnknownKeys(eviction: StatementOf<'evict'>): StatementOf<'evict'> {

@@ -381,12 +381,23 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
   },
 
   'a member cannot rename the proposer of a checkpoint'() {
-    const { cluster, a, b } = setUp();
-    const name = b.state.members.get(a.self);
+    const { cluster, a, c } = setUp();
+    const name = c.state.members.get(a.self);
     const shop = cluster.join(a, 'member');
     for (let at = 0; at < 30; at++) shop.declare({ kind: 'admit', subject: a.self, name: 'evict me', at });
     cluster.age();
-    assert.equal(b.state.members.get(a.self), name);
+    assert.equal(c.state.members.get(a.self), name);
+  },
+
+  'a replayed eviction of a forgotten key does not lock out a new client'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.evict(a, c);
+    const evictions = a.state.evictionRecords.map(({ json }) => json);
+    cluster.age();
+    addRecordsFromMember(a, evictions);
+    const accepts = createClient(a);
+    cluster.sweep();
+    assert(accepts(b));
   },
 
   'a member can have any number of data directories'() {
