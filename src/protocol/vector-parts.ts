@@ -57,8 +57,9 @@ export class VectorParts {
   /** @throws MalformedMessage */
   add({ vectors }: VectorPart): void {
     for (const vector of vectors) this.#size += measureVector(vector);
-    if (this.#size > MAX_WAITING_INTERVALS)
+    if (this.#size > MAX_WAITING_INTERVALS) {
       throw new MalformedMessage('vector parts have too many intervals');
+    }
     this.#waiting.push(...vectors);
   }
 

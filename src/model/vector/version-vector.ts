@@ -252,8 +252,9 @@ export class VersionVector {
 
   /** Whether any version is in both vectors. */
   overlaps(other: VersionVector): boolean {
-    if (this.#rows instanceof Map || other.#rows instanceof Map)
+    if (this.#rows instanceof Map || other.#rows instanceof Map) {
       return haveCommonVersion(this.#rows, other.#rows);
+    }
     return this.#rows.overlaps(other.#rows);
   }
 

@@ -65,8 +65,9 @@ export class RowPool {
       this.#intervalCount += by * vector.intervalCount();
       return vector;
     }
-    if (!vector.isLarge)
+    if (!vector.isLarge) {
       return this.#count(by, this.#vectors, toHex(vector.hash()), () => poolVector(vector));
+    }
     this.#intervalCount += by * SHARD_LIST_INTERVALS;
     vector.internShards((shard) => this.#count(by, this.#shards, hashShard(shard), () => poolShard(shard)));
     return vector;

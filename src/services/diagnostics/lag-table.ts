@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
 import { computeMedianOffset } from '../../replica/core/clock-offset.js';
 import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';
 import type { PeerResponse } from './response-collector.js';

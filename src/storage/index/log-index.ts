@@ -223,8 +223,9 @@ export class LogIndex implements StoreView {
 
   /** Returns the index in `slots` of the write with this version, or -1. */
   #findVersion(bucket: BucketIndex, slots: readonly number[], dot: Dot): number {
-    if (slots.length <= LARGE_CELL_ENTRIES)
+    if (slots.length <= LARGE_CELL_ENTRIES) {
       return slots.findIndex((slot) => isSameDot(this.#getDot(slot), dot));
+    }
     for (const slot of bucket.getFrames(dot.writerId)?.findSlots(dot.seq) ?? []) {
       const at = lowerBound(slots.length, (i) => (slots[i] as number) >= slot);
       if (slots[at] === slot) return at;

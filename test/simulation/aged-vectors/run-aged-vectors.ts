@@ -39,8 +39,9 @@ function checkRecords({ running }: World, rows: number): void {
     for (const other of running) {
       const copy = other.replica.members.get(replica.peerId);
       if (!own || copy?.number !== own.number) continue;
-      if (formatAnnouncement(copy) !== formatAnnouncement(own))
+      if (formatAnnouncement(copy) !== formatAnnouncement(own)) {
         throw new Violation('record', 'a copy differs');
+      }
     }
   }
 }
