@@ -58,8 +58,13 @@ export class TrustState {
   readonly #byKind = new Map<string, SignedRecord[]>();
   readonly #admissionsOfSelf: AdmissionRecord[] = [];
   readonly #admissionsBy = new Map<string, AdmissionRecord[]>();
-  /** For each evicted key, the ids of its records and the subjects of its admissions that stay valid. */
+  /** For each evicted key, the ids of its records that stay valid. */
   readonly #kept = new Map<string, ReadonlySet<string>>();
+  /**
+   * For each evicted key, the admins whose admissions by it stay valid. This is a separate map, because a stolen
+   * key could admit the id of a withheld record as if it were a key.
+   */
+  readonly #keptAdmins = new Map<string, ReadonlySet<string>>();
   readonly #everAdmitted: Reached;
   /** The keys that were ever admins, including the evicted ones. */
   readonly #everAdmins: ReadonlySet<string>;
@@ -380,17 +385,23 @@ export class TrustState {
 
   #evict({ subject, kept, records = [] }: StatementOf<'evict'>): void {
     // A second eviction of a key cannot keep what the first has voided.
-    const stillKept = [...kept, ...records].filter((subjectOrId) => this.#keeps(subject, subjectOrId));
-    this.#kept.set(subject, new Set(stillKept));
+    const ids = records.filter((id) => this.#keeps(subject, id));
+    const admins = kept.filter((admin) => this.#keepsAdmin(subject, admin));
+    this.#kept.set(subject, new Set(ids));
+    this.#keptAdmins.set(subject, new Set(admins));
   }
 
   listAdmissionsBy(key: string): readonly AdmissionRecord[] {
     return this.#admissionsBy.get(key) ?? [];
   }
 
-  /** Whether something that `by` has signed survives the evictions of that key, if there are any. */
-  #keeps(by: string, subjectOrId: string): boolean {
-    return this.#kept.get(by)?.has(subjectOrId) ?? true;
+  /** Whether a record that `by` has signed survives the evictions of that key, if there are any. */
+  #keeps(by: string, id: string): boolean {
+    return this.#kept.get(by)?.has(id) ?? true;
+  }
+
+  #keepsAdmin(by: string, admin: string): boolean {
+    return this.#keptAdmins.get(by)?.has(admin) ?? true;
   }
 
   isValid({ by, id }: SignedRecord): boolean {
@@ -405,8 +416,8 @@ export class TrustState {
   /** Whether an admission survives the evictions of its signer, so that `#walk` may follow it. */
   isFollowed({ by, id, statement }: AdmissionRecord): boolean {
     // An eviction lists the admission of a `member` by its id, and that of an admin by its subject.
-    const listedAs = statement.role === 'member' ? id : statement.subject;
-    return this.#keeps(by, listedAs);
+    if (statement.role === 'member') return this.#keeps(by, id);
+    return this.#keepsAdmin(by, statement.subject);
   }
 
   /** Gives a disputed peer id to an admin, then to a `member`, then to an evicted key. */

@@ -283,6 +283,16 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!a.state.isMember(second.self));
   },
 
+  'an eviction keeps no withheld token whose id was admitted as a key'() {
+    const { cluster, a, c } = setUp();
+    const token = cluster.issue(c);
+    const subject = c.state.all('token')[0]?.id ?? '';
+    a.add(c.declare({ kind: 'admit', subject, name: 'decoy', at: cluster.now }));
+    cluster.evict(a, c);
+    cluster.copy(c, a);
+    assert(!a.state.tokens.has(token));
+  },
+
   'a revocation that names the wrong record stays as long as its token'() {
     const { cluster, a, c } = setUp();
     const hidden = cluster.issue(c);
