@@ -220,8 +220,8 @@ export class FakeService {
     return wanted.length > rows.length && last ? { rows, after: last.key } : { rows };
   }
 
-  getWriterName(): string {
-    return 'fake';
+  createAuthorNamer(): () => string {
+    return () => 'fake';
   }
 
   watch(bucket: string, prefix: string, listener: (change: RowChange) => void): () => void {
