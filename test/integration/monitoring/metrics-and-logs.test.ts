@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Peer } from '../../../src/index.js';
 import { publishStatus } from '../connectors/surface/publish-status.js';
+import { JwtPeers } from '../security/jwt/jwt-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 
@@ -54,6 +55,19 @@ async function scrape(): Promise<Sample[]> {
 async function fetchMetrics({ url }: Peer): Promise<string> {
   const response = await fetch(`${url}/metrics`);
   return response.text();
+}
+
+/** Only a peer that accepts JWTs exports the state of their keys. */
+async function scrapeJwtPeer(): Promise<Sample[]> {
+  const jwtPeers = new JwtPeers();
+  try {
+    const peer = await jwtPeers.open('secure');
+    const headers = { authorization: `Bearer ${jwtPeers.read(peer, 'adminToken')}` };
+    const response = await fetch(`${peer.url}/metrics`, { headers });
+    return parseSamples(await response.text());
+  } finally {
+    await jwtPeers.close();
+  }
 }
 
 /** Parses the lines `name{labels} value`. The labels are optional. */
@@ -140,7 +154,7 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
     return neighbourLists.every(([neighbour]) => neighbour?.rttMs);
   });
   await publishStatus(one, { name: 'orders' });
-  const samples = await scrape();
+  const samples = [...(await scrape()), ...(await scrapeJwtPeer())];
   expect(expressions.flatMap((expression) => findMissing(expression, samples))).toEqual([]);
   // The check itself works: it reports both an unknown label value and an unknown label.
   expect(findMissing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);

@@ -68,7 +68,7 @@ const record = defineFields({
   bannedAt: 0,
   readmittedAt: 0,
 });
-const NO_OPTIONAL_FIELDS = [null, null, null];
+const NO_OPTIONAL_FIELDS = [null, null, null, null];
 const MEMBERS = 21;
 const members = (change: Parameters<typeof record>[0]): unknown[] => [MEMBERS, [O, O2], record(change)];
 /** Builds a `members` message whose record has this many writer ids. */
