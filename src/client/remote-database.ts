@@ -89,8 +89,8 @@ export async function connectPeer(
   const timeoutMs = checkOptions(options);
   const url = resolveUrl(address, options);
   const session = new PlainSession(timeoutMs, options.onWarning);
-  const createConnection = await prepareConnections({ ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
-  const invoker = new RemoteInvoker(createConnection(url), timeoutMs, session);
+  const connectTo = await prepareConnections({ ...options, timeoutMs }, LIBRARY_HANDSHAKE, session);
+  const invoker = new RemoteInvoker(connectTo(url), timeoutMs, session);
   if (options.waitForReady === false) await invoker.open();
   else await invoker.openWhenReady();
   return toDatabase(invoker, session, features);

@@ -13,6 +13,8 @@ import { mapVectors } from './vector-patches.js';
 
 /** A `members` message holds one record of any size, after smaller ones that add up to at most one part. */
 const MAX_WAITING_INTERVALS = MAX_SENT_INTERVALS + 2 * TARGET_PART_INTERVALS;
+/** An empty vector takes one byte on the wire and 250 in memory, so the number of vectors has a limit too. */
+const MAX_WAITING_VECTORS = MAX_BUCKETS + TARGET_PART_INTERVALS;
 
 /** Returns the messages to send, in order. A small message stays as it is. */
 export function splitVectors(message: PeerMessage): PeerMessage[] {
@@ -37,7 +39,7 @@ export function splitVectors(message: PeerMessage): PeerMessage[] {
   return [...parts, rest];
 }
 
-/** An empty vector takes memory too. */
+/** Counts the intervals of a vector. An empty vector counts as one, because it takes memory too. */
 export const measureVector = (vector: VersionVector): number => Math.max(1, vector.intervalCount());
 
 const hasManyVectors = (message: PeerMessage): message is Vectors | MembersMessage =>
@@ -59,6 +61,9 @@ export class VectorParts {
     for (const vector of vectors) this.#size += measureVector(vector);
     if (this.#size > MAX_WAITING_INTERVALS) {
       throw new MalformedMessage('vector parts have too many intervals');
+    }
+    if (this.#waiting.length + vectors.length > MAX_WAITING_VECTORS) {
+      throw new MalformedMessage('vector parts have too many vectors');
     }
     this.#waiting.push(...vectors);
   }

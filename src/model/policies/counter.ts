@@ -30,7 +30,7 @@ import { greatestStamp } from './client-causal-context.js';
  * added as a third item: `[[writerId, seq, total], ...]`. `offsets` is a fourth item of the same form.
  */
 export interface CounterTotal {
-  /** The sum of all increments that the author of this write has made to the key under its writer id. */
+  /** The sum of all increments to the key under the writer id of this write, by any of its holders. */
   readonly total: number;
   /** The part of `total` that was counted before the store was opened. */
   readonly base: number;
@@ -360,7 +360,7 @@ function findOwnTotal(cell: Cell, writerId: WriterId): Entry | undefined {
   return latest;
 }
 
-/** Returns the oldest entries, without which a restore can offset all totals of the key. */
+/** Returns the oldest entries. A restore deletes them, so that it can offset all remaining totals. */
 function listOldTotals(cell: Cell): Cell {
   let end = Math.max(0, cell.length - MAX_RESET_TOTALS);
   // An entry may hold further totals that it has taken over.

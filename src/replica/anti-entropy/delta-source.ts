@@ -335,9 +335,12 @@ export function* scanMissing(
   };
   try {
     for (const [writerId] of missing.entries()) {
-      const range = view.getStampRange?.(bucket.name, writerId);
+      if (!view.getStampRange) {
+        open(writerId);
+        continue;
+      }
+      const range = view.getStampRange(bucket.name, writerId);
       if (range) unopened.push({ writerId, bound: isDescending ? range.newest : range.oldest });
-      if (!view.getStampRange) open(writerId);
     }
     for (let top = takeNext(); top; top = takeNext()) {
       advance(top.rest);

@@ -85,7 +85,7 @@ export class RaftGroup {
     return !voters.some((voter) => voter.peer === peer);
   }
 
-  /** The number of held locks. Always 0 if this peer is not the leader. */
+  /** The held locks, in total and of the largest caller. Both are 0 if this peer is not the leader. */
   get lockUsage(): LockUsage {
     return this.#handler?.lockUsage ?? { size: 0, largestShare: 0 };
   }

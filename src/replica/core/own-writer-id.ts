@@ -4,7 +4,7 @@ import { highest, prefix } from '../../model/base/intervals.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { IdleWriter } from '../../protocol/messages.js';
 import type { LastSeqs, StoredState, StoreView } from '../state/store-interface.js';
-import { buildsOnOwnWrites } from '../state/writer-history.js';
+import { buildsOnOwnWrites, hasUnrecordedDrop } from '../state/writer-history.js';
 import type { BucketState } from './bucket-state.js';
 import type { LocalWrite } from './inputs-and-effects.js';
 import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
@@ -13,9 +13,8 @@ import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
 export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, view: StoreView): boolean {
   // This disk may be an image from before the peer handed the id in.
   if (options.temporary) return false;
-  // Earlier versions did not store the last sequence number of a dropped copy.
-  const hasDroppedCopy = [...stored.buckets.values()].some(({ copy }) => copy?.state === 'dropped');
-  if (hasDroppedCopy && !stored.writerHistory) return false;
+  // The id would repeat its versions if the bucket returned.
+  if (hasUnrecordedDrop(stored)) return false;
   if (!stored.buckets.has(WRITERS_BUCKET)) return true;
   // A departure record states that the id makes no more writes.
   return view.get(WRITERS_BUCKET, toDepartureKey(stored.writerId)).length === 0;

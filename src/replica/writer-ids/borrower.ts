@@ -61,7 +61,7 @@ export class Borrower {
     return describeOwnWriter(this.#core).lastSeqs.length === 0;
   }
 
-  /** Starts the last search for a writer id, unless it is hopeless. */
+  /** Before the first write, starts a search if the pool or a lender may have an id. No search follows it. */
   beforeWrite(now: number): void {
     if (!this.#mayBorrow) return;
     this.#mayBorrow = false;

@@ -13,7 +13,7 @@ const MAX_RESERVED_WRITER_IDS = 16;
 const FIRST_RECHECK_MS = 50;
 const SLOWEST_RECHECK_MS = 10_000;
 
-/** Whether this peer knows a write of the id beyond its last sequence numbers. Another peer then uses the id. */
+/** Whether the id has a write beyond its `lastSeqs`, which shows that another peer still uses it. */
 export function hasLaterWrites({ buckets }: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
   const seqs = new Map(lastSeqs);
   for (const { name, vector } of buckets.values()) {
@@ -114,7 +114,7 @@ export class WriterPool {
     this.version++;
   }
 
-  /** Lists the ids of which this peer can confirm that no write is missing. It does not trust a `member`. */
+  /** Lists the ids whose writes have all arrived. Omits those from a `member`, which may be forged. */
   listComplete(): WriterId[] {
     const complete = this.#listAll(null).filter((writer) => this.#hasAllWrites(writer));
     return complete.map(({ writerId }) => writerId);

@@ -134,7 +134,7 @@ export class ReplicaInspector {
     return this.#replica.core.options.evictAfterMs;
   }
 
-  /** The id that names this peer in the coarse row of a scan. A peer that only reads may yet borrow a writer id. */
+  /** Names this peer in the coarse row of a scan. Only a member can use its writer id, which it has announced. */
   get scanWitness(): string {
     return this.isDurable ? this.writerId : this.#replica.core.self.session;
   }
@@ -208,7 +208,7 @@ export class ReplicaInspector {
     return { id, name: address?.record.name ?? members.get(id)?.name ?? null };
   }
 
-  /** Returns a function that finds the peer that made the write of this id with a given timestamp, if known. */
+  /** Several peers may have held a writer id. The returned function finds the holder at a timestamp. */
   identifyWriter(writerId: WriterId): (stamp: Stamp) => PeerRef | null {
     return createAuthorLookup(this.#replica.core, writerId);
   }
@@ -457,9 +457,8 @@ export class ReplicaInspector {
       // A peer with the role `member` shares no system bucket.
       if (trust?.isRestricted && isSystemBucket(name)) return [];
       let dots = vector.clone();
-      for (const [{ peer, writerIds, copies, borrowedUpTo }, announced] of members.listAnnouncedVectors(
-        name,
-      )) {
+      for (const [record, announced] of members.listAnnouncedVectors(name)) {
+        const { peer, writerIds, copies, borrowedUpTo } = record;
         if (peer === core.self.peer) continue;
         if (among === 'linked' && !findLink(core, peer)) continue;
         // A copy that is not serving may be wiped, or may lack the earlier writes of its own peer.

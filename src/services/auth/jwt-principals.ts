@@ -14,8 +14,8 @@ const MAX_SUBJECT_QUOTAS = 32_768;
 const SWEEP_INTERVAL_MS = 1000;
 
 /**
- * Turns verified JWTs into principals. All tokens of a subject have one id at every peer, and one quota at each.
- * A quota is deleted as soon as it equals a new one, so a subject that has left costs nothing.
+ * Turns verified JWTs into principals. All tokens of a subject share one caller id, and one quota per peer.
+ * A quota is deleted once it is unused and refilled, so a subject that has left costs nothing.
  */
 export class JwtPrincipals {
   readonly verifier: JwtVerifier;

@@ -13,7 +13,7 @@ import { MAX_BUCKETS } from '../../protocol/limits.js';
 import type { VectorSelection } from '../../protocol/messages.js';
 import type { PeerResponse } from './response-collector.js';
 
-/** No further page is requested from a peer after this time, so that it cannot delay the caller for longer. */
+/** Limits how long one slow peer can delay the caller. No page is requested from it after this time. */
 const FETCH_DEADLINE_MS = 10_000;
 
 type Vectors = PeerResponse['vectors'];

@@ -68,7 +68,7 @@ export class DiagnosticsService implements EngineListener {
     });
   }
 
-  /** Returns a function that names the author of a write of this id by its timestamp, if the author is known. */
+  /** Several peers may have held a writer id. The returned function names the holder at a timestamp. */
   createAuthorNamer(writerId: WriterId): (timestamp: string) => string | undefined {
     const findAuthor = this.#dependencies.engine.inspector.identifyWriter(writerId);
     return (timestamp) => findAuthor(stampFromText(timestamp) ?? STAMP_ZERO)?.name ?? undefined;

@@ -29,8 +29,9 @@ export interface DepartureRecord {
  */
 export async function recordDeparture(engine: Engine, witness: string): Promise<void> {
   const { inspector, peerId } = engine;
+  const witnessRecord = buildRecord(engine, inspector.writerId);
   // This record goes first, because its write may replace an unused writer id with a borrowed one.
-  await waitBriefly(writeRecords(engine, new Map([[witness, buildRecord(engine, inspector.writerId)]])));
+  await waitBriefly(writeRecords(engine, new Map([[witness, witnessRecord]])));
   const own = inspector.listAnnouncements().find(({ peer }) => peer === peerId);
   const announcedIds = inspector.isDurable && own ? own.writerIds : [];
   const formerIds = announcedIds.filter((id) => id !== inspector.writerId);

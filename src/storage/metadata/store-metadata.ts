@@ -128,9 +128,9 @@ export class StoreMetadata {
    */
   applyBatch(batch: StoreBatch): ChangeMetadata {
     const metadata = this.#diff(batch);
-    // The records of the batch share their rows with the replica. Decoded copies would not.
+    // The member records of the batch share their rows with the replica. Decoded copies would not.
     for (const record of batch.members) this.members.set(record.peer, record);
-    this.#applyExceptRecords(metadata);
+    this.#applyExceptMemberRecords(metadata);
     // A sync target is a patch of the updated GC watermark.
     if (batch.syncTargets) metadata.syncTargets = batch.syncTargets.map((row) => this.#putSyncTarget(row));
     return metadata;
@@ -213,10 +213,10 @@ export class StoreMetadata {
     for (const member of metadata.members ?? []) {
       this.members.set(member.peer, decodeMember(member, this.#getChangeBases(member.peer)));
     }
-    this.#applyExceptRecords(metadata);
+    this.#applyExceptMemberRecords(metadata);
   }
 
-  #applyExceptRecords(metadata: ChangeMetadata): void {
+  #applyExceptMemberRecords(metadata: ChangeMetadata): void {
     for (const [bucket, writerId, seqs] of metadata.covers ?? []) this.#addDots(bucket, writerId, seqs);
     for (const [bucket, writerId, seqs] of metadata.vectors ?? []) {
       const { vector } = this.bucket(bucket);
