@@ -363,8 +363,12 @@ function acceptsOffer(
   if (by !== 'record') return true;
   if (store.state.getRole(key) !== 'admin') return false;
   if (credential && !store.listedKeys.includes(key)) return true;
-  // The cluster may have replaced the checkpoint between the admission of this peer and its first sync.
-  return !store.state.checkpoint && store.offeredCheckpoint !== undefined;
+  // The cluster may have adopted a checkpoint between the admission of this peer and its first sync.
+  if (store.state.checkpoint) return false;
+  const hasOnlyHandshakeRecords = store.records.every(
+    (record) => record.by === store.self || record.statement.kind === 'admit',
+  );
+  return hasOnlyHandshakeRecords || store.offeredCheckpoint !== undefined;
 }
 
 /** Returns the root that this peer proposes. Before its first admission, that is its own key. */

@@ -106,7 +106,8 @@ function isOnProbation(state: TrustState, key: string, { now, retentionMs }: Swe
   return lateAt !== undefined && Math.abs(now - lateAt) < getProbationMs(retentionMs);
 }
 
-const listProposals = ({ checkpoints, checkpoint }: TrustState): CheckpointStatement[] =>
+/** Lists the stored checkpoints that are newer than the adopted one. */
+export const listProposals = ({ checkpoints, checkpoint }: TrustState): CheckpointStatement[] =>
   [...checkpoints.values()].filter((proposal) => isNewerCheckpoint(proposal, checkpoint?.statement));
 
 function listAdopters(state: TrustState, { subject }: CheckpointStatement): string[] {

@@ -1,5 +1,6 @@
 import { addRecordsFromMember } from '../../model/security/record-intake.js';
 import { limitBatch, type SignedRecord } from '../../model/security/signed-record.js';
+import { listProposals } from '../../model/security/sweep-trust-store.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -69,7 +70,8 @@ export class TrustExchange implements Component {
       // A peer that has handed in its writer id no longer writes to the trust bucket.
       const needsExchange = hasRestrictedEnd || (this.#core.hasReleasedWriterId && this.#core.isRetiring);
       // An exchange that has started continues even if a role changes.
-      if (!needsExchange && !this.#outboxes.has(link)) continue;
+      const hasStarted = this.#outboxes.has(link);
+      if (!needsExchange && !hasStarted && !this.#needsOldRecords(identity.key)) continue;
       const outbox = this.#fillOutbox(link);
       const records = takeBatch(outbox);
       if (records.length > 0) turn.send(link, { type: 'trust', records });
@@ -81,6 +83,16 @@ export class TrustExchange implements Component {
     for (const { sent } of this.#outboxes.values()) {
       for (const { id } of this.#trustStore.state.catalogRecords) sent.delete(id);
     }
+  }
+
+  /**
+   * Whether a new peer needs records that the bucket may lack. The peers that have adopted a newer checkpoint
+   * delete them there, but this peer has not offered that checkpoint, so the new peer must check it.
+   */
+  #needsOldRecords(key: string): boolean {
+    const { state } = this.#trustStore;
+    if (this.#core.options.temporary || listProposals(state).length === 0) return false;
+    return state.isMember(key) && state.presences.get(key)?.statement.at === undefined;
   }
 
   #fillOutbox(link: Link): Outbox {

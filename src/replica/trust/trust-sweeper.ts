@@ -15,6 +15,8 @@ const STEADY_CLOCK_MS = 3_600_000;
 const SWEEPS_BEFORE_HANDSHAKE = 3;
 /** A peer checks a new checkpoint this soon, so that the peers disagree about the members only briefly. */
 const CHECKPOINT_DELAY_MS = 1_000;
+/** The time that a new peer gets to fetch the trust records. */
+const FIRST_SYNC_MS = 10_000;
 
 /** Runs `sweepTrustStore` periodically, while this peer is in sync and has a confirmed time. */
 export class TrustSweeper implements Component {
@@ -77,10 +79,18 @@ export class TrustSweeper implements Component {
     const links = activeLinks(this.#core).filter(({ identity }) => identity !== undefined);
     const now = links.length > 0 ? this.#getConfirmedTime(turn) : this.#getLoneTime(turn);
     if (now === undefined || !this.#isSynced(turn, links)) return;
+    if (this.#hasJustAdmitted(turn)) return;
     const linked = new Set(links.flatMap(({ identity }) => identity?.key ?? []));
     sweepTrustStore(this.#store, { now: Math.max(0, Math.floor(now)), retentionMs, linked, isTemporary });
     this.#sendOwnRecords(turn, links);
     this.#catchUp(turn, links);
+  }
+
+  /** A new peer must receive the records that match its handshake, before a checkpoint discards them. */
+  #hasJustAdmitted({ wall }: Turn): boolean {
+    const { state, self } = this.#store;
+    const waitMs = Math.min(FIRST_SYNC_MS, this.#intervalMs / 2);
+    return state.listAdmissionsBy(self).some(({ statement: { at = 0 } }) => Math.abs(wall - at) < waitMs);
   }
 
   /** Returns a time that the local clock and the clock of a neighbour have both reached. */

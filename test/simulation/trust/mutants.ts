@@ -9,6 +9,11 @@ interface TrustMutant {
 
 export const MUTANTS: readonly TrustMutant[] = [
   {
+    name: 'exchange: a new peer has only the bucket',
+    scenario: 'from an inviter',
+    patch: ['replica/trust/trust-exchange', 'this.#needsOldRecords(identity.key)', 'false'],
+  },
+  {
     name: 'purge: ends live tokens',
     scenario: 'purged token',
     patch: ['model/security/token-table', ' && !except.has(serial)', ''],

@@ -7,9 +7,9 @@ import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
 import type { PeerRole } from '../../../src/model/security/role.js';
 import { createTrustStore, REDEEMER } from '../security/handshake.js';
 import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
+import { DAY_MS, TrustCluster } from './trust-cluster.js';
 
 const RETENTION_MS = 16_000;
-const DAY_MS = 86_400_000;
 
 class AgeingWorld extends World {
   constructor() {
@@ -100,6 +100,30 @@ export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
     world.network.split(new Set([a]));
     world.advance(4 * RETENTION_MS);
     assert.equal(getTrustStore(a).state.tokens.size, 50);
+  },
+
+  'a new peer gets all records from an inviter that has not adopted the checkpoint'() {
+    const cluster = new TrustCluster();
+    const trustStore = cluster.root;
+    const adopter = cluster.join();
+    cluster.prepareCheckpoint();
+    cluster.passDays(2, [adopter]);
+    cluster.copy(adopter, trustStore);
+    const world = new AgeingWorld();
+    world.skipTime(cluster.now - world.time);
+    const inviter = world.addPeer({ settings: { trustStore, deltaChunkBytes: 2 ** 18 } });
+    // A peer fills its bucket once it has had a link.
+    const visitor = world.admit(inviter);
+    world.advance(3000);
+    visitor.crash();
+    const discarded = trustStore.records.filter(({ id }) => !adopter.has(id));
+    inviter.write(TRUST_BUCKET, ...discarded.map(({ id }) => ({ key: id, value: null })));
+    world.advance(100);
+    const deleted = trustStore.size - inviter.getBucket(TRUST_BUCKET).keys;
+    assert(deleted >= 40, `only ${deleted} of ${discarded.length} records were deleted`);
+    const newcomer = world.admit(inviter);
+    world.advance(900);
+    assert.equal(getTrustStore(newcomer).state.members.size, trustStore.state.members.size);
   },
 
   'a delete in the trust bucket hides no record from a new peer'() {

@@ -163,6 +163,17 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     }
   },
 
+  'a peer that first syncs after a checkpoint adopts it'() {
+    const { cluster, a, b } = setUp();
+    cluster.prepareCheckpoint();
+    const newcomer = cluster.createStore();
+    cluster.meet(newcomer, a, 'admin');
+    cluster.passDays(2);
+    assert.equal(cluster.meet(newcomer, a), 'accepted');
+    cluster.sweep([newcomer, a]);
+    assert(newcomer.state.isMember(b.self));
+  },
+
   'seniority survives the root'() {
     const { cluster, a, b, c } = setUp();
     cluster.evict(b, a);
