@@ -3,9 +3,12 @@ import { type ErrorCode, RumeurError } from '../model/base/errors.js';
 import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from '../model/links/dial-failures.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import {
+  awaitsFirstSync,
   describeHistory,
   findHistoryConflict,
-  type TrustHistory,
+  followHistory,
+  isForming,
+  type RemoteHistory,
   trustHistory,
 } from '../model/security/trust-history.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
@@ -30,8 +33,6 @@ export const MAX_SECRETS = 4;
  * hundred admission records.
  */
 export const MAX_HANDSHAKE_BYTES = 2 ** 18;
-/** For this long after its first admission, a cluster can still adopt an older root. */
-const MAX_FORMATION_MS = 600_000;
 
 const proof = z.object({
   key: z.string().max(MAX_KEY_TEXT_LENGTH),
@@ -103,6 +104,16 @@ const REJECTIONS = {
     'PEER_REFUSED',
     'the peers belong to two clusters that cannot merge, because old security records have been dropped',
     'for each peer of one cluster: stop it, delete the folder "keys" in its data directory, and let it join the other cluster',
+  ],
+  outdated: [
+    'PEER_REFUSED',
+    'the key has joined through a peer with outdated security records',
+    'if this persists, run invite on a current admin and join on the refused peer',
+  ],
+  postdated: [
+    'PEER_REFUSED',
+    'the security checkpoint of the cluster is dated after the clock of the joining peer',
+    'correct that clock, and join again; if it is correct, join at another peer',
   ],
   impostor: [
     'PEER_REFUSED',
@@ -228,7 +239,11 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   const claimed = yield* receive(claim);
   const credential = findCredential(context, 'listener', key, claimed);
   const by = invited ? 'invitation' : yield* authorize(context, key, claimed, credential);
-  yield* checkHistory(context, key, claimed, credential);
+  const hasCredential = credential !== undefined;
+  // An operator who runs `join` chooses whom this peer believes.
+  const isInviter = (): boolean => invited !== undefined || joinsThrough(context, key, hasCredential);
+  const remote = { history: claimed, hasCredential, hasInvitation: by === 'invitation', isInviter };
+  yield* checkHistory(context, key, remote);
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
   const remoteProfile = yield* receive(profile);
   const result = toResult(key, by, remoteProfile);
@@ -237,7 +252,7 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
     trustStore.add(welcome.admission, (signer, { subject }) => signer === key && subject === trustStore.self);
   }
   const invitationFields = invited ? { url: invited.url, root } : {};
-  yield* admit(context, result, { credential, history: claimed }, invitationFields);
+  yield* admit(context, result, remote, invitationFields);
   return result;
 }
 
@@ -263,12 +278,16 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   if (role === 'member' && claimed.mustStayAdmin) return yield* refuse('established');
   const credential = findCredential(context, 'dialer', key, claimed);
   const by = access ? 'invitation' : yield* authorize(context, key, claimed, credential);
-  yield* checkHistory(context, key, claimed, credential);
+  const hasCredential = credential !== undefined;
+  const isInviter = (): boolean =>
+    role !== 'member' && joinsThrough(context, key, hasCredential || by === 'invitation');
+  const remote = { history: claimed, hasCredential, hasInvitation: by === 'invitation', isInviter };
+  yield* checkHistory(context, key, remote);
   yield JSON.stringify(buildClaim(context, 'listener', key));
   const remoteProfile = yield* receive(profile);
   const result = toResult(key, by, remoteProfile);
   const invitationFields = access ? { role, labels: access.labels, root: proposeRoot(context) } : {};
-  const admission = yield* admit(context, result, { credential, history: claimed }, invitationFields);
+  const admission = yield* admit(context, result, remote, invitationFields);
   const welcome = access && { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context), welcome } satisfies PeerProfile);
   return result;
@@ -342,33 +361,27 @@ function* authorize(
 }
 
 function* checkHistory(
-  { trustStore }: HandshakeContext,
+  { trustStore, clock }: HandshakeContext,
   key: string,
-  theirs: TrustHistory,
-  credential: Credential | undefined,
+  remote: RemoteHistory,
 ): HandshakeSteps<void> {
-  const conflict = findHistoryConflict(trustStore, key, theirs, credential !== undefined);
+  const conflict = findHistoryConflict(trustStore, key, remote, clock);
   if (conflict) yield* refuse(conflict);
 }
 
 /**
- * Whether to adopt the remote peer's checkpoint without a check. A key alone is not enough for that, because it
- * may be stolen. An invitation or a credential would admit any key, so it gives its holder no new power.
+ * Whether the local peer is still joining, and may do so through `key`. An established peer checks every
+ * checkpoint. A credential admits only a junior admin, but a forged checkpoint would outlast any eviction.
+ * @param isAdmissible whether the remote peer has shown more than its key, which may be stolen
  */
-function acceptsOffer(
-  store: TrustStore,
-  { key, by }: HandshakeResult,
-  credential: Credential | undefined,
-): boolean {
-  if (by !== 'record') return true;
-  if (store.state.getRole(key) !== 'admin') return false;
-  if (credential && !store.listedKeys.includes(key)) return true;
-  // The cluster may have adopted a checkpoint between the admission of this peer and its first sync.
-  if (store.state.checkpoint) return false;
-  const hasOnlyHandshakeRecords = store.records.every(
-    (record) => record.by === store.self || record.statement.kind === 'admit',
-  );
-  return hasOnlyHandshakeRecords || store.offeredCheckpoint !== undefined;
+function joinsThrough({ trustStore, clock }: HandshakeContext, key: string, isAdmissible: boolean): boolean {
+  const { state, self } = trustStore;
+  if (state.getRole(key) === 'member') return false;
+  if (isAdmissible && isForming(trustStore, clock)) return true;
+  if (!awaitsFirstSync(trustStore)) return false;
+  // The inviter may have adopted a checkpoint since. It is the first key that this peer has admitted.
+  const first = trustStore.records.find(({ by, statement }) => by === self && statement.kind === 'admit');
+  return first?.statement.subject === key;
 }
 
 /** Returns the root that this peer proposes. Before its first admission, that is its own key. */
@@ -380,8 +393,7 @@ function chooseRoot(context: HandshakeContext, theirs: PeerProfile): ClusterRoot
   const own = proposeRoot(context);
   if (context.profile.temporary) return theirs.root;
   if (theirs.temporary) return own;
-  const isForming = !context.trustStore.state.checkpoint && context.clock - own.at < MAX_FORMATION_MS;
-  return isForming ? findOldestRoot([own, theirs.root]) : own;
+  return isForming(context.trustStore, context.clock) ? findOldestRoot([own, theirs.root]) : own;
 }
 
 type AdmissionFields = Partial<StatementOf<'admit'>>;
@@ -394,7 +406,7 @@ type AdmissionFields = Partial<StatementOf<'admit'>>;
 function* admit(
   context: HandshakeContext,
   result: HandshakeResult,
-  { credential, history }: { credential: Credential | undefined; history: TrustHistory },
+  { history, hasCredential, isInviter }: RemoteHistory,
   invitationFields: AdmissionFields,
 ): HandshakeSteps<string | undefined> {
   const { key, profile: theirs, isGuest } = result;
@@ -408,11 +420,11 @@ function* admit(
     return undefined;
   }
   const root = invitationFields.root ?? chooseRoot(context, theirs);
-  const mayOffer = invitationFields.role !== 'member' && acceptsOffer(trustStore, result, credential);
-  const offered = mayOffer && !state.isEvicted(key) ? history.checkpoint : undefined;
-  if (offered) trustStore.offerCheckpoint(offered);
+  const mayOffer = isInviter() && !state.isEvicted(key);
+  if (mayOffer) followHistory(trustStore, history);
+  const offered = mayOffer ? history.checkpoint : undefined;
   let record: string | undefined;
-  if (needsAdmission(trustStore, result, credential, root)) {
+  if (needsAdmission(trustStore, result, hasCredential, root)) {
     // The record must be dated after the key's last invitation and the cutoff, even if the clock is behind.
     const latest = Math.max(state.getInvitationTime(key), state.cutoff, offered?.cutoff ?? 0);
     const at = Math.max(clock, latest + 1);
@@ -435,14 +447,14 @@ function* admit(
 function needsAdmission(
   { state }: TrustStore,
   { key, by }: HandshakeResult,
-  credential: Credential | undefined,
+  hasCredential: boolean,
   root: ClusterRoot | undefined,
 ): boolean {
   // A dialer with an invitation gets a new admission record even if its public key already belongs to a
   // member. This changes its labels, or reconnects two groups of members that an eviction has separated.
   if (by === 'invitation') return true;
   // The peer relies on the records that have already admitted it.
-  if (!credential) return false;
+  if (!hasCredential) return false;
   const isNewcomer = by !== 'record' && !state.isMember(key);
   if (isNewcomer) return true;
   // An admin is admitted again in order to record a new root.

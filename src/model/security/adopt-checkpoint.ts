@@ -26,6 +26,9 @@ export function adoptCheckpoint(store: TrustStore, { subject }: CheckpointStatem
 
 /** Adopts the checkpoint that an admin has offered in a handshake, if its record has arrived. */
 export function adoptOfferedCheckpoint(store: TrustStore, now: number): void {
-  const offered = store.state.checkpoints.get(store.offeredCheckpoint?.subject ?? '');
-  if (offered) adoptCheckpoint(store, offered, now);
+  const offer = store.offeredCheckpoint;
+  if (!offer) return;
+  const checkpoint = store.state.checkpoints.get(offer.subject);
+  // The handshake has checked only the cutoff that the offer states.
+  if (checkpoint?.cutoff === offer.cutoff) adoptCheckpoint(store, checkpoint, now);
 }

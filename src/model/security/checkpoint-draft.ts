@@ -69,6 +69,10 @@ export class CheckpointDraft {
   matches(proposal: CheckpointStatement): boolean {
     const own = this.build();
     if (!own || describeKeys(own) !== describeKeys(proposal)) return false;
+    const names = this.#listNames();
+    if (!proposal.keys.every(({ subject, name }) => (names.get(subject) ?? [subject]).includes(name)))
+      return false;
+    if (!proposal.keys.every((key) => this.#hasOnlyKnownEvictions(key))) return false;
     const state = this.#state;
     if (!includesAll(proposal.records, own.records)) return false;
     // An unknown id could belong to a record that the proposer withholds until after its eviction.
@@ -84,6 +88,29 @@ export class CheckpointDraft {
 
   #retains(key: string): boolean {
     return this.#activity.joinedAt.has(key) && !this.forgotten.has(key);
+  }
+
+  /** Clients apply the earlier forms of an eviction too, so these may void no more than a known eviction does. */
+  #hasOnlyKnownEvictions({ subject, formerlyKept = [] }: SettledKey): boolean {
+    if (formerlyKept.length === 0) return true;
+    const evictions = this.#state.evictions.filter((eviction) => eviction.subject === subject);
+    const adopted = this.#state.checkpoint?.keys.get(subject)?.formerlyKept ?? [];
+    const known = [...adopted, ...evictions.map(({ kept }) => kept)];
+    const remaining = known.map((kept) => kept.filter((key) => !this.forgotten.has(key)));
+    return formerlyKept.every((form) => remaining.some((kept) => includesAll(form, kept)));
+  }
+
+  /** Lists the names that a checkpoint may give to each key, the latest first. */
+  #listNames(): Map<string, string[]> {
+    const settled = this.#listSettledAdmissions();
+    const named = new Set(settled.map(({ statement }) => statement.subject));
+    // A first admin may have its name only from peers with the role `member`.
+    const others = this.#state.all('admit').filter(({ statement }) => !named.has(statement.subject));
+    const statements = [...settled, ...others].map(({ statement }) => statement);
+    statements.sort((a, b) => (b.at ?? 0) - (a.at ?? 0));
+    const names = new Map<string, string[]>();
+    for (const { subject, name } of statements) getOrCreate(names, subject, () => []).push(name);
+    return names;
   }
 
   /** Whether a checkpoint leads a client to known admins only. */
@@ -116,17 +143,10 @@ export class CheckpointDraft {
   #listKeys(root: ClusterRoot): SettledKey[] {
     const state = this.#state;
     const keys = new Map<string, SettledKey>();
-    // The valid admissions come last, so their names override those that a `member` has signed.
-    const admissions = [...state.all('admit'), ...this.#activity.admissions];
-    const names = new Map(admissions.map(({ statement }) => [statement.subject, statement.name]));
+    const names = this.#listNames();
     const settle = (subject: string): SettledKey => {
-      const name =
-        state.members.get(subject) ?? state.checkpoint?.keys.get(subject)?.name ?? names.get(subject);
-      return getOrCreate(keys, subject, (): SettledKey => ({
-        subject,
-        name: name ?? subject,
-        role: 'member',
-      }));
+      const name = names.get(subject)?.[0] ?? subject;
+      return getOrCreate(keys, subject, (): SettledKey => ({ subject, name, role: 'member' }));
     };
     for (const record of this.#listSettledAdmissions()) {
       const { subject, role, labels, at = 0 } = record.statement;

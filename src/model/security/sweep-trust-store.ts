@@ -8,9 +8,11 @@ import { type CheckpointStatement, findNewestCheckpoint, isNewerCheckpoint } fro
 import { CheckpointDraft } from './checkpoint-draft.js';
 import { listDeadRecords } from './dead-records.js';
 import { KeyActivity } from './key-activity.js';
+import { computeDigest } from './key-fingerprint.js';
 import { getProbationMs, getRenewalIntervalMs, type SweepContext } from './retention.js';
 import type { SignedRecord } from './signed-record.js';
 import type { TrustState } from './trust-state.js';
+import type { OldRecords } from './trust-statement-schemas.js';
 import type { TrustStore } from './trust-store.js';
 
 /** A checkpoint forgets at least this many keys. */
@@ -35,7 +37,12 @@ export function sweepTrustStore(store: TrustStore, context: SweepContext): void 
     for (const purge of buildPurges(store, context)) store.declare(purge);
   }
   if (store.version !== version) store.discard(listDeadRecords(store));
+  updateOldRecords(store, activity, context);
 }
+
+/** A cluster with few keys forgets none, so it needs no signs of life and no probation. */
+const hasFewKeys = (state: TrustState, activity: KeyActivity): boolean =>
+  !state.checkpoint && activity.joinedAt.size < MIN_FORGOTTEN_KEYS;
 
 /** Lists the admins that have adopted a newer checkpoint than this peer. */
 export function listAdminsAhead(state: TrustState): string[] {
@@ -46,12 +53,12 @@ function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepC
   const { now, retentionMs } = context;
   const presence = store.state.presences.get(store.self);
   if (presence?.statement.at === undefined) {
-    store.renewPresence({ at: now, lateAt: findInviterProbation(store, context) });
+    const lateAt = hasRecordsOfInviter(store, activity, context) ? presence?.statement.lateAt : now;
+    store.renewPresence({ at: now, lateAt });
     return;
   }
   const { records, state } = store;
-  // A cluster with few keys forgets none, so it needs no signs of life.
-  if (!state.checkpoint && activity.joinedAt.size < MIN_FORGOTTEN_KEYS) return;
+  if (hasFewKeys(state, activity)) return;
   // The order of arrival survives a restart.
   const arrived = records.slice(records.indexOf(presence) + 1);
   const hasLateRecord = arrived.some((record) => isLate(state, activity, record, context));
@@ -90,15 +97,50 @@ function hasVoidAdmission(state: TrustState, signer: string, datedBefore: number
 }
 
 /**
- * A new peer receives all records at once, and cannot tell which were late. It therefore continues the probation
- * of the peer through which it has joined. Returns the start of that probation.
+ * A new peer receives all records at once, and cannot tell which were late. It therefore compares the old ones
+ * with those that its inviter had at its last sweep.
  */
-function findInviterProbation({ state, self }: TrustStore, context: SweepContext): number | undefined {
-  const admitted = state.listAdmissionsBy(self).map(({ statement }) => statement.subject);
-  const inviter = admitted.find(
-    (key) => state.getRole(key) === 'admin' && isOnProbation(state, key, context),
+function hasRecordsOfInviter(
+  { state, self }: TrustStore,
+  activity: KeyActivity,
+  context: SweepContext,
+): boolean {
+  const expected = state.presences.get(self)?.statement.oldRecords;
+  if (!expected) return false;
+  // An older digest does not cover all records that would be late now.
+  if (Math.abs(context.now - expected.at) > getProbationMs(context.retentionMs)) return false;
+  return computeOldRecords(state, activity, expected.at, context).digest === expected.digest;
+}
+
+/** Stores the digest for the peers that join through this one. */
+function updateOldRecords(store: TrustStore, activity: KeyActivity, context: SweepContext): void {
+  const { state, self } = store;
+  const presence = state.presences.get(self);
+  if (presence?.statement.at === undefined) return;
+  if (state.isRestricted || hasFewKeys(state, activity)) return;
+  const stored = presence.statement.oldRecords;
+  const oldRecords = computeOldRecords(state, activity, presence.statement.at, context);
+  if (oldRecords.at === stored?.at && oldRecords.digest === stored.digest) return;
+  store.renewPresence({ oldRecords });
+  store.discard([presence]);
+}
+
+/** Digests the records that `isLate` could report, if they arrived within one probation of the time `at`. */
+function computeOldRecords(
+  state: TrustState,
+  activity: KeyActivity,
+  at: number,
+  { retentionMs }: SweepContext,
+): OldRecords {
+  const isOld = (date = 0): boolean => Math.abs(at - date) > getProbationMs(retentionMs);
+  const ofKeys = [...state.listValidAdmissions(), ...state.evictionRecords].filter(({ statement }) =>
+    isOld(statement.at),
   );
-  return inviter === undefined ? undefined : state.presences.get(inviter)?.statement.lateAt;
+  const ofSilentKeys = [...state.all('token'), ...state.catalogRecords].filter(
+    ({ by }) => state.getRole(by) === 'admin' && isOld(activity.getLastSeen(by)),
+  );
+  const ids = [...ofKeys, ...ofSilentKeys].map(({ id }) => id);
+  return { at, digest: computeDigest(ids.sort().join()) };
 }
 
 function isOnProbation(state: TrustState, key: string, { now, retentionMs }: SweepContext): boolean {
@@ -119,9 +161,13 @@ function mayAdopt(
   store: TrustStore,
   activity: KeyActivity,
   proposal: CheckpointStatement,
-  { linked }: SweepContext,
+  { now, linked }: SweepContext,
 ): boolean {
   const { state, self } = store;
+  // Without a probation, backdated keys could form a majority at once.
+  if (hasFewKeys(state, activity)) return false;
+  // Such a checkpoint would void all admissions until its cutoff.
+  if (proposal.cutoff > now) return false;
   const adopters = listAdopters(state, proposal);
   if (isMajority(state, activity, adopters)) return true;
   if (proposal.cutoff > activity.maxCutoff) return false;

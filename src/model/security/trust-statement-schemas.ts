@@ -8,7 +8,7 @@ import { DIGEST } from './key-fingerprint.js';
 const digest = z.string().regex(DIGEST);
 /** A display name. It appears in logs and terminals, so control characters are not allowed. */
 export const label = z.string().regex(/^[^\p{Cc}]{1,64}$/u);
-const epochMs = z.int().nonnegative();
+export const epochMs = z.int().nonnegative();
 const MAX_SIGNED_LABELS = 16;
 const labelWord = z.string().regex(LABEL_WORD);
 export const signedLabels = z
@@ -32,6 +32,10 @@ export type KeyOrigin = z.output<typeof keyOrigin>;
 /** Identifies a checkpoint. */
 export const checkpointRef = z.object({ subject: digest, cutoff: epochMs });
 export type CheckpointRef = z.output<typeof checkpointRef>;
+
+/** A digest of the records that were old at the time `at`. See `computeOldRecords`. */
+export const oldRecords = z.object({ at: epochMs, digest });
+export type OldRecords = z.output<typeof oldRecords>;
 
 /** What a checkpoint retains of the admissions of one key. `labels` and `at` are from its latest invitation. */
 const settledKey = z.object({
@@ -123,6 +127,8 @@ const statement = z.discriminatedUnion('kind', [
     checkpoint: digest.optional(),
     /** When the signer last received a record whose date it could not confirm. */
     lateAt: epochMs.optional(),
+    /** The records that `lateAt` accounts for. Until its first sweep, a peer has both from its inviter. */
+    oldRecords: oldRecords.optional(),
     /** The evicted keys that the signer's `security.trustedPeers` still lists. */
     listed: failFastList(digest).optional(),
   }),

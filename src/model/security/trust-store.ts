@@ -125,7 +125,7 @@ export class TrustStore {
   }
 
   /** Signs a presence record that differs from the last one by `changes`. */
-  renewPresence(changes: Pick<StatementOf<'presence'>, 'at' | 'lateAt' | 'checkpoint'>): void {
+  renewPresence(changes: Pick<StatementOf<'presence'>, 'at' | 'lateAt' | 'oldRecords' | 'checkpoint'>): void {
     const { state, self } = this;
     const last = state.presences.get(self)?.statement;
     const listed = state.isRestricted ? [] : this.listedKeys.filter((key) => state.isEvicted(key));

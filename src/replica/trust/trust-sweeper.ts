@@ -1,5 +1,6 @@
 import { getRenewalIntervalMs, getSweepIntervalMs } from '../../model/security/retention.js';
 import { listAdminsAhead, sweepTrustStore } from '../../model/security/sweep-trust-store.js';
+import { awaitsFirstSync, isForming } from '../../model/security/trust-history.js';
 import { MAX_TOKENS, type TrustStore } from '../../model/security/trust-store.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -11,8 +12,6 @@ import { findMissingDots } from '../sync/remote-vectors.js';
 
 /** A peer without other admins believes its own clock once that has run for this long without a jump. */
 const STEADY_CLOCK_MS = 3_600_000;
-/** A peer that is still behind the checkpoint of a neighbour after this many sweeps repeats their handshake. */
-const SWEEPS_BEFORE_HANDSHAKE = 3;
 /** A peer checks a new checkpoint this soon, so that the peers disagree about the members only briefly. */
 const CHECKPOINT_DELAY_MS = 1_000;
 /** The time that a new peer gets to fetch the trust records. */
@@ -29,7 +28,7 @@ export class TrustSweeper implements Component {
   /** The wall clock at the last wake-up, its lead over the monotonic clock, and since when it has had that lead. */
   #clock = { wall: 0, lead: Infinity, steadySince: 0 };
   /** Set while a neighbour has a newer checkpoint. */
-  #behind: { sweeps: number; warnAt: number } | undefined;
+  #behind: { warnAt: number } | undefined;
   /** The number of stored checkpoints, and whether another admin was ahead, at the last change of the store. */
   #seen = { checkpoints: 0, isBehind: false };
 
@@ -143,10 +142,10 @@ export class TrustSweeper implements Component {
       return;
     }
     const { evictAfterMs } = this.#core.options;
-    this.#behind ??= { sweeps: 0, warnAt: turn.now + evictAfterMs };
-    this.#behind.sweeps++;
-    // A neighbour that has a credential offers its checkpoint in the handshake.
-    if (this.#behind.sweeps === SWEEPS_BEFORE_HANDSHAKE) turn.close(link, 'the security checkpoints differ');
+    const isJoining = isForming(this.#store, turn.wall) || awaitsFirstSync(this.#store);
+    // The neighbour offers its checkpoint in the next handshake.
+    if (isJoining && !this.#behind) turn.close(link, 'the security checkpoints differ');
+    this.#behind ??= { warnAt: turn.now + evictAfterMs };
     if (turn.now < this.#behind.warnAt) return;
     this.#behind.warnAt = turn.now + getRenewalIntervalMs(evictAfterMs);
     const message = `the security checkpoint of ${link.hello?.name} contradicts the records of this peer. Compare getPeers at both. Then run invite there and join here, or evict that peer`;

@@ -78,6 +78,11 @@ export const MUTANTS: readonly TrustMutant[] = [
     patch: ['model/security/trust-history', 'state.checkpoint?.hasForgotten(key, theirs.origin)', 'false'],
   },
   {
+    name: 'origin: a peer that is behind joins',
+    scenario: 'forgotten key and',
+    patch: ['model/security/trust-history', 'isBehind(store, theirs)', 'false'],
+  },
+  {
     name: 'origin: an admission ignores it',
     scenario: 'forgotten key and',
     patch: ['model/security/checkpoint', 'this.hasForgotten(subject, origin)', 'false'],
@@ -118,9 +123,79 @@ export const MUTANTS: readonly TrustMutant[] = [
     patch: ['model/security/checkpoint-draft', 'this.#hasOnlyKnownAdmins(id)', 'true'],
   },
   {
-    name: 'offer: a key is enough',
-    scenario: 'differs',
-    patch: ['protocol/peer-authentication', "if (by !== 'record') return true;", 'return true;'],
+    name: 'offer: an established peer accepts it',
+    scenario: 'imposes',
+    patch: ['protocol/peer-authentication', 'isAdmissible && isForming(trustStore, clock)', 'isAdmissible'],
+  },
+  {
+    name: 'offer: any admin replaces it',
+    scenario: 'waits for',
+    patch: ['protocol/peer-authentication', 'first?.statement.subject === key', 'true'],
+  },
+  {
+    name: 'offer: an operator cannot force it',
+    scenario: 'an operator',
+    patch: ['protocol/peer-authentication', 'invited !== undefined || ', ''],
+  },
+  {
+    name: 'offer: only the first link counts',
+    scenario: 'each other first',
+    patch: ['model/security/trust-history', 'clock - state.root.at < MAX_FORMATION_MS', 'false'],
+  },
+  {
+    name: 'offer: has any cutoff',
+    scenario: 'no offer',
+    patch: ['model/security/trust-history', 'offer.cutoff > clock', 'false'],
+  },
+  {
+    name: 'offer: misstates its cutoff',
+    scenario: 'no offer',
+    patch: ['model/security/adopt-checkpoint', 'checkpoint?.cutoff === offer.cutoff', 'checkpoint'],
+  },
+  {
+    name: 'merge: without the checkpoint',
+    scenario: 'merges',
+    patch: ['model/security/trust-history', 'theirs.checkpoint && !isInviter()', 'false'],
+  },
+  {
+    name: 'majority: has any cutoff',
+    scenario: 'no majority sets',
+    patch: ['model/security/sweep-trust-store', 'proposal.cutoff > now', 'false'],
+  },
+  {
+    name: 'majority: counts among few keys',
+    scenario: 'among few keys',
+    patch: ['model/security/sweep-trust-store', 'if (hasFewKeys(state, activity)) return false;', ''],
+  },
+  {
+    name: 'new peer: ignores old admissions',
+    scenario: 'notices backdated',
+    patch: ['model/security/sweep-trust-store', '...ofKeys, ', ''],
+  },
+  {
+    name: 'new peer: ignores silent keys',
+    scenario: 'feigned silence',
+    patch: ['model/security/sweep-trust-store', ', ...ofSilentKeys', ''],
+  },
+  {
+    name: 'new peer: ends the probation',
+    scenario: 'continues the probation',
+    patch: ['model/security/trust-history', ', lateAt: presence.lateAt', ''],
+  },
+  {
+    name: 'new peer: always starts a probation',
+    scenario: 'needs no probation',
+    patch: ['model/security/trust-history', 'probation && !store.hasSynced', 'false'],
+  },
+  {
+    name: 'check: ignores names',
+    scenario: 'rename a key',
+    patch: ['model/security/checkpoint-draft', '.includes(name)', ''],
+  },
+  {
+    name: 'check: ignores earlier evictions',
+    scenario: 'earlier form',
+    patch: ['model/security/checkpoint-draft', 'this.#hasOnlyKnownEvictions(key)', 'true'],
   },
   {
     name: 'ban: none for a wrong clock',

@@ -24,7 +24,7 @@ import { DAY_MS, TrustCluster } from './trust-cluster.js';
 const YEAR_MS = 365 * DAY_MS;
 
 /** Three admins in sync, from the most senior to the most junior. */
-function setUp(): { cluster: TrustCluster; a: TrustStore; b: TrustStore; c: TrustStore } {
+export function setUp(): { cluster: TrustCluster; a: TrustStore; b: TrustStore; c: TrustStore } {
   const cluster = new TrustCluster();
   const b = cluster.join();
   const c = cluster.join(b);
@@ -64,6 +64,26 @@ function isAlteredAdopted(alter: (draft: CheckpointStatement) => unknown): boole
   cluster.meet(c, a);
   cluster.sweep([a, c]);
   return a.state.checkpoint !== undefined;
+}
+
+/** Forges a checkpoint that adds an admin, and returns the key of that admin. */
+export function forgeSecondKey(cluster: TrustCluster, by: TrustStore, cutoff = 1): string {
+  const subject = computeDigest('second key');
+  forge(cluster, by, cluster.now, (draft) => {
+    draft.cutoff = cutoff;
+    draft.keys.push({ subject, name: 'second' });
+  });
+  return subject;
+}
+
+/** Admits keys with an old date, and lets them vote for the checkpoint of `by`. */
+export function addVoters(cluster: TrustCluster, by: TrustStore): void {
+  for (let i = 0; i < 5; i++) {
+    const voter = cluster.createStore();
+    by.declare({ kind: 'admit', subject: voter.self, name: 'voter', at: cluster.now - YEAR_MS });
+    voter.renewPresence({ at: cluster.now, checkpoint: by.state.checkpoint?.statement.subject });
+    cluster.copy(voter, by);
+  }
 }
 
 /** Returns a client that has the current cluster fingerprint of `anchor`. */
@@ -132,7 +152,8 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!a.records.some(({ by, json }) => by === c.self || json.includes(c.self)));
     assert.equal(cluster.meet(c, a, 'secret'), 'forgotten');
     const bridge = cluster.join(c, 'secret');
-    assert.equal(cluster.meet(bridge, a, 'secret'), 'accepted');
+    assert.equal(cluster.meet(bridge, a, 'secret'), 'outdated');
+    assert.equal(cluster.meet(bridge, a, 'admin'), 'accepted');
     cluster.sweep();
     for (const { state } of [a, b, bridge]) {
       assert(!state.isMember(c.self));
@@ -270,8 +291,10 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     for (const store of youngPair) cluster.online.delete(store);
     cluster.age();
     assert.equal(cluster.meet(young, a, 'admin'), 'unrelated');
+    assert.equal(cluster.meet(young, a, 'secret'), 'unrelated');
+    assert.equal(cluster.meet(a, young, 'secret'), 'unrelated');
     for (const store of youngPair) {
-      assert.equal(cluster.meet(store, a, 'secret'), 'accepted');
+      assert.equal(cluster.meet(store, a, 'admin', true), 'accepted');
       cluster.online.add(store);
     }
     cluster.age();
@@ -399,6 +422,135 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.sweep([b, newcomer]);
     cluster.sync();
     assert(!newcomer.state.isMember(second.self));
+  },
+
+  'neither the secret nor an invitation imposes a checkpoint on an established peer'() {
+    for (const by of ['secret', 'admin'] as const) {
+      const { cluster, a, b, c } = setUp();
+      cluster.passDays(1);
+      cluster.evict(a, c);
+      const second = forgeSecondKey(cluster, c);
+      const fresh = cluster.join(c);
+      for (const thief of [c, fresh]) cluster.meet(thief, b, by);
+      cluster.copy(c, b);
+      cluster.sweep([b]);
+      cluster.meet(b, a, 'secret');
+      cluster.sweep([a, b]);
+      for (const { state } of [a, b]) assert(!state.isMember(second));
+    }
+  },
+
+  'a stolen key cannot replace the checkpoint that a new peer waits for'() {
+    const { cluster, a, b } = setUp();
+    const admissions = a.state.listAdmissionsBy(a.self).map(({ json }) => json);
+    cluster.age();
+    const newcomer = cluster.createStore();
+    cluster.meet(newcomer, a, 'admin');
+    newcomer.addAdmissionPath(admissions);
+    forgeSecondKey(cluster, b, cluster.now - 1);
+    b.declare({ kind: 'admit', subject: newcomer.self, name: 'new', at: cluster.now });
+    assert.equal(cluster.meet(b, newcomer, 'secret'), 'accepted');
+    assert.equal(newcomer.offeredCheckpoint?.cutoff, a.state.cutoff);
+  },
+
+  'new peers that meet each other first still join by the secret'() {
+    const { cluster, a } = setUp();
+    cluster.age();
+    const first = cluster.createStore();
+    const second = cluster.join(first, 'secret');
+    cluster.meet(first, a, 'secret');
+    cluster.meet(second, first, 'secret');
+    cluster.sweep([a, first, second]);
+    assert.equal(second.state.hash, a.state.hash);
+  },
+
+  'an operator can make a peer follow a checkpoint that it has refused'() {
+    const { cluster, b, c } = setUp();
+    cluster.passDays(1);
+    const second = forgeSecondKey(cluster, c);
+    cluster.meet(b, c, 'admin');
+    cluster.sweep([b, c]);
+    assert(b.state.isMember(second));
+  },
+
+  'backdated keys are no majority among few keys'() {
+    const { cluster, b, c } = setUp();
+    forgeSecondKey(cluster, c);
+    addVoters(cluster, c);
+    cluster.copy(c, b);
+    cluster.sweep([b]);
+    assert(!b.state.checkpoint);
+  },
+
+  'a new peer notices backdated records before its first sweep'() {
+    for (const route of ['directly', 'through the inviter']) {
+      const { cluster, a, b, c } = setUp();
+      const joinedAt = cluster.now;
+      cluster.prepareCheckpoint();
+      cluster.evict(a, c);
+      const second = cluster.createStore();
+      c.declare({ kind: 'admit', subject: second.self, name: 'second', at: joinedAt });
+      forge(cluster, c, undefined, undefined, second);
+      if (route !== 'directly') cluster.copy(c, b);
+      const newcomer = cluster.join(b);
+      cluster.copy(c, newcomer);
+      cluster.sweep([newcomer]);
+      cluster.sync();
+      assert(!newcomer.state.isMember(second.self));
+    }
+  },
+
+  'a new peer notices a feigned silence before its first sweep'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.prepareCheckpoint();
+    cluster.evict(a, c);
+    const token = cluster.issue(c);
+    c.renewPresence({ at: 0 });
+    const newcomer = cluster.join(b);
+    cluster.copy(c, newcomer);
+    cluster.sweep([newcomer]);
+    cluster.sweep([newcomer]);
+    cluster.sync();
+    assert(!newcomer.state.tokens.has(token));
+  },
+
+  'a new peer with the records of its inviter needs no probation'() {
+    const { cluster, b } = setUp();
+    cluster.prepareCheckpoint();
+    cluster.sweep();
+    assert(b.state.checkpoint);
+    const newcomer = cluster.join(cluster.join(b), 'member');
+    cluster.sweep([newcomer]);
+    assert.notEqual(newcomer.state.presences.get(newcomer.self)?.statement.lateAt, cluster.now);
+  },
+
+  'no offer has a future cutoff'() {
+    const { cluster, c } = setUp();
+    forgeSecondKey(cluster, c, 2 ** 52);
+    const newcomer = cluster.createStore();
+    assert.equal(cluster.meet(newcomer, c, 'secret'), 'postdated');
+    newcomer.offerCheckpoint({ subject: c.state.checkpoint?.statement.subject ?? '', cutoff: 1 });
+    cluster.copy(c, newcomer);
+    cluster.sweep([newcomer]);
+    assert(!newcomer.state.checkpoint);
+  },
+
+  'no majority sets a future cutoff'() {
+    const { cluster, b, c } = setUp();
+    cluster.admitVanishing(b, 40);
+    forgeSecondKey(cluster, c, 2 ** 52);
+    addVoters(cluster, c);
+    cluster.copy(c, b);
+    cluster.passDays(6, [b]);
+    assert(!b.state.checkpoint);
+  },
+
+  'a proposal cannot rename a key'() {
+    assert(!isAlteredAdopted(({ keys }) => Object.assign(keys[0] ?? {}, { name: 'evict me' })));
+  },
+
+  'a proposal cannot invent an earlier form of an eviction'() {
+    assert(!isAlteredAdopted(({ keys }) => Object.assign(keys[0] ?? {}, { formerlyKept: [[]] })));
   },
 
   'a member cannot rename the proposer of a checkpoint'() {

@@ -33,11 +33,16 @@ export class TrustCluster {
   }
 
   /** Runs a handshake, and returns `accepted` or the reason for the refusal. */
-  meet(dialer: TrustStore, listener: TrustStore, by: 'record' | 'secret' | PeerRole = 'record'): string {
+  meet(
+    dialer: TrustStore,
+    listener: TrustStore,
+    by: 'record' | 'secret' | PeerRole = 'record',
+    hasSecret = by === 'secret',
+  ): string {
     const toContext = (store: TrustStore): HandshakeContext =>
       buildHandshakeContext(store, {
         clock: this.getClock(store),
-        macs: (text) => (by === 'secret' ? [computeDigest(text)] : []),
+        macs: (text) => (hasSecret ? [computeDigest(text)] : []),
         trusts: (key) => store.listedKeys.includes(key),
       });
     const invitation = {
