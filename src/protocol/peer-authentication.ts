@@ -242,7 +242,7 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
   const hasCredential = credential !== undefined;
   // An operator who runs `join` chooses whom this peer believes.
   const isInviter = (): boolean => invited !== undefined || joinsThrough(context, key, hasCredential);
-  const remote = { history: claimed, hasCredential, hasInvitation: by === 'invitation', isInviter };
+  const remote = { history: claimed, clock, hasCredential, hasInvitation: by === 'invitation', isInviter };
   yield* checkHistory(context, key, remote);
   yield JSON.stringify({ ...context.profile, root: proposeRoot(context) } satisfies PeerProfile);
   const remoteProfile = yield* receive(profile);
@@ -261,7 +261,7 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
  * Otherwise an attacker could use the MACs to guess the cluster secret offline.
  */
 export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer): HandshakeSteps {
-  const { key } = yield* prove(context, 'listener', 'dialer');
+  const { key, clock } = yield* prove(context, 'listener', 'dialer');
   const claimed = yield* receive(claim);
   const { invitation } = claimed;
   let access: PeerAccess | undefined;
@@ -281,7 +281,7 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   const hasCredential = credential !== undefined;
   const isInviter = (): boolean =>
     role !== 'member' && joinsThrough(context, key, hasCredential || by === 'invitation');
-  const remote = { history: claimed, hasCredential, hasInvitation: by === 'invitation', isInviter };
+  const remote = { history: claimed, clock, hasCredential, hasInvitation: by === 'invitation', isInviter };
   yield* checkHistory(context, key, remote);
   yield JSON.stringify(buildClaim(context, 'listener', key));
   const remoteProfile = yield* receive(profile);
@@ -406,7 +406,7 @@ type AdmissionFields = Partial<StatementOf<'admit'>>;
 function* admit(
   context: HandshakeContext,
   result: HandshakeResult,
-  { history, hasCredential, isInviter }: RemoteHistory,
+  { history, clock: remoteClock, hasCredential, isInviter }: RemoteHistory,
   invitationFields: AdmissionFields,
 ): HandshakeSteps<string | undefined> {
   const { key, profile: theirs, isGuest } = result;
@@ -427,7 +427,9 @@ function* admit(
   if (needsAdmission(trustStore, result, hasCredential, root)) {
     // The record must be dated after the key's last invitation and the cutoff, even if the clock is behind.
     const latest = Math.max(state.getInvitationTime(key), state.cutoff, offered?.cutoff ?? 0);
-    const at = Math.max(clock, latest + 1);
+    // A clock before the cutoff is wrong. With its date, a concurrent checkpoint would void the admission.
+    const now = clock > state.cutoff ? clock : remoteClock;
+    const at = Math.max(now, latest + 1);
     record = trustStore.declare({
       kind: 'admit',
       subject: key,

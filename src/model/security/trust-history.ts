@@ -65,6 +65,7 @@ export function followHistory(store: TrustStore, { checkpoint, probation }: Trus
 /** What a handshake has found out about the remote peer. */
 export interface RemoteHistory {
   readonly history: TrustHistory;
+  readonly clock: number;
   /** Whether it has the secret, or a key or certificate that the config trusts. */
   readonly hasCredential: boolean;
   /** Whether either side redeems an invitation. */

@@ -210,7 +210,8 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
 
   'a peer refuses a checkpoint that differs from its records'() {
     assert(isAlteredAdopted(() => undefined));
-    assert(!isAlteredAdopted(({ keys }) => keys.push({ subject: computeDigest('second key'), name: 'x' })));
+    const second = computeDigest('second key');
+    assert(!isAlteredAdopted(({ keys }) => keys.push({ subject: second, name: second })));
     assert(!isAlteredAdopted(({ records }) => records.pop()));
     assert(!isAlteredAdopted(({ records }) => records.push(computeDigest('withheld token'))));
     assert(!isAlteredAdopted(({ banned, keys }) => banned.push({ key: keys[0]?.subject ?? '', until: 1 })));
@@ -475,6 +476,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
 
   'backdated keys are no majority among few keys'() {
     const { cluster, b, c } = setUp();
+    cluster.passDays(4);
     forgeSecondKey(cluster, c);
     addVoters(cluster, c);
     cluster.copy(c, b);
