@@ -70,8 +70,9 @@ export class CheckpointDraft {
     const own = this.build();
     if (!own || describeKeys(own) !== describeKeys(proposal)) return false;
     const names = this.#listNames();
-    if (!proposal.keys.every(({ subject, name }) => (names.get(subject) ?? [subject]).includes(name)))
+    if (!proposal.keys.every(({ subject, name }) => (names.get(subject) ?? [subject]).includes(name))) {
       return false;
+    }
     if (!proposal.keys.every((key) => this.#hasOnlyKnownEvictions(key))) return false;
     const state = this.#state;
     if (!includesAll(proposal.records, own.records)) return false;

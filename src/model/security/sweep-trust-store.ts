@@ -79,13 +79,16 @@ function isLate(
 ): boolean {
   // A `member` must not be able to delay the checkpoints.
   if (state.wasAdmitted(by) && !state.wasAdmin(by)) return false;
-  if (statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, now - retentionMs))
+  if (statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, now - retentionMs)) {
     return true;
-  if (statement.kind === 'admit' || statement.kind === 'evict')
+  }
+  if (statement.kind === 'admit' || statement.kind === 'evict') {
     return Math.abs(now - (statement.at ?? 0)) > retentionMs;
+  }
   // A checkpoint keeps the tokens and buckets of a silent key. A backdated presence record feigns that silence.
-  if (statement.kind !== 'token' && statement.kind !== 'catalog' && statement.kind !== 'presence')
+  if (statement.kind !== 'token' && statement.kind !== 'catalog' && statement.kind !== 'presence') {
     return false;
+  }
   return state.isMember(by) && now - activity.getLastSeen(by) > retentionMs;
 }
 

@@ -198,8 +198,9 @@ export class TrustStore {
   }
 
   #isConsistent(statement: TrustStatement): boolean {
-    if (statement.kind === 'checkpoint')
+    if (statement.kind === 'checkpoint') {
       return statement.subject === computeCheckpointId(toCheckpointHead(statement));
+    }
     if (statement.kind !== 'purge') return true;
     const proof = new TrustStore(this.signer);
     proof.add(statement.last, (by, { kind }) => kind === 'token' && by === statement.subject);

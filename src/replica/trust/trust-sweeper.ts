@@ -61,8 +61,9 @@ export class TrustSweeper implements Component {
     this.#seen = { checkpoints: state.checkpoints.size, isBehind: listAdminsAhead(state).length > 0 };
     const hasNewProposal = this.#seen.checkpoints > before.checkpoints;
     const hasFallenBehind = this.#seen.isBehind && !before.isBehind;
-    if (hasNewProposal || hasFallenBehind)
+    if (hasNewProposal || hasFallenBehind) {
       this.#sweepAt &&= Math.min(this.#sweepAt, now + CHECKPOINT_DELAY_MS);
+    }
   }
 
   #readClock({ now, wall }: Turn): void {

@@ -19,7 +19,7 @@ import { isDelete, readRowChange, toRemovalRow } from './row-change.js';
 import type { VisibilitySource } from './visibility-changes.js';
 import { createWatchEndedError, Watchers } from './watchers.js';
 import { WriterTables } from './writer-tables.js';
-import { withLiveHosts, type ReadClock } from '../../model/ttl.js';
+import { withLiveHosts, type ReadClock, filterVisible } from '../../model/ttl.js';
 import type { KvDependencies } from '../kv/engines/bucket-engine.js';
 import { type BucketName, WRITERS_BUCKET } from '../../model/base/ids.js';
 import type { RowChange, FeedBatch } from '../../contract/types/watch-and-topic-events.js';
@@ -31,7 +31,6 @@ import { findCopyError } from '../kv/reads/find-copy-error.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { findLargest } from '../../model/base/table-registry.js';
-import { filterVisible } from '../../model/ttl.js';
 import { FairShare } from '../../model/base/fair-share.js';
 
 /** Each pulled feed keeps one forwarded call waiting. This limit leaves half of those calls to others. */

@@ -46,8 +46,9 @@ class TrustFuzzer {
       assert.equal(store.state.hash, anchor.state.hash, 'the peers must converge');
       assert(accepts(store), 'a client must accept each running admin');
     }
-    for (const store of this.#evicted)
+    for (const store of this.#evicted) {
       assert(!accepts(store, { cutoff: cluster.now }), 'a client must refuse an evicted key');
+    }
     assert(anchor.state.members.size < 200, 'departed keys must be forgotten');
     return cutoffs.size - 1;
   }

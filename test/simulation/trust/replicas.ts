@@ -19,8 +19,9 @@ class AgeingWorld extends World {
 
   admit(by?: SimPeer, role: PeerRole = 'admin', temporary = false): SimPeer {
     const trustStore = createTrustStore(`peer ${this.peers.length}`);
-    if (by)
+    if (by) {
       invite(by, trustStore, { ...REDEEMER, getAccess: () => ({ role, labels: {} }) }, Math.floor(this.time));
+    }
     return this.addPeer({
       settings: { trustStore, temporary, evictAfterMs: RETENTION_MS, deltaChunkBytes: 2 ** 18 },
     });
@@ -78,8 +79,9 @@ export function churnReplicas(replacements: number): number {
     assert(!state.wasAdmitted(getKey(first)), `${peer.url} must forget a departed key`);
     assert(state.tokens.has(token), 'a live token must stay');
     // The admissions that a temporary peer signs stay local, so it has no hash.
-    if (!peer.options.settings.temporary)
+    if (!peer.options.settings.temporary) {
       assert.equal(state.hash, store.state.hash, 'the peers must converge');
+    }
     assert(!peer.hasLogged('component-error'));
   }
   const isSwept = world.run(world.now + RETENTION_MS, () => root.getBucket(TRUST_BUCKET).keys === store.size);

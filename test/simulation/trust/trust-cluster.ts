@@ -136,8 +136,9 @@ export class TrustCluster {
     const before = this.now;
     this.prepareCheckpoint(by);
     this.passDays(3);
-    for (const { state } of this.online)
+    for (const { state } of this.online) {
       assert(state.cutoff > before, 'each running peer must adopt a checkpoint');
+    }
   }
 
   evict(by: TrustStore, target: TrustStore): void {
