@@ -140,6 +140,12 @@ export class AddressBook {
     return this.#addresses.size;
   }
 
+  /** The number of known addresses that the config lists. */
+  get configuredSize(): number {
+    const known = this.#configured.filter((url) => this.#addresses.has(url));
+    return new Set(known).size;
+  }
+
   get isFull(): boolean {
     return this.#addresses.size >= this.#options.capacity;
   }

@@ -256,7 +256,9 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   );
   tables.register('runtime_buckets', MAX_DEFINED_BUCKETS, () => countDefinedBuckets(core));
   tables.register('held_buckets', MAX_BUCKETS, () => buckets.size);
-  tables.register('addresses', settings.addresses, () => addresses.size);
+  // The addresses of the config always fit, so the table is the room that they leave.
+  const addressRoom = Math.max(1, settings.addresses - addresses.configuredSize);
+  tables.register('addresses', addressRoom, () => addresses.size - addresses.configuredSize);
 }
 
 function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange | TrustSweeper)[] {
