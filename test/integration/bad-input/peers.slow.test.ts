@@ -2,12 +2,15 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
 import type { LinkId } from '../../../src/model/base/ids.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
+import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../../src/protocol/limits.js';
 import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { SocketIoTransport } from '../../../src/net/socket-io-transport.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
+
+const NEXT_PROTOCOL = PROTOCOL_MAX + 1;
 
 /** How long the test counts connection attempts, in milliseconds. */
 const WATCHED_MS = 2000;
@@ -121,10 +124,12 @@ describe('addPeer and removePeer', () => {
 
 describe('a peer with another protocol version', () => {
   test('is rejected with a reason when it dials', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [14, 14] });
+    const raw = await RawPeer.join(peer.url, { protocol: [NEXT_PROTOCOL, NEXT_PROTOCOL] });
     expect(await raw.waitFor('goodbye')).toMatchObject({
       code: 'PROTOCOL_MISMATCH',
-      reason: expect.stringMatching(/14 to 14.*13 to 13/),
+      reason: expect.stringMatching(
+        `${NEXT_PROTOCOL} to ${NEXT_PROTOCOL}.*${PROTOCOL_MIN} to ${PROTOCOL_MAX}`,
+      ),
     });
     await raw.waitForClose();
     await eventually('the mismatch is logged', () => peer.log.includes('PROTOCOL_MISMATCH'));
@@ -144,7 +149,7 @@ describe('a peer with another protocol version', () => {
   });
 
   test('is accepted if the version ranges overlap', async () => {
-    const raw = await RawPeer.join(peer.url, { protocol: [1, 14] });
+    const raw = await RawPeer.join(peer.url, { protocol: [1, NEXT_PROTOCOL] });
     await peer.connected(1);
     raw.destroy();
   });
@@ -175,7 +180,7 @@ class FuturePeer {
   }
 
   static async listen(): Promise<FuturePeer> {
-    const hello = RawPeer.buildHello({ protocol: [14, 14] });
+    const hello = RawPeer.buildHello({ protocol: [NEXT_PROTOCOL, NEXT_PROTOCOL] });
     const future = new FuturePeer(encodeMessage(hello));
     await future.#server.listen('127.0.0.1', 0);
     return future;

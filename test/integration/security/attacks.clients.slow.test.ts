@@ -122,7 +122,7 @@ describe('a token with limited grants', () => {
       codes.push(error.code);
     }
     // All three cursors are invalid, but the longest exceeds the quota before it is parsed.
-    expect(codes).toEqual(['ARGUMENT_INVALID', 'ARGUMENT_INVALID', 'RATE_LIMITED']);
+    expect(codes).toEqual(['ARGUMENT_INVALID', 'ARGUMENT_INVALID', 'LIMIT_REACHED']);
   });
 
   test('has a HEAD request counted against its byte quota as if the body had been sent', async () => {
