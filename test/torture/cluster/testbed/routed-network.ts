@@ -54,6 +54,8 @@ export class RoutedNetwork {
   }
 
   async close(): Promise<void> {
+    // The next seed may get one of these ports.
+    setRoutes({});
     await Promise.all(this.#routes.map(({ proxy }) => proxy.close()));
   }
 }
