@@ -10,12 +10,18 @@ interface Step {
   readonly checkpoint?: CheckpointStatement;
 }
 
-/** Returns the admissions that lead to `to`, from `from` or else from an admin of the checkpoint. */
+/** Returns the admissions that lead to `to`, from `from` or else from an admin that `from` knows. */
 export function findPeerPath(state: TrustState, from: string, to: string): string[] {
   const listSteps = (key: string): Step[] => listAdmissionSteps(state, key, to, -1);
+  // Admissions are mutual, so `from` knows its inviters, even if it left before it could send its own records.
+  const admissions = state.all('admit').filter(({ statement }) => statement.subject === from);
+  const inviters = admissions.map(({ by }) => by).filter((key) => state.getRole(key) === 'admin');
   const settled = state.checkpoint ? listSettledAdmins(state.checkpoint.statement) : [];
-  const path = findShortest([from], to, listSteps) ?? findShortest(settled, to, listSteps) ?? [];
-  return path.map(({ json }) => json);
+  for (const starts of [[from], inviters, settled]) {
+    const path = findShortest(starts, to, listSteps);
+    if (path) return path.map(({ json }) => json);
+  }
+  return [];
 }
 
 /** Returns the steps from the anchor of a cluster fingerprint to `to`, or `undefined` if there are none. */

@@ -71,12 +71,26 @@ export class TrustExchange implements Component {
       const needsExchange = hasRestrictedEnd || (this.#core.hasReleasedWriterId && this.#core.isRetiring);
       // An exchange that has started continues even if a role changes.
       const hasStarted = this.#outboxes.has(link);
-      if (!needsExchange && !hasStarted && !this.#needsOldRecords(identity.key)) continue;
+      if (!needsExchange && !hasStarted && !this.#needsOldRecords(identity.key)) {
+        this.#sendUnwritten(turn, link);
+        continue;
+      }
       const outbox = this.#fillOutbox(link);
       const records = takeBatch(outbox);
       if (records.length > 0) turn.send(link, { type: 'trust', records });
       if (outbox.unsent.length > 0) this.#sendAt = Math.min(this.#sendAt, turn.now + INTERVAL_MS);
     }
+  }
+
+  /** A peer that waits for a writer id cannot write to the trust bucket, and may stop before the wait ends. */
+  #sendUnwritten(turn: Turn, link: Link): void {
+    const { awaitsWriterId, options } = this.#core;
+    // The records that a temporary peer signs stay local.
+    if (!awaitsWriterId || options.temporary) return;
+    const { records, self } = this.#trustStore;
+    const newestFirst = records.filter(({ by }) => by === self).reverse();
+    const batch = limitBatch(newestFirst, MAX_SENT_TRUST_RECORDS);
+    if (batch.length > 0) turn.send(link, { type: 'trust', records: batch.map(({ json }) => json) });
   }
 
   #markCatalogUnsent(): void {

@@ -247,4 +247,14 @@ export const MUTANTS: readonly TrustMutant[] = [
     scenario: 'data directories',
     patch: ['model/security/dead-records', '...listOldPeerIds(state),', ''],
   },
+  {
+    name: 'exchange: own records wait for a writer id',
+    scenario: 'waits for a writer id',
+    patch: ['replica/trust/trust-exchange', 'this.#sendUnwritten(turn, link);', ''],
+  },
+  {
+    name: 'path: needs the records of the receiver',
+    scenario: 'left before',
+    patch: ['model/security/admission-paths', '[from], inviters,', '[from],'],
+  },
 ];

@@ -1,7 +1,7 @@
 /** Reclamation among real replicas, with a retention time of seconds. */
 import assert from 'node:assert/strict';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import { World } from '../../../simulator/world.js';
+import { World, type WorldOptions } from '../../../simulator/world.js';
 import { TRUST_BUCKET } from '../../../src/model/base/ids.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
 import type { PeerRole } from '../../../src/model/security/role.js';
@@ -12,8 +12,8 @@ import { DAY_MS, TrustCluster } from './trust-cluster.js';
 const RETENTION_MS = 16_000;
 
 class AgeingWorld extends World {
-  constructor() {
-    super(1);
+  constructor(options?: WorldOptions) {
+    super(1, options);
     this.network.authenticate = authenticate;
   }
 
@@ -126,6 +126,21 @@ export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
     const newcomer = world.admit(inviter);
     world.advance(900);
     assert.equal(getTrustStore(newcomer).state.members.size, trustStore.state.members.size);
+  },
+
+  'a peer that waits for a writer id still sends its own records'() {
+    const world = new AgeingWorld({ network: { lost: { writerOffer: 1 } } });
+    const a = world.addPeer({ settings: { trustStore: createTrustStore('a'), reusesWriterIds: true } });
+    const trustStore = createTrustStore('b');
+    invite(a, trustStore);
+    const b = world.addPeer({ settings: { trustStore, reusesWriterIds: true } });
+    world.advance(500);
+    assert.equal(getTrustStore(a).state.listAdmissionsBy(trustStore.self).length, 1);
+    const token = world.issue(b, DAY_MS);
+    b.take({ kind: 'wake' });
+    world.advance(500);
+    assert(getTrustStore(a).state.tokens.has(token));
+    assert(b.replica.core.awaitsWriterId);
   },
 
   'a delete in the trust bucket hides no record from a new peer'() {

@@ -195,6 +195,14 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(newcomer.state.isMember(b.self));
   },
 
+  'a peer that left before its first sync returns through unknown peers'() {
+    const { cluster, a, c } = setUp();
+    const sleeper = cluster.createStore();
+    cluster.meet(sleeper, a, 'admin');
+    cluster.sync();
+    assert.equal(cluster.meet(sleeper, c), 'accepted');
+  },
+
   'seniority survives the root'() {
     const { cluster, a, b, c } = setUp();
     cluster.evict(b, a);

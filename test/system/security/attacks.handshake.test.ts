@@ -70,9 +70,12 @@ describe('a man in the middle', () => {
     const toB = await intruder.impersonate((url) => b.addPeer(url));
     await toB.exchange(toB.buildProof(attacker));
     const claim = await toB.receive();
-    expect(claim).toEqual({ path: [], macs: [expect.any(String)] });
+    expect(claim).toEqual({ path: [], macs: [expect.any(String)], knowsReceiver: false });
     const toA = await intruder.dial(a);
     expect(await toA.claim(attacker, { ...claim })).toEqual(STRANGER);
+    const again = await intruder.dial(a);
+    const forged = { ...claim, knowsReceiver: true };
+    expect(await again.claim(attacker, forged)).toEqual(STRANGER);
     expect(await toB.exchange(claim)).toEqual(STRANGER);
   });
 
