@@ -5,10 +5,12 @@
  */
 import * as z from 'zod';
 import { findClientPath } from '../model/security/admission-paths.js';
-import { computeCheckpointId, toCheckpointHead } from '../model/security/checkpoint.js';
-import { computeDigest, computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
+import { computeCheckpointId, isNewerCheckpoint, toCheckpointHead } from '../model/security/checkpoint.js';
+import { computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
+import type { TrustState } from '../model/security/trust-state.js';
 import { failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../model/security/trust-store.js';
+import { type Eviction, formatEvictionPin, isPinOfKey, resolveEvictionPin } from './eviction-pin.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 
 const digest = z.string().regex(DIGEST);
@@ -26,17 +28,6 @@ const membershipProof = z.object({
   cutoff: z.int().optional(),
 });
 
-/** An evicted key, and the subjects of its admissions that stay valid. */
-export type Eviction = z.output<typeof eviction>;
-
-/** The digest of an eviction starts with this many characters of the evicted key. */
-const SUBJECT_PREFIX_LENGTH = 8;
-
-export function getEvictionDigest({ subject, kept }: Eviction): string {
-  const hash = computeDigest([subject, ...kept].join());
-  return subject.slice(0, SUBJECT_PREFIX_LENGTH) + hash.slice(SUBJECT_PREFIX_LENGTH);
-}
-
 export interface VerifiedProof {
   /** The fingerprints and checkpoint ids from the anchor to the server. */
   readonly chain: string[];
@@ -46,54 +37,74 @@ export interface VerifiedProof {
 }
 
 /**
- * Whether a proof may lack an eviction that the cluster fingerprint lists. A later checkpoint may have dropped
- * it, but the chain then cannot contain the evicted key.
+ * Whether a proof passes the evictions that the client knows, and those that its cluster fingerprint lists.
+ * @param byDigest the evictions of this proof and of earlier ones
  */
-export function mayLackEviction(
-  proof: VerifiedProof,
-  evictionDigest: string,
-  fingerprintCutoff: number,
+export function passesEvictions(
+  { chain, cutoff }: VerifiedProof,
+  byDigest: ReadonlyMap<string, Eviction>,
+  fingerprint: { readonly pins: readonly string[]; readonly cutoff: number },
 ): boolean {
-  if (proof.cutoff <= fingerprintCutoff) return false;
-  const prefix = evictionDigest.slice(0, SUBJECT_PREFIX_LENGTH);
-  return !proof.chain.some((key) => key.startsWith(prefix));
+  if (isChainEvicted(chain, [...byDigest.values()])) return false;
+  return fingerprint.pins.every((pin) => {
+    const pinned = resolveEvictionPin(pin, byDigest);
+    if (pinned) return !isChainEvicted(chain, [pinned]);
+    // Only a later checkpoint can have dropped the eviction, and the chain then cannot contain the evicted key.
+    if (cutoff <= fingerprint.cutoff) return false;
+    return !chain.some((key) => isPinOfKey(pin, key));
+  });
 }
 
 /** The prefix differs from those of records and of the peer handshake, so no signature serves two purposes. */
 const buildSignedText = (binding: string): string => `rumeur server\n${binding}`;
 
 /**
- * Returns a cluster fingerprint with the local peer as its anchor. It includes the digest of each known
+ * Returns a cluster fingerprint with the local peer as its anchor. It includes a pin of each known
  * eviction, so that an evicted peer cannot hide its eviction from a client that has this fingerprint. The
  * cutoff of the checkpoint stands for the evictions that were dropped.
  */
 export function formatClusterFingerprint({ self, state }: TrustStore): string {
-  const evictionDigests = new Set(state.evictions.map(getEvictionDigest));
+  const pins = state.evictions.map((signed) =>
+    formatEvictionPin(signed, new Set(state.listKnownKept(signed))),
+  );
   const cutoff = state.checkpoint ? [state.cutoff] : [];
-  return ['cluster', self, ...cutoff, ...evictionDigests].join('.');
+  return ['cluster', self, ...cutoff, ...new Set(pins)].join('.');
 }
 
 /** Returns the local peer's proof as JSON. The chain is empty if the peer does not know the anchor. */
 export function buildMembershipProof(trustStore: TrustStore, anchor: string, binding: string): string {
   const { signer, self, state } = trustStore;
   const path = findClientPath(state, anchor, self) ?? [];
-  const evictions = state.evictions.map(({ subject, kept }) => ({ subject, kept }));
-  for (const { subject, formerlyKept = [] } of state.checkpoint?.statement.keys ?? []) {
-    if (state.isEvicted(subject)) evictions.push(...formerlyKept.map((kept) => ({ subject, kept })));
-  }
   const checkpoints = path.flatMap(({ checkpoint }) => checkpoint ?? []).map(toCheckpointHead);
   return JSON.stringify({
     key: signer.publicKey,
     signature: signer.sign(buildSignedText(binding)),
     path: path.map(({ json }) => json),
-    evictions,
+    evictions: listProofEvictions(state, anchor),
     ...(checkpoints.length > 0 && { checkpoints }),
     cutoff: state.checkpoint?.statement.cutoff,
   } satisfies z.output<typeof membershipProof>);
 }
 
+function listProofEvictions(state: TrustState, anchor: string): Eviction[] {
+  const evictions: Eviction[] = [];
+  for (const signed of state.evictions) {
+    const { subject, kept } = signed;
+    evictions.push({ subject, kept });
+    // A client with an older fingerprint has no pin that masks the unknown keys.
+    const known = state.listKnownKept(signed);
+    if (known.length < kept.length) evictions.push({ subject, kept: known });
+  }
+  // The fingerprint lists the bans of the anchor's checkpoint, which this peer may not have adopted yet.
+  const ofAnchor = state.getRole(anchor) === 'admin' ? state.findCheckpointOf(anchor) : undefined;
+  if (ofAnchor && isNewerCheckpoint(ofAnchor, state.checkpoint?.statement)) {
+    for (const { key } of ofAnchor.banned) evictions.push({ subject: key, kept: [] });
+  }
+  return evictions;
+}
+
 /**
- * Verifies the signatures of a proof. The caller must then check the chain with `isChainEvicted`.
+ * Verifies the signatures of a proof. The caller must then check it with `passesEvictions`.
  * @param verifier used only to verify signatures
  * @param cutoff from the cluster fingerprint. Older records may lead to keys whose evictions were dropped.
  * @returns `undefined` if the proof is invalid

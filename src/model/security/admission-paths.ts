@@ -26,17 +26,15 @@ export function findPeerPath(state: TrustState, from: string, to: string): strin
 
 /** Returns the steps from the anchor of a cluster fingerprint to `to`, or `undefined` if there are none. */
 export function findClientPath(state: TrustState, anchor: string, to: string): Step[] | undefined {
-  const getAdopted = (key: string): CheckpointStatement | undefined =>
-    state.checkpoints.get(state.presences.get(key)?.statement.checkpoint ?? '');
   // The client refuses what is older than the checkpoint that the anchor had when it printed the fingerprint.
-  const cutoff = getAdopted(anchor)?.cutoff ?? -1;
+  const cutoff = state.findCheckpointOf(anchor)?.cutoff ?? -1;
   const { evictions } = state;
   const visited = new Set<CheckpointStatement>();
   const listCheckpointSteps = (from: string): Step[] => {
-    const checkpoint = getAdopted(from);
+    const checkpoint = state.findCheckpointOf(from);
     if (!checkpoint || checkpoint.cutoff < cutoff || visited.has(checkpoint)) return [];
     const isVoid = evictions.some(
-      ({ subject, kept }) => subject === from && !kept.includes(checkpoint.subject),
+      (eviction) => eviction.subject === from && !state.listKnownKept(eviction).includes(checkpoint.subject),
     );
     if (isVoid) return [];
     visited.add(checkpoint);

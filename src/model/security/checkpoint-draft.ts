@@ -73,7 +73,6 @@ export class CheckpointDraft {
     if (!proposal.keys.every(({ subject, name }) => (names.get(subject) ?? [subject]).includes(name))) {
       return false;
     }
-    if (!proposal.keys.every((key) => this.#hasOnlyKnownEvictions(key))) return false;
     const state = this.#state;
     if (!includesAll(proposal.records, own.records)) return false;
     // An unknown id could belong to a record that the proposer withholds until after its eviction.
@@ -89,16 +88,6 @@ export class CheckpointDraft {
 
   #retains(key: string): boolean {
     return this.#activity.joinedAt.has(key) && !this.forgotten.has(key);
-  }
-
-  /** Clients apply the earlier forms of an eviction too, so these may void no more than a known eviction does. */
-  #hasOnlyKnownEvictions({ subject, formerlyKept = [] }: SettledKey): boolean {
-    if (formerlyKept.length === 0) return true;
-    const evictions = this.#state.evictions.filter((eviction) => eviction.subject === subject);
-    const adopted = this.#state.checkpoint?.keys.get(subject)?.formerlyKept ?? [];
-    const known = [...adopted, ...evictions.map(({ kept }) => kept)];
-    const remaining = known.map((kept) => kept.filter((key) => !this.forgotten.has(key)));
-    return formerlyKept.every((form) => remaining.some((kept) => includesAll(form, kept)));
   }
 
   /** Lists the names that a checkpoint may give to each key, the latest first. */
@@ -161,13 +150,6 @@ export class CheckpointDraft {
     const ranks = state.computeRanks(root);
     for (const key of keys.values()) {
       if (key.role === undefined) key.rank = ranks.get(key.subject);
-    }
-    for (const { subject, kept } of state.evictions) {
-      const key = keys.get(subject);
-      if (!key) continue;
-      const earlier = key.formerlyKept ?? state.checkpoint?.keys.get(subject)?.formerlyKept ?? [];
-      const losesKey = kept.some((admitted) => this.forgotten.has(admitted));
-      key.formerlyKept = losesKey ? [...earlier, kept] : earlier;
     }
     return [...keys.values()].sort((a, b) => (a.subject < b.subject ? -1 : 1));
   }

@@ -102,6 +102,6 @@ export function applyAppeal(store: TrustStore, key: string, evictions: readonly 
   if (offered.records.length === 0) return;
   const result = store.evaluateWith(offered.records);
   if (result.isMember(key)) {
-    for (const { json } of offered.records) store.add(json);
+    for (const record of offered.records) store.addVerified(record);
   }
 }

@@ -183,12 +183,12 @@ export class TrustState {
     return this.#hash;
   }
 
-  /** The valid evictions, as clients must apply them. See `#dropUnknownKeys`. */
+  /** The bans and the valid evictions that clients must apply, together with `listKnownKept`. */
   get evictions(): StatementOf<'evict'>[] {
     const all = this.evictionRecords.map(({ statement }) => statement);
     // The next sweep discards an old eviction of a forgotten key, so no cluster fingerprint may require it.
     const lasting = all.filter(({ subject, at = 0 }) => at > this.cutoff || this.wasAdmitted(subject));
-    return [...this.#bans, ...lasting.map((eviction) => this.#dropUnknownKeys(eviction))];
+    return [...this.#bans, ...lasting];
   }
 
   /** The cutoff of the adopted checkpoint, or -1. New admissions and evictions must have a later date. */
@@ -211,6 +211,11 @@ export class TrustState {
    */
   findKey(peer: string): string | undefined {
     return this.#keys.get(peer);
+  }
+
+  /** Returns the checkpoint that a key has adopted, if it is stored. */
+  findCheckpointOf(key: string): CheckpointStatement | undefined {
+    return this.checkpoints.get(this.presences.get(key)?.statement.checkpoint ?? '');
   }
 
   isEvicted(key: string): boolean {
@@ -323,17 +328,16 @@ export class TrustState {
   }
 
   /**
-   * Removes from `kept` everything but known keys. An attacker with a member's key can get a second key into
+   * Lists the known keys and checkpoints in `kept`. An attacker with a member's key can get a second key into
    * `kept`, by evicting the stolen key itself, and admit that key later. Peers reject that
    * admission in `addAdmissionPath`, but a client cannot know when it was signed.
    */
-  #dropUnknownKeys(eviction: StatementOf<'evict'>): StatementOf<'evict'> {
+  listKnownKept(eviction: StatementOf<'evict'>): string[] {
     const admissions = this.listAdmissionsBy(eviction.subject);
     const admitted = new Set(admissions.map(({ statement }) => statement.subject));
-    const kept = eviction.kept.filter(
+    return eviction.kept.filter(
       (key) => admitted.has(key) || this.#admins.has(key) || this.checkpoint?.includes(key),
     );
-    return { kind: 'evict', subject: eviction.subject, kept };
   }
 
   /** Applies the evictions, beginning with the most senior signer, and returns the valid ones. */

@@ -45,8 +45,6 @@ const settledKey = z.object({
   labels: signedLabels.optional(),
   at: epochMs.optional(),
   rank: z.number().optional(),
-  /** Of an evicted key: the earlier forms of its eviction, which cluster fingerprints may still list. */
-  formerlyKept: failFastList(failFastList(digest)).optional(),
 });
 export type SettledKey = z.output<typeof settledKey>;
 

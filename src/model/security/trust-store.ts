@@ -188,13 +188,18 @@ export class TrustStore {
     if (this.has(id)) return true;
     if (!isWanted(by, statement, id) || !this.signer.verify(key, signable(says), signature)) return false;
     if (!this.#isConsistent(statement)) return false;
-    const added = { id, by, statement, json: JSON.stringify({ says, key, signature }) };
-    this.#records.set(id, added);
-    this.#count(added, 1);
-    if (!this.#state?.tryAdd(added)) this.#state = undefined;
+    this.addVerified({ id, by, statement, json: JSON.stringify({ says, key, signature }) });
+    return true;
+  }
+
+  /** Adds a record that another store has already verified. */
+  addVerified(record: SignedRecord): void {
+    if (this.has(record.id)) return;
+    this.#records.set(record.id, record);
+    this.#count(record, 1);
+    if (!this.#state?.tryAdd(record)) this.#state = undefined;
     this.version++;
     this.#onChanged();
-    return true;
   }
 
   #isConsistent(statement: TrustStatement): boolean {

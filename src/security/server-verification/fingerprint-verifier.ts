@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
+import { EVICTION_PIN } from '../../protocol/eviction-pin.js';
 import { checkChannelBinding } from '../inbound-tls.js';
 import { type ServerVerifier, verificationError } from './pinning-agent.js';
 
@@ -25,7 +26,7 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
   const [prefix, anchor = '', ...evictions] = fingerprint.split('.');
   const cutoff = CUTOFF.test(evictions[0] ?? '') ? Number(evictions.shift()) : -1;
-  const hasValidDigests = [anchor, ...evictions].every((digest) => DIGEST.test(digest));
+  const hasValidDigests = DIGEST.test(anchor) && evictions.every((pin) => EVICTION_PIN.test(pin));
   if (prefix !== 'cluster' || !hasValidDigests) {
     throw new RumeurError(
       'ARGUMENT_INVALID',

@@ -4,11 +4,10 @@ import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { MEMBERSHIP_PATH } from '../../net/url-paths.js';
+import { type Eviction, getEvictionDigest } from '../../protocol/eviction-pin.js';
 import {
-  type Eviction,
-  getEvictionDigest,
   isChainEvicted,
-  mayLackEviction,
+  passesEvictions,
   type VerifiedProof,
   verifyMembershipProof,
 } from '../../protocol/membership-proof.js';
@@ -30,7 +29,7 @@ const RECHECK_INTERVAL_MS = 30_000;
 export class MembershipVerifier implements ServerVerifier {
   readonly ca = [];
   readonly #anchor: string;
-  readonly #requiredEvictions: readonly string[];
+  readonly #pins: readonly string[];
   readonly #cutoff: number;
   readonly #recheckMs: number;
   readonly #keyPair = new KeyPair();
@@ -39,15 +38,15 @@ export class MembershipVerifier implements ServerVerifier {
   /** The evictions that verified members have reported, by digest. */
   #evictions: ReadonlyMap<string, Eviction> = new Map();
 
-  /** @param requiredEvictions the digests of the evictions that the cluster fingerprint lists */
+  /** @param pins the evictions that the cluster fingerprint lists */
   constructor(
     anchor: string,
-    requiredEvictions: readonly string[],
+    pins: readonly string[],
     { cutoff = -1, recheckMs = RECHECK_INTERVAL_MS } = {},
   ) {
     this.#cutoff = cutoff;
     this.#anchor = anchor;
-    this.#requiredEvictions = requiredEvictions;
+    this.#pins = pins;
     this.#recheckMs = recheckMs;
   }
 
@@ -66,9 +65,7 @@ export class MembershipVerifier implements ServerVerifier {
     if (!proof) throw notMemberError(url);
     const evictionsByDigest = new Map(this.#evictions);
     for (const eviction of proof.evictions) evictionsByDigest.set(getEvictionDigest(eviction), eviction);
-    const missing = this.#requiredEvictions.filter((digest) => !evictionsByDigest.has(digest));
-    const lacksEviction = missing.some((digest) => !mayLackEviction(proof, digest, this.#cutoff));
-    if (lacksEviction || isChainEvicted(proof.chain, [...evictionsByDigest.values()])) {
+    if (!passesEvictions(proof, evictionsByDigest, { pins: this.#pins, cutoff: this.#cutoff })) {
       throw verificationError(
         url,
         'was evicted from the cluster, or has not yet received an eviction',

@@ -1,3 +1,4 @@
+import { createClient } from '../../simulation/trust/client-scenarios.js';
 import { addVoters, forgeSecondKey, setUp } from '../../simulation/trust/scenarios.js';
 import { describeKnownIssue } from './known-issue.js';
 
@@ -16,3 +17,11 @@ describeKnownIssue(
     return b.state.isMember(second);
   },
 );
+
+describeKnownIssue('the verdict of a client whose anchor misses the first checkpoint', true, () => {
+  const { cluster, a, b, c } = setUp();
+  const accepts = createClient(a);
+  cluster.prepareCheckpoint();
+  cluster.passDays(2, [b, c]);
+  return accepts(b);
+});

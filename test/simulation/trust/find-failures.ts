@@ -1,11 +1,12 @@
 import { AssertionError } from 'node:assert';
+import { CLIENT_SCENARIOS } from './client-scenarios.js';
 import { REPLICA_SCENARIOS } from './replicas.js';
 import { SCENARIOS } from './scenarios.js';
 
 /** Runs the scenarios whose names contain `filter`, and describes those that fail. */
 export function findFailures(filter = ''): string[] {
   const failures: string[] = [];
-  for (const [name, run] of Object.entries({ ...SCENARIOS, ...REPLICA_SCENARIOS })) {
+  for (const [name, run] of Object.entries({ ...SCENARIOS, ...CLIENT_SCENARIOS, ...REPLICA_SCENARIOS })) {
     try {
       if (name.includes(filter)) run();
     } catch (error) {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../../src/model/base/random.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient } from './scenarios.js';
+import { createClient } from './client-scenarios.js';
 import { DAY_MS, TrustCluster } from './trust-cluster.js';
 
 const ROUNDS = 14;

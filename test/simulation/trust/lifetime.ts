@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../../src/model/base/random.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient } from './scenarios.js';
+import { createClient } from './client-scenarios.js';
 import { DAY_MS, TrustCluster } from './trust-cluster.js';
 
 const DAYS = 730;
@@ -11,6 +11,13 @@ const FAULT_INTERVAL_DAYS = 30;
 
 /** The peak number of records in the first and in the second year. */
 type Peaks = [number, number];
+
+function checkClients({ online }: TrustCluster): void {
+  for (const anchor of online) {
+    const accepts = createClient(anchor);
+    for (const server of online) assert(accepts(server), 'a client must accept each running admin');
+  }
+}
 
 function runDays(
   cluster: TrustCluster,
@@ -24,6 +31,7 @@ function runDays(
     if (day % FAULT_INTERVAL_DAYS === 0) injectFaults();
     while (done < (steps * day) / DAYS) step(done++);
     cluster.passDays(1);
+    checkClients(cluster);
     for (const store of cluster.online) cluster.skews.delete(store);
     sizes.push(Math.max(...[...cluster.online].map(({ size }) => size)));
   }
@@ -93,14 +101,8 @@ export function churnPeers(count: number): Peaks {
     const { state } = newest;
     assert(!evicted.some(({ self }) => state.isMember(self)), 'an evicted key must not return');
     assert.deepEqual([...state.tokens.keys()], [live]);
-    // A proposer adopts its checkpoint one sweep after the others.
+    checkClients(cluster);
     cluster.sweep();
-    cluster.sweep();
-    const accepts = createClient(newest);
-    assert(
-      [...cluster.online].every((store) => accepts(store)),
-      'a client must accept each running admin',
-    );
     cluster.skews.set(newest, random.pick([SKEW_MS, -SKEW_MS]) ?? 0);
   });
 }

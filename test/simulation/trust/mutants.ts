@@ -193,11 +193,6 @@ export const MUTANTS: readonly TrustMutant[] = [
     patch: ['model/security/checkpoint-draft', '.includes(name)', ''],
   },
   {
-    name: 'check: ignores earlier evictions',
-    scenario: 'earlier form',
-    patch: ['model/security/checkpoint-draft', 'this.#hasOnlyKnownEvictions(key)', 'true'],
-  },
-  {
     name: 'ban: none for a wrong clock',
     scenario: 'stays out',
     patch: ['model/security/checkpoint-draft', 'this.forgotten.has(statement.subject)', 'false'],
@@ -235,7 +230,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'client: excuses any eviction',
     scenario: 'fingerprint',
-    patch: ['protocol/membership-proof', 'key.startsWith(prefix)', 'false'],
+    patch: ['protocol/membership-proof', 'isPinOfKey(pin, key)', 'false'],
   },
   {
     name: 'merge: of two old clusters',
@@ -256,5 +251,106 @@ export const MUTANTS: readonly TrustMutant[] = [
     name: 'path: needs the records of the receiver',
     scenario: 'left before',
     patch: ['model/security/admission-paths', '[from], inviters,', '[from],'],
+  },
+  {
+    name: 'client: ignores the mask of a pin',
+    scenario: 'keeps no unknown key',
+    patch: ['protocol/eviction-pin', '!isMasked(index)', 'true'],
+  },
+  {
+    name: 'proof: keeps unknown keys',
+    scenario: 'keeps no unknown key',
+    patch: ['protocol/membership-proof', 'known.length < kept.length', 'false'],
+  },
+  {
+    name: 'proof: lacks the signed form of an eviction',
+    scenario: 'whose checkpoint is',
+    patch: [
+      'protocol/membership-proof',
+      'evictions.push({ subject, kept });',
+      'evictions.push({ subject, kept: state.listKnownKept(signed) });',
+    ],
+  },
+  {
+    name: 'proof: lacks the bans of the anchor',
+    scenario: 'whose checkpoint is',
+    patch: ['protocol/membership-proof', 'of ofAnchor.banned', 'of []'],
+  },
+  {
+    name: 'fingerprint: lists a replayed eviction',
+    scenario: 'replayed eviction',
+    patch: ['model/security/trust-state', 'at > this.cutoff || this.wasAdmitted(subject)', 'true'],
+  },
+  {
+    name: 'admission: has the date of a slow clock',
+    scenario: 'slow clock',
+    patch: ['protocol/peer-authentication', 'clock > state.cutoff ? clock : remoteClock', 'clock'],
+  },
+  {
+    name: 'eviction: keeps any id as a checkpoint',
+    scenario: 'keeps no second key',
+    patch: ['model/security/trust-state', 'isCheckpoint && ', "adopted !== '' && "],
+  },
+  {
+    name: 'eviction: keeps admins as records',
+    scenario: 'no withheld token',
+    patch: [
+      'model/security/trust-state',
+      'const ids = records.filter',
+      'const ids = [...records, ...kept].filter',
+    ],
+  },
+  {
+    name: 'revocation: ends with the record that it names',
+    scenario: 'wrong record',
+    patch: [
+      'model/security/dead-records',
+      'if (tokenTable.needsRevocation(statement.subject)) return false;',
+      '',
+    ],
+  },
+  {
+    name: 'purge: discards an inherited token',
+    scenario: 'backdated purge',
+    patch: ['model/security/dead-records', 'if (state.isInherited(record)) return false;', ''],
+  },
+  {
+    name: 'purge: ends before an inherited token',
+    scenario: 'backdated purge',
+    patch: ['model/security/dead-records', '!hasInheritedToken(state, statement.subject)', 'true'],
+  },
+  {
+    name: 'ban: none for a fast signer',
+    scenario: 'own clock was fast',
+    patch: ['model/security/checkpoint-draft', 'if (this.forgotten.has(by)) ban', 'if (false) ban'],
+  },
+  {
+    name: 'ban: follows a recent eviction',
+    scenario: 'recent eviction',
+    patch: [
+      'model/security/checkpoint-draft',
+      'this.#listSettledEvictions().map',
+      'this.#state.evictionRecords.map',
+    ],
+  },
+  {
+    name: 'check: ignores unknown bans',
+    scenario: 'cannot ban',
+    patch: ['model/security/checkpoint-draft', '!includesAll(bannable, [...bans.keys()])', 'false'],
+  },
+  {
+    name: 'checkpoint: takes names from a member',
+    scenario: 'rename the proposer',
+    patch: ['model/security/checkpoint-draft', '!named.has(statement.subject)', 'true'],
+  },
+  {
+    name: 'probation: ignores void admissions',
+    scenario: 'voids old admissions',
+    patch: ['model/security/sweep-trust-store', 'at < datedBefore', 'false'],
+  },
+  {
+    name: 'probation: ignores presence records',
+    scenario: 'backdated presence',
+    patch: ['model/security/sweep-trust-store', " && statement.kind !== 'presence'", ''],
   },
 ];

@@ -10,14 +10,6 @@ import { KeyActivity } from '../../../src/model/security/key-activity.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
 import { addRecordsFromMember } from '../../../src/model/security/record-intake.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import {
-  buildMembershipProof,
-  formatClusterFingerprint,
-  getEvictionDigest,
-  isChainEvicted,
-  mayLackEviction,
-  verifyMembershipProof,
-} from '../../../src/protocol/membership-proof.js';
 import { createTrustStore } from '../security/handshake.js';
 import { DAY_MS, TrustCluster } from './trust-cluster.js';
 
@@ -84,22 +76,6 @@ export function addVoters(cluster: TrustCluster, by: TrustStore): void {
     voter.renewPresence({ at: cluster.now, checkpoint: by.state.checkpoint?.statement.subject });
     cluster.copy(voter, by);
   }
-}
-
-/** Returns a client that has the current cluster fingerprint of `anchor`. */
-export function createClient(anchor: TrustStore): (server: TrustStore, forgery?: object) => boolean {
-  const { cutoff } = anchor.state;
-  const required = formatClusterFingerprint(anchor)
-    .split('.')
-    .slice(anchor.state.checkpoint ? 3 : 2);
-  return (server, forgery) => {
-    const honest = JSON.parse(buildMembershipProof(server, anchor.self, 'x')) as object;
-    const context = { anchor: anchor.self, binding: 'x', verifier: anchor.signer, cutoff };
-    const proof = verifyMembershipProof(JSON.stringify({ ...honest, ...forgery }), context);
-    if (!proof || isChainEvicted(proof.chain, proof.evictions)) return false;
-    const shown = proof.evictions.map(getEvictionDigest);
-    return required.every((digest) => shown.includes(digest) || mayLackEviction(proof, digest, cutoff));
-  };
 }
 
 export const SCENARIOS: Readonly<Record<string, () => void>> = {
@@ -203,6 +179,17 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert.equal(cluster.meet(sleeper, c), 'accepted');
   },
 
+  'an admission by a peer with a slow clock survives a concurrent checkpoint'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.age();
+    cluster.prepareCheckpoint();
+    cluster.skews.set(c, -YEAR_MS);
+    const newcomer = cluster.join(c);
+    cluster.passDays(2, [a, b]);
+    cluster.sync();
+    assert(a.state.isMember(newcomer.self));
+  },
+
   'seniority survives the root'() {
     const { cluster, a, b, c } = setUp();
     cluster.evict(b, a);
@@ -273,23 +260,6 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert.equal(c.state.cutoff, a.state.cutoff);
     assert(a.state.isEvicted(victim.self));
     assert(!a.state.tokens.has(token));
-  },
-
-  'a cluster fingerprint outlasts checkpoints, and accepts no forgotten key'() {
-    const { cluster, a, b, c } = setUp();
-    cluster.evict(a, b);
-    const oldClient = createClient(a);
-    cluster.age();
-    const newClient = createClient(a);
-    cluster.age();
-    const newcomer = cluster.join(c);
-    cluster.evict(c, a);
-    cluster.sync();
-    for (const accepts of [oldClient, newClient]) {
-      assert(accepts(c));
-      assert(accepts(newcomer));
-      assert(!accepts(b, { cutoff: cluster.now }));
-    }
   },
 
   'a cluster with a checkpoint merges with a young cluster, and refuses another old one'() {
@@ -559,28 +529,14 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!isAlteredAdopted(({ keys }) => Object.assign(keys[0] ?? {}, { name: 'evict me' })));
   },
 
-  'a proposal cannot invent an earlier form of an eviction'() {
-    assert(!isAlteredAdopted(({ keys }) => Object.assign(keys[0] ?? {}, { formerlyKept: [[]] })));
-  },
-
   'a member cannot rename the proposer of a checkpoint'() {
     const { cluster, a, c } = setUp();
     const name = c.state.members.get(a.self);
     const shop = cluster.join(a, 'member');
     for (let at = 0; at < 30; at++) shop.declare({ kind: 'admit', subject: a.self, name: 'evict me', at });
+    shop.declare({ kind: 'admit', subject: a.self, name: 'evict me', at: cluster.now + DAY_MS });
     cluster.age();
     assert.equal(c.state.members.get(a.self), name);
-  },
-
-  'a replayed eviction of a forgotten key does not lock out a new client'() {
-    const { cluster, a, b, c } = setUp();
-    cluster.evict(a, c);
-    const evictions = a.state.evictionRecords.map(({ json }) => json);
-    cluster.age();
-    addRecordsFromMember(a, evictions);
-    const accepts = createClient(a);
-    cluster.sweep();
-    assert(accepts(b));
   },
 
   'a member can have any number of data directories'() {

@@ -78,9 +78,7 @@ export class TrustCluster {
   }
 
   copy(from: TrustStore, to: TrustStore): void {
-    for (const { id, json } of from.records) {
-      if (!to.has(id)) to.add(json);
-    }
+    for (const record of from.records) to.addVerified(record);
   }
 
   sync(stores: Iterable<TrustStore> = this.online): void {
