@@ -234,7 +234,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   },
   {
     name: 'merge: of two old clusters',
-    scenario: 'merges',
+    scenario: 'forgotten each other',
     patch: ['model/security/trust-history', 'ours.checkpoint && theirs.checkpoint', 'false'],
   },
   {

@@ -286,6 +286,16 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert.equal(cluster.meet(old, a, 'secret'), 'unrelated');
   },
 
+  'two sides of a partition that have forgotten each other do not merge'() {
+    const { cluster, a, b } = setUp();
+    for (const side of [a, b]) {
+      cluster.online.clear();
+      cluster.online.add(side);
+      cluster.age(side);
+    }
+    assert.equal(cluster.meet(cluster.join(a), cluster.join(b), 'admin'), 'unrelated');
+  },
+
   'an eviction keeps no second key that a presence record names as its checkpoint'() {
     const { cluster, a, c } = setUp();
     const second = cluster.createStore();
