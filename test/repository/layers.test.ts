@@ -43,6 +43,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'runtime/engine',
     // The following files contain only data types and pure helpers. None of them gives access to the replica.
     'replica/anti-entropy/delta-source',
+    'replica/anti-entropy/missing-entries',
     'replica/consensus/raft-log',
     'replica/core/bucket-state',
     'replica/core/clock-offset',

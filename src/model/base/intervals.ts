@@ -58,9 +58,16 @@ export const add = (set: Intervals, lo: number, hi: number): Intervals => union(
 
 export function union(a: Intervals, b: Intervals): Intervals {
   if (a.length === 0) return b;
-  if (b.length === 0 || equal(a, b)) return a;
+  if (b.length === 0) return a;
   // Fast path for the common case: `b` is one interval that starts right after the end of `a`.
-  if (b.length === 2 && b[0] === highest(a) + 1) return a.with(-1, highest(b));
+  if (b.length === 2 && b[0] === highest(a) + 1) {
+    const extended = a.slice();
+    extended[a.length - 1] = highest(b);
+    return extended;
+  }
+  // Reusing an argument lets vectors share the list.
+  if (within(b, a)) return a;
+  if (within(a, b)) return b;
   const out: number[] = [];
   let i = 0;
   let j = 0;
@@ -76,15 +83,40 @@ export function union(a: Intervals, b: Intervals): Intervals {
     if (extendsLast) out[out.length - 1] = Math.max(highest(out), hi);
     else out.push(lo, hi);
   }
-  // Reusing an argument lets vectors share the list.
-  if (equal(out, a)) return a;
-  return equal(out, b) ? b : out;
+  return trim(out);
+}
+
+/** An array that has grown keeps spare capacity, which triples the memory of a short list. */
+export const trim = (list: Intervals): Intervals => list.slice();
+
+/** Whether `b` contains every number of `a`. */
+export function within(a: Intervals, b: Intervals): boolean {
+  let j = 0;
+  for (let i = 0; i < a.length; i += 2) {
+    // Only the first interval of `b` that reaches the end of this one can contain it.
+    while (j < b.length && (b[j + 1] as number) < (a[i + 1] as number)) j += 2;
+    if (j === b.length || (b[j] as number) > (a[i] as number)) return false;
+  }
+  return true;
+}
+
+/** Whether any number is in both sets. */
+export function overlaps(a: Intervals, b: Intervals): boolean {
+  let i = 0;
+  let j = 0;
+  while (i < a.length && j < b.length) {
+    // Skip an interval that ends before the other one starts.
+    if ((a[i + 1] as number) < (b[j] as number)) i += 2;
+    else if ((b[j + 1] as number) < (a[i] as number)) j += 2;
+    else return true;
+  }
+  return false;
 }
 
 /** Returns the numbers that are in `a` but not in `b`. */
 export function subtract(a: Intervals, b: Intervals): Intervals {
-  if (a.length === 0 || b.length === 0) return a;
-  if (equal(a, b)) return NO_INTERVALS;
+  if (!overlaps(a, b)) return a;
+  if (within(a, b)) return NO_INTERVALS;
   const out: number[] = [];
   let j = 0;
   for (let i = 0; i < a.length; i += 2) {
@@ -102,7 +134,7 @@ export function subtract(a: Intervals, b: Intervals): Intervals {
     }
     if (lo <= hi) out.push(lo, hi);
   }
-  return out;
+  return trim(out);
 }
 
 /** Returns the numbers that are in both sets: `a` without the numbers that only `a` has. */

@@ -8,7 +8,7 @@
 import { Buffer } from 'node:buffer';
 import { digest128, digestToHex } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
-import { count, equal, type Intervals, NO_INTERVALS, intersect, subtract } from '../base/intervals.js';
+import { count, equal, type Intervals, NO_INTERVALS, overlaps } from '../base/intervals.js';
 
 const SHARDS = 128;
 
@@ -106,46 +106,23 @@ export class ShardedRows {
   }
 
   /**
-   * Returns the rows of this object that are missing from `other` or differ there. As a side effect, equal
-   * shards are merged into one shared object, so that the next comparison can skip them.
+   * Visits each row of this object that is missing from `other` or differs there. `visit` may replace that row
+   * in `other`. As a side effect, equal shards are merged into one shared object, so that the next comparison
+   * can skip them.
    */
-  differingFrom(other: ShardedRows): [WriterId, Intervals][] {
-    const differing: [WriterId, Intervals][] = [];
+  forEachDifference(other: ShardedRows, visit: DifferenceVisitor): void {
     for (let i = 0; i < SHARDS; i++) {
       const ours = this.#shards[i] as Shard;
       const theirs = other.#shards[i] as Shard;
       if (ours === theirs) continue;
-      const before = differing.length;
-      ours.rows.forEach((set, writerId) => {
-        const theirSet = theirs.rows.get(writerId) ?? NO_INTERVALS;
-        if (!equal(set, theirSet)) differing.push([writerId, set]);
-      });
-      const areEqual = differing.length === before && ours.rows.size === theirs.rows.size;
-      if (!areEqual) continue;
+      const differences = visitDifferences(ours.rows, theirs.rows, visit);
+      if (differences > 0 || ours.rows.size !== theirs.rows.size) continue;
       const older = ours.serial < theirs.serial ? ours : theirs;
       older.isShared = true;
       older.hash ??= ours.hash ?? theirs.hash;
       this.#shards[i] = older;
       other.#shards[i] = older;
     }
-    return differing;
-  }
-
-  /** Returns the versions that `other` lacks. Working shard by shard avoids looking up the shard of each row. */
-  minus(other: ShardedRows): ShardedRows {
-    const rest = new ShardedRows();
-    for (const [i, ours] of this.#shards.entries()) {
-      const theirs = other.#shards[i] as Shard;
-      if (ours === theirs) continue;
-      const rows: Shard['rows'] = new Map();
-      ours.rows.forEach((set, writerId) => {
-        const left = subtract(set, theirs.rows.get(writerId) ?? NO_INTERVALS);
-        if (left.length > 0) rows.set(writerId, left);
-      });
-      rest.#shards[i] = createShard(rows);
-      rest.size += rows.size;
-    }
-    return rest;
   }
 
   /** Whether any version is in both objects. */
@@ -188,11 +165,25 @@ export class ShardedRows {
 
 type Rows = Shard['rows'] | ShardedRows;
 
+export type DifferenceVisitor = (writerId: WriterId, ours: Intervals, theirs: Intervals) => void;
+
+/** Visits each row of `ours` that is missing from `theirs` or differs there. Returns their number. */
+export function visitDifferences(ours: Rows, theirs: Rows, visit: DifferenceVisitor): number {
+  let differences = 0;
+  ours.forEach((set, writerId) => {
+    const theirSet = theirs.get(writerId) ?? NO_INTERVALS;
+    if (equal(set, theirSet)) return;
+    differences++;
+    visit(writerId, set, theirSet);
+  });
+  return differences;
+}
+
 export function haveCommonVersion(a: Rows, b: Rows): boolean {
   if (a.size > b.size) return haveCommonVersion(b, a);
   for (const [writerId, set] of a.entries()) {
     const otherSet = b.get(writerId);
-    if (otherSet && intersect(set, otherSet).length > 0) return true;
+    if (otherSet && overlaps(set, otherSet)) return true;
   }
   return false;
 }

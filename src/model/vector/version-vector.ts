@@ -3,7 +3,15 @@ import { digest128, utf8 } from '../base/bytes.js';
 import type { WriterId } from '../base/ids.js';
 import type { Dot } from './dot.js';
 import { type Intervals, NO_INTERVALS } from '../base/intervals.js';
-import { countVersions, haveCommonVersion, rowsToText, type Shard, ShardedRows } from './sharded-rows.js';
+import {
+  countVersions,
+  type DifferenceVisitor,
+  haveCommonVersion,
+  rowsToText,
+  type Shard,
+  ShardedRows,
+  visitDifferences,
+} from './sharded-rows.js';
 
 /**
  * Above this many writer ids, a vector counts as large. Large vectors are sharded in memory, and are stored
@@ -43,6 +51,7 @@ export class VersionVector {
    * The total number of interval bounds (two per interval). Cached because it is read for every push message.
    */
   #boundCount = 0;
+  #revision = 0;
 
   constructor(rows: Iterable<readonly [WriterId, Intervals]> = []) {
     this.#rows = new Map();
@@ -76,6 +85,11 @@ export class VersionVector {
     return copy;
   }
 
+  /** Rises with every change, so a caller can tell whether an earlier comparison still holds. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   get isShort(): boolean {
     return this.size <= MAX_SHORT_WRITER_IDS && !this.isLarge;
   }
@@ -84,15 +98,12 @@ export class VersionVector {
     return this.size > maxSmallWriterIds;
   }
 
-  /**
-   * Returns the rows of this vector that may differ from those of `other`. If both vectors are sharded, these
-   * are exactly the rows that differ. Otherwise all rows are returned.
-   */
-  #rowsToCompare(other: VersionVector): Iterable<[WriterId, Intervals]> {
+  /** Visits each row of this vector that is missing from `other` or differs there. */
+  #forEachDifference(other: VersionVector, visit: DifferenceVisitor): void {
     const ours = this.#rows;
     const theirs = other.#rows;
-    if (ours instanceof Map || theirs instanceof Map) return ours.entries();
-    return ours.differingFrom(theirs);
+    if (ours instanceof Map || theirs instanceof Map) visitDifferences(ours, theirs, visit);
+    else ours.forEachDifference(theirs, visit);
   }
 
   /** Returns the approximate number of rows that a comparison with `other` visits. */
@@ -111,17 +122,16 @@ export class VersionVector {
   diff(base: VersionVector): VectorPatch {
     const rows = new VersionVector();
     let added = 0;
-    for (const [writerId, set] of this.#rowsToCompare(base)) {
-      const before = base.get(writerId);
+    this.#forEachDifference(base, (writerId, set, before) => {
       if (before.length === 0) added++;
-      if (!intervals.equal(set, before)) rows.#set(writerId, set);
-    }
+      rows.#set(writerId, set, NO_INTERVALS);
+    });
     const removed: WriterId[] = [];
     const hasRemovedRows = base.size + added > this.size;
     if (hasRemovedRows) {
-      for (const [writerId] of base.#rowsToCompare(this)) {
-        if (this.get(writerId).length === 0) removed.push(writerId);
-      }
+      base.#forEachDifference(this, (writerId, _, after) => {
+        if (after.length === 0) removed.push(writerId);
+      });
     }
     return { rows, removed };
   }
@@ -179,7 +189,8 @@ export class VersionVector {
   }
 
   addAll(writerId: WriterId, set: Intervals): void {
-    this.#set(writerId, intervals.union(this.get(writerId), set));
+    const former = this.get(writerId);
+    this.#set(writerId, intervals.union(former, set), former);
   }
 
   merge(other: VersionVector): void {
@@ -189,18 +200,22 @@ export class VersionVector {
       this.#rows = other.clone().#rows;
       this.#boundCount = other.#boundCount;
       this.#hash = other.#hash;
+      this.#revision++;
       for (const [writerId, set] of ownRows) this.addAll(writerId, set);
       return;
     }
-    for (const [writerId, set] of other.#rowsToCompare(this)) this.addAll(writerId, set);
+    other.#forEachDifference(this, (writerId, set, former) => {
+      this.#set(writerId, intervals.union(former, set), former);
+    });
   }
 
-  #set(writerId: WriterId, set: Intervals): void {
-    const former = this.get(writerId);
+  /** @param former the current row, if the caller already has it */
+  #set(writerId: WriterId, set: Intervals, former = this.get(writerId)): void {
     if (set.length === 0 || set === former) return;
     this.#boundCount += set.length - former.length;
     this.#rows.set(writerId, set);
     this.#hash = undefined;
+    this.#revision++;
     const hasGrownLarge = former.length === 0 && this.isLarge;
     if (hasGrownLarge && this.#rows instanceof Map) {
       this.#rows = new ShardedRows(this.#rows);
@@ -212,11 +227,12 @@ export class VersionVector {
     const former = this.get(writerId);
     const rest = intervals.subtract(former, set);
     if (rest.length > 0) {
-      this.#set(writerId, rest);
+      this.#set(writerId, rest, former);
       return;
     }
     if (!this.#rows.delete(writerId)) return;
     this.#boundCount -= former.length;
+    this.#revision++;
     this.#hash = undefined;
   }
 
@@ -228,17 +244,9 @@ export class VersionVector {
       return rest;
     }
     const rest = new VersionVector();
-    const isRestLarge = this.size - other.size > maxSmallWriterIds;
-    if (isRestLarge && this.#rows instanceof ShardedRows && other.#rows instanceof ShardedRows) {
-      rest.#rows = this.#rows.minus(other.#rows);
-      rest.forEach((set) => {
-        rest.#boundCount += set.length;
-      });
-      return rest;
-    }
-    for (const [writerId, set] of this.#rowsToCompare(other)) {
-      rest.#set(writerId, intervals.subtract(set, other.get(writerId)));
-    }
+    this.#forEachDifference(other, (writerId, ours, theirs) => {
+      rest.#set(writerId, intervals.subtract(ours, theirs), NO_INTERVALS);
+    });
     return rest;
   }
 
@@ -261,10 +269,11 @@ export class VersionVector {
   /** Whether `other` contains every version in this vector. */
   within(other: VersionVector): boolean {
     if (this.size > other.size) return false;
-    for (const [writerId, set] of this.#rowsToCompare(other)) {
-      if (intervals.subtract(set, other.get(writerId)).length > 0) return false;
-    }
-    return true;
+    let isWithin = true;
+    this.#forEachDifference(other, (_, ours, theirs) => {
+      isWithin &&= intervals.within(ours, theirs);
+    });
+    return isWithin;
   }
 
   /**
@@ -273,15 +282,26 @@ export class VersionVector {
    */
   equals(other: VersionVector): boolean {
     if (this.size !== other.size || this.#boundCount !== other.#boundCount) return false;
-    for (const [writerId, set] of this.#rowsToCompare(other)) {
-      if (!intervals.equal(set, other.get(writerId))) return false;
-    }
-    return true;
+    let isEqual = true;
+    this.#forEachDifference(other, () => {
+      isEqual = false;
+    });
+    return isEqual;
   }
 
   /** Returns the number of versions in this vector. */
   count(): number {
     return this.#rows instanceof Map ? countVersions(this.#rows) : this.#rows.count();
+  }
+
+  /** Returns the number of versions that are in this vector but not in `other`. */
+  countMissingFrom(other: VersionVector): number {
+    if (other.size === 0) return this.count();
+    let total = 0;
+    this.#forEachDifference(other, (_, ours, theirs) => {
+      total += intervals.count(intervals.subtract(ours, theirs));
+    });
+    return total;
   }
 
   /**

@@ -9,10 +9,11 @@ import {
   type PeerSessionId,
   MAX_KEY_BYTES,
 } from '../../model/base/ids.js';
-import { type Intervals, isIntervals } from '../../model/base/intervals.js';
+import { type Intervals, isIntervals, trim } from '../../model/base/intervals.js';
 import { COPY_STATES, type CopyState } from '../../model/placement/copy-state.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
+import { internId } from '../../model/base/intern-id.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 
 /**
@@ -337,12 +338,14 @@ const encodeIntervals = (set: Intervals): number[] =>
 function decodeIntervals(steps: unknown): Intervals {
   if (!Array.isArray(steps)) throw new MalformedMessage('expected a list');
   let bound = 0;
-  const set = steps.map((step) => {
+  // `map` would return another kind of array, which makes V8 discard the optimised code of every vector method.
+  const set: number[] = [];
+  for (const step of steps) {
     bound += parseUint(step);
-    return bound;
-  });
+    set.push(bound);
+  }
   if (!isIntervals(set)) throw new MalformedMessage('invalid list of intervals');
-  return set;
+  return trim(set);
 }
 
 /** A version vector, encoded as `[writer id, intervals, writer id, intervals, ...]`. */
@@ -358,7 +361,7 @@ export const vectorField = (idField: Field<WriterId>): Field<VersionVector> =>
       const value = new VersionVector();
       while (from.hasMore) {
         const sizeBefore = value.size;
-        const id = idField.read(from);
+        const id = internId(idField.read(from));
         value.addAll(id, decodeIntervals(from.next()));
         // The row is empty, or its writer id is listed twice.
         if (value.size === sizeBefore) throw new MalformedMessage('invalid version vector');

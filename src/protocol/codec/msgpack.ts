@@ -149,8 +149,8 @@ class Unpacker {
     if (this.#budget < 0 || isTooDeep) {
       throw new MalformedMessage('lists are nested too deeply or have too many elements');
     }
-    const list: unknown[] = [];
-    while (list.length < length) list.push(this.next(depth + 1));
+    const list = new Array<unknown>(length);
+    for (let i = 0; i < length; i++) list[i] = this.next(depth + 1);
     return list;
   }
 }

@@ -2,6 +2,7 @@ import { Buffer, isAscii } from 'node:buffer';
 import { lowerBound } from '../../model/base/collections.js';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
+import { internId } from '../../model/base/intern-id.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
@@ -14,7 +15,6 @@ import { unpackContexts } from './causal-contexts.js';
 import { encodeFrame, type FrameColumns, type PackedValues, packTexts } from './encode.js';
 import {
   COUNT_OFFSET,
-  FIRST_SEQ_OFFSET,
   FIRST_STAMP_OFFSET,
   FIXED_HEADER_BYTES,
   FLAGS_OFFSET,
@@ -24,18 +24,18 @@ import {
   KEYS_END_OFFSET,
   FRAME_LENGTH_OFFSET,
   LISTED,
-  LISTED_ROW_BYTES,
   malformed,
   META_PREFIX,
   ONE_STAMP,
+  readFirstSeq,
   readHeaderSize,
   readUint32,
   ROW_BYTES,
   ROW_CHECKSUM_OFFSET,
-  ROW_STAMP_OFFSET,
   VALUES_AT_OFFSET,
   WRITER_ID_OFFSET,
 } from './layout.js';
+import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.js';
 import { unpackMetas } from './entry-metadata-codec.js';
 import { findContexts, findKeys, findRows, findRowsEnd } from './header-sections.js';
 
@@ -49,9 +49,6 @@ export interface FrameSource {
 
 /** The size of the largest frame that `load` reads into memory. */
 const MAX_LOADED_BYTES = 2 ** 18;
-/** For fewer elements, a plain array takes less memory. Past writers leave many such frames. */
-const MIN_TYPED_ARRAY_LENGTH = 8;
-const LITTLE_ENDIAN = true;
 
 /**
  * An encoded group of writes with the same bucket and writer id. A frame is encoded only once: the same bytes
@@ -75,8 +72,8 @@ export class Frame {
   readonly #keysEnd: number;
   readonly #contextsAt: number;
   readonly #valuesAt: number;
-  readonly #seqs: Uint32Array | number[] | undefined;
-  readonly #stamps: BigUint64Array | bigint[] | undefined;
+  readonly #seqs: SeqOffsets | undefined;
+  readonly #stamps: ListedStamps | undefined;
   #bytes: Buffer | undefined;
   #source: FrameSource | undefined;
   #at = 0;
@@ -104,24 +101,15 @@ export class Frame {
     this.#keysEnd = bytes.readUInt32LE(KEYS_END_OFFSET);
     this.#contextsAt = findContexts(bytes);
     this.count = bytes.readUInt32LE(COUNT_OFFSET);
-    this.first = bytes.readDoubleLE(FIRST_SEQ_OFFSET);
+    this.first = readFirstSeq(bytes);
     this.#stamp = bytes.readBigUInt64LE(FIRST_STAMP_OFFSET) as Stamp;
-    this.writerId = bytes.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId;
-    this.bucket = bytes.toString('latin1', FIXED_HEADER_BYTES, findRows(bytes)) as BucketName;
+    this.writerId = internId(bytes.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId);
+    this.bucket = internId(bytes.toString('latin1', FIXED_HEADER_BYTES, findRows(bytes)) as BucketName);
     if ((this.#flags & LISTED) === 0) return;
-    const isShort = this.count < MIN_TYPED_ARRAY_LENGTH;
-    const seqs = isShort ? new Array<number>(this.count) : new Uint32Array(this.count);
-    const stamps = isShort ? new Array<bigint>(this.count) : new BigUint64Array(this.count);
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     // The listed rows follow the last ordinary row.
     const listedRowsAt = this.#getRowOffset(this.count);
-    for (let i = 0; i < this.count; i++) {
-      const at = listedRowsAt + LISTED_ROW_BYTES * i;
-      seqs[i] = view.getUint32(at, LITTLE_ENDIAN);
-      stamps[i] = view.getBigUint64(at + ROW_STAMP_OFFSET, LITTLE_ENDIAN);
-    }
-    this.#seqs = seqs;
-    this.#stamps = stamps;
+    this.#seqs = readSeqOffsets(bytes, listedRowsAt, this.count);
+    this.#stamps = readStamps(bytes, listedRowsAt, this.count);
   }
 
   /**
@@ -244,7 +232,7 @@ export class Frame {
     if (!isHeaderValid(bytes, this.#valuesAt)) {
       source.reportCorruption(`the header of the frame at byte ${this.#at}`);
     }
-    const frame = Frame.fromHeader(bytes);
+    const frame = new Frame(bytes);
     if (!frame.verifyChecksums()) source.reportCorruption(`a value of the frame at byte ${this.#at}`);
     return frame;
   }
@@ -303,7 +291,9 @@ export class Frame {
   }
 
   stamp(i: number): Stamp {
-    if (this.#stamps !== undefined) return this.#stamps[i] as Stamp;
+    const listed = this.#stamps?.[i];
+    if (typeof listed === 'bigint') return listed as Stamp;
+    if (listed !== undefined) return (this.#stamp + BigInt(listed)) as Stamp;
     if (i === 0 || this.#flags & ONE_STAMP) return this.#stamp;
     return (this.#stamp + BigInt(i)) as Stamp;
   }
@@ -312,8 +302,9 @@ export class Frame {
   get minStamp(): Stamp {
     if (!this.#stamps) return this.#stamp;
     let lowest = this.stamp(0);
-    for (const stamp of this.#stamps) {
-      if (stamp < lowest) lowest = stamp as Stamp;
+    for (let i = 1; i < this.count; i++) {
+      const stamp = this.stamp(i);
+      if (stamp < lowest) lowest = stamp;
     }
     return lowest;
   }
@@ -322,8 +313,9 @@ export class Frame {
   get maxStamp(): Stamp {
     if (!this.#stamps) return this.stamp(this.count - 1);
     let highest = this.stamp(0);
-    for (const stamp of this.#stamps) {
-      if (stamp > highest) highest = stamp as Stamp;
+    for (let i = 1; i < this.count; i++) {
+      const stamp = this.stamp(i);
+      if (stamp > highest) highest = stamp;
     }
     return highest;
   }
@@ -370,7 +362,8 @@ export class Frame {
    */
   keys(): readonly string[] {
     if (this.#keys !== undefined) return this.#keys;
-    const keys = JSON.parse(this.packedKeys.toString()) as string[];
+    const header = this.#readHeader();
+    const keys = JSON.parse(header.toString('utf8', findKeys(header), this.#keysEnd)) as string[];
     if (this.#bytes !== undefined) this.#keys = keys;
     return keys;
   }
@@ -399,7 +392,7 @@ export class Frame {
       }
       return value.toString();
     }
-    this.#asciiValues ??= isAscii(this.values) ? this.values.toString('latin1') : '';
+    this.#asciiValues ??= isAscii(this.values) ? this.#bytes.toString('latin1', this.#valuesAt) : '';
     if (this.#asciiValues !== '') return this.#asciiValues.slice(start, end);
     return this.#bytes.toString('utf8', this.#valuesAt + start, this.#valuesAt + end);
   }

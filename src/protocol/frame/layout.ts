@@ -62,6 +62,12 @@ export function readHeaderSize(bytes: Buffer): number | undefined {
   return valuesAt > FIXED_HEADER_BYTES && valuesAt <= length ? valuesAt : undefined;
 }
 
+export function readFirstSeq(header: Buffer): number {
+  const seq = header.readDoubleLE(FIRST_SEQ_OFFSET);
+  // V8 stores the result of `trunc` as a small integer. A double would slow down every vector that it enters.
+  return Number.isInteger(seq) ? Math.trunc(seq) : seq;
+}
+
 export const computeHeaderChecksum = (bytes: Buffer, valuesAt: number): number =>
   crc32(bytes.subarray(CHECKSUM_START, valuesAt));
 

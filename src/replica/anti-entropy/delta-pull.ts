@@ -166,10 +166,13 @@ export class DeltaPull {
       const appliedDots = this.#applyAccepted(turn, pull, chunk, overLimit);
       turn.coverAll(bucket, appliedDots);
     }
-    if (!pull.hasSkipped) this.#applyClaims(turn, pull, chunk, overLimit);
+    if (!pull.hasSkipped) {
+      this.#applyClaims(turn, pull, chunk, overLimit);
+      link.vectors.get(bucket.name)?.merge(incoming);
+    }
     // The record of a purge is needed only until this peer covers its GC watermark.
     if (bucket.lastPurge && bucket.gcWatermark.within(bucket.vector)) bucket.lastPurge = undefined;
-    bucket.lastPurge?.accept(link, link.vectors.get(bucket.name));
+    bucket.lastPurge?.accept(link, link.vectors.get(bucket.name), incoming);
     clearReachedTarget(turn, bucket);
     if (chunk.last) {
       this.#finish(turn, pull);
@@ -198,7 +201,7 @@ export class DeltaPull {
     return !frames.some(({ maxStamp }) => this.#core.clock.isBeyondHorizon(maxStamp, turn.wall));
   }
 
-  #applyClaims(turn: Turn, { bucket, link }: Pull, chunk: Chunk, overLimit: VersionVector): void {
+  #applyClaims(turn: Turn, { bucket }: Pull, chunk: Chunk, overLimit: VersionVector): void {
     const { clock } = this.#core;
     // The chunk's `claims` list the versions of writes that the source does not send. These may include
     // tombstones that the source has garbage-collected but that other peers still store. Advance the hybrid
@@ -209,7 +212,6 @@ export class DeltaPull {
       turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
     }
     turn.coverAll(bucket, claims);
-    link.vectors.get(bucket.name)?.merge(chunk.claims);
   }
 
   /** Replaces a delta with a repair. The source loses priority only if the last purge was with it too. */
@@ -418,6 +420,8 @@ function needsPurge({ bucket, link }: Pull, claims: VersionVector, sent: Version
   if (policy.usesConsensus) return false;
   // This peer has already received every collected tombstone.
   if (gcWatermark.within(vector)) return false;
+  // The purge permits all claims, so it does not matter which of them may be collected tombstones.
+  if (lastPurge?.permits(link, claims)) return false;
   const absent = claims.intersect(gcWatermark).minus(vector).minus(sent);
   return absent.size > 0 && !lastPurge?.permits(link, absent);
 }

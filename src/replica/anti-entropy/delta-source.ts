@@ -1,7 +1,6 @@
-import TinyQueue from 'tinyqueue';
 import type { WriterId } from '../../model/base/ids.js';
-import { type Entry, compareWrites } from '../../model/entry.js';
-import { createStamp, MAX_COUNTER, type Stamp, stampMillis } from '../../model/timestamp.js';
+import type { Entry } from '../../model/entry.js';
+import { createStamp, MAX_COUNTER, stampMillis } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
 import { encodeMessage } from '../../protocol/codec.js';
@@ -14,9 +13,8 @@ import type { BucketState } from '../core/bucket-state.js';
 import { findLink, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { checkRemoteVector, mergeRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
-import { type Intervals, subtract, atLeast, atMost } from '../../model/base/intervals.js';
-import type { Policy } from '../../model/policies/policy.js';
-import type { DotOrder, StoreView } from '../state/store-interface.js';
+import { subtract, atLeast, atMost } from '../../model/base/intervals.js';
+import { MissingEntries } from './missing-entries.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { findCurrentPeer, logSyncWait } from '../sync/outdated-neighbours.js';
 import { compressResponse } from '../../protocol/vector-patches.js';
@@ -39,6 +37,7 @@ interface OutgoingDelta {
    * later writes can be skipped as well.
    */
   readonly beyond: Map<WriterId, number>;
+  readonly missing: MissingEntries;
   /** The number of chunks that the requester is ready to receive. */
   credit: number;
   nextChunk: number;
@@ -78,12 +77,15 @@ export class DeltaSource {
     mergeRemoteVector(link, bucket.name, request.vector);
     if (lacksRequiredLog(bucket, request)) return refuseOutdated(turn, link, request);
     this.stop(link, bucket);
+    const covered = request.vector.clone();
+    const beyond = new Map<WriterId, number>();
     this.#serving.push({
       link,
       bucket,
       request,
-      covered: request.vector.clone(),
-      beyond: new Map(),
+      covered,
+      beyond,
+      missing: new MissingEntries(this.#core.view, bucket, covered, beyond),
       credit: Math.min(request.credit, DELTA_WINDOW_CHUNKS),
       nextChunk: 0,
       hasSkipped: false,
@@ -150,7 +152,6 @@ export class DeltaSource {
     link.traffic.deltasSent += count;
     this.#core.counters.deltaEntriesSent += count;
     this.#core.counters.deltaBytesSent += bytes.length;
-    recordSent(serving, chunk);
     return !chunk.last;
   }
 
@@ -159,11 +160,13 @@ export class DeltaSource {
     const { entries, exhausted } = this.#scan(serving);
     const frames = buildFrames(bucket.name, entries);
     const sent = collectDots(frames);
+    // Claims need not repeat the sent versions. The final claim does, so that it is a short patch of the vector.
+    if (!exhausted) cover(serving, sent);
     const claims = serving.hasSkipped
       ? new VersionVector()
       : buildClaims(bucket, covered, entries, exhausted);
-    covered.merge(sent);
-    covered.merge(claims);
+    if (exhausted) recordEnd(serving, sent);
+    else cover(serving, claims);
     const history = bucket.removals.select(claims);
     return {
       type: 'chunk',
@@ -185,12 +188,12 @@ export class DeltaSource {
    * middle of an atomic batch.
    */
   #scan(serving: OutgoingDelta): { entries: Entry[]; exhausted: boolean } {
-    const { bucket, covered, beyond, request } = serving;
+    const { missing, request } = serving;
     const budget = new ChunkBudget(this.#core.options.deltaChunkBytes);
     const cutter = new BatchCutter();
     const horizon = createStamp(request.horizon, MAX_COUNTER);
     const entries: Entry[] = [];
-    for (const entry of scanMissing(this.#core.view, bucket, covered, beyond)) {
+    for (const entry of missing.scan()) {
       const isFull = !budget.has(entry);
       if (cutter.endsBefore(entries.at(-1), entry, isFull)) return { entries, exhausted: false };
       if (entries.length === MAX_OPERATIONS) return { entries, exhausted: false };
@@ -263,112 +266,27 @@ class ChunkBudget {
   }
 }
 
+/** Records versions as delivered, both for this delta and in the local copy of the requester's version vector. */
+function cover({ link, bucket, covered }: OutgoingDelta, dots: VersionVector): void {
+  covered.merge(dots);
+  link.vectors.get(bucket.name)?.merge(dots);
+}
+
 /**
- * Adds the writes of a sent chunk to the local copy of the requester's version vector. After the last chunk,
- * all writes of the delta are added again. This is needed because the requester may have sent an older vector
- * in the meantime, and that vector would have replaced the local copy.
+ * Adds all writes of a finished delta to the local copy of the requester's version vector. The requester may have
+ * sent an older vector in the meantime, and that vector would have replaced the local copy.
+ * @param sent the versions of the entries in the last chunk
  */
-function recordSent({ link, bucket, covered }: OutgoingDelta, { last, frames, claims }: Chunk): void {
-  if (last) return mergeRemoteVector(link, bucket.name, covered);
-  const remoteVector = link.vectors.get(bucket.name);
-  remoteVector?.merge(collectDots(frames));
-  remoteVector?.merge(claims);
+function recordEnd({ link, bucket, covered, hasSkipped }: OutgoingDelta, sent: VersionVector): void {
+  // The final claim includes the whole local vector. A copy of that vector shares its memory.
+  const delivered = hasSkipped ? sent : bucket.vector.clone();
+  delivered.merge(covered);
+  mergeRemoteVector(link, bucket.name, delivered);
 }
 
 /** Returns whether this peer has garbage-collected tombstones that the requester may not have received. */
 const isBehindGcWatermark = ({ bucket, covered, request }: OutgoingDelta): boolean =>
   !bucket.gcWatermark.minus(request.gcWatermark).within(covered);
-
-/** The next entry of one writer, and the entries that follow it. */
-interface WriterCursor {
-  readonly row: Entry;
-  readonly rest: Iterator<Entry>;
-}
-
-/** A writer whose entries have not been read. None of them precedes `bound` in scan order. */
-interface UnopenedCursor {
-  readonly writerId: WriterId;
-  readonly bound: Stamp;
-}
-
-type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
-
-/**
- * Yields the current entries whose versions are not in `covered`. If `beyond` has a sequence number for a
- * writer, only that writer's entries below that number are yielded.
- *
- * A write is yielded before the writes that it supersedes. The order is therefore newest first, except under
- * `fww`, where it is oldest first (rule "oldest first"). A heap merges one cursor per writer id. The result
- * is fully sorted, because a writer's timestamps never decrease as its sequence numbers increase.
- */
-export function* scanMissing(
-  view: StoreView,
-  bucket: Scanned,
-  covered: VersionVector,
-  beyond: ReadonlyMap<WriterId, number>,
-): Generator<Entry, void, undefined> {
-  const isDescending = bucket.policy.superseder === 'newer';
-  const compareCursors = (a: WriterCursor, b: WriterCursor): number =>
-    isDescending ? compareWrites(b.row, a.row) : compareWrites(a.row, b.row);
-  const heap = new TinyQueue<WriterCursor>([], compareCursors);
-  const order = isDescending ? 'falling' : 'rising';
-  const advance = (rest: Iterator<Entry>): void => {
-    const step = rest.next();
-    if (!step.done) heap.push({ row: step.value, rest });
-  };
-  const missing = bucket.vector.minus(covered);
-  const open = (writerId: WriterId): void => {
-    const gaps = takeBelow(missing.get(writerId), beyond.get(writerId));
-    advance(readRows(view, bucket, writerId, gaps, order));
-  };
-  const comesBefore = (a: Stamp, b: Stamp): boolean => (isDescending ? a > b : a < b);
-  // Opening a cursor reads the disk. Most past writers are not reached before the chunk is full.
-  const unopened = new TinyQueue<UnopenedCursor>([], (a, b) => (comesBefore(a.bound, b.bound) ? -1 : 1));
-  const takeNext = (): WriterCursor | undefined => {
-    for (let waiting = unopened.peek(); waiting; waiting = unopened.peek()) {
-      const top = heap.peek();
-      if (top && comesBefore(top.row.stamp, waiting.bound)) break;
-      unopened.pop();
-      open(waiting.writerId);
-    }
-    return heap.pop();
-  };
-  try {
-    for (const [writerId] of missing.entries()) {
-      if (!view.getStampRange) {
-        open(writerId);
-        continue;
-      }
-      const range = view.getStampRange(bucket.name, writerId);
-      if (range) unopened.push({ writerId, bound: isDescending ? range.newest : range.oldest });
-    }
-    for (let top = takeNext(); top; top = takeNext()) {
-      advance(top.rest);
-      yield top.row;
-    }
-  } finally {
-    for (let left = heap.pop(); left; left = heap.pop()) left.rest.return?.();
-  }
-}
-
-const takeBelow = (set: Intervals, limit: number | undefined): Intervals =>
-  limit === undefined ? set : subtract(set, [limit, Number.MAX_SAFE_INTEGER]);
-
-function* readRows(
-  view: StoreView,
-  bucket: Scanned,
-  writerId: WriterId,
-  gaps: Intervals,
-  order: DotOrder,
-): Iterator<Entry> {
-  // `gaps` is a flat list of inclusive bounds: lo, hi, lo, hi and so on.
-  for (let i = 0; i < gaps.length; i += 2) {
-    const at = order === 'rising' ? i : gaps.length - 2 - i;
-    const lo = gaps[at] as number;
-    const hi = gaps[at + 1] as number;
-    yield* view.dots(bucket.name, writerId, lo, hi, order);
-  }
-}
 
 /**
  * Builds the *claims* of a chunk. These are versions that the requester may add to its version vector, in

@@ -185,7 +185,8 @@ export class DigestExchange {
     if (message.reply) {
       this.#rounds.onVectorsResponse(turn, link, areEqual(link, common));
       // The digest carried only hashes, so the remote peer still needs the local vectors.
-      if (common.length > 0) this.#sendVectors(turn, link, common, 'unprompted');
+      const needed = common.filter((bucket) => !isOnlyCatchingUp(link, bucket));
+      if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');
     }
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.
     // The interval between comparisons is shortened only when a delta actually starts.
@@ -286,6 +287,16 @@ export class DigestExchange {
  */
 const areEqual = ({ differsSince }: Link, compared: readonly BucketState[]): boolean =>
   compared.length > 0 && compared.every(({ name }) => !differsSince.has(name));
+
+/**
+ * Whether this peer is fetching a bucket with many writers on this link, and has nothing to offer in return.
+ * The source knows what it has sent, so the thousands of changed rows would add nothing.
+ */
+function isOnlyCatchingUp(link: Link, { name, vector, activeSync }: BucketState): boolean {
+  if (activeSync?.link !== link || !vector.isLarge) return false;
+  const remoteVector = link.vectors.get(name);
+  return remoteVector !== undefined && vector.within(remoteVector);
+}
 
 /**
  * Returns whether a congested link has drained. Push messages were skipped while it was congested, so the

@@ -89,7 +89,7 @@ export class RemovalHistory {
 
   /** Returns the part of the history that belongs to the claims of a delta chunk, unless it is empty. */
   select(claims: VersionVector): RemovalList | undefined {
-    if (claims.intersect(this.#gcWatermark).size === 0) return undefined;
+    if (!claims.overlaps(this.#gcWatermark)) return undefined;
     const removals = this.#list.filter((removal) => claims.covers(removal));
     // Keep the newest removals that fit, and report the older ones as forgotten.
     const omitted = removals.splice(0, countExcess(removals));

@@ -27,6 +27,10 @@ export type DotOrder = 'falling' | 'rising';
 export interface StoreView {
   /** Returns bounds for the timestamps of a writer's entries without a disk read, or `undefined` if it has none. */
   getStampRange?(bucket: BucketName, writerId: WriterId): StampRange | undefined;
+  /** Rises whenever the store adds an entry. */
+  readonly position?: number;
+  /** Returns at least the writers of the current entries that the store has added since it was at `position`. */
+  listWritersSince?(bucket: BucketName, position: number): Iterable<WriterId>;
   /** Returns the current writes of a key, including tombstones. The result is empty if there are none. */
   get(bucket: BucketName, key: string): Cell;
   /**

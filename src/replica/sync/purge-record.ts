@@ -18,20 +18,27 @@ export class PurgeRecord {
   readonly responder: LinkId;
   readonly #copy: PurgedCopy;
   /** The responder's writes that this peer lacked. The purge did not check them, so some may be deleted. */
-  #unchecked: VersionVector;
+  readonly #unchecked: VersionVector;
   /** The dots that other sources may claim. None if the responder was behind its own watermark. */
   readonly #transferable: VersionVector;
+  /** The last revision of the copy's vector that is known to contain no unchecked write. */
+  #freshRevision: number;
 
   constructor(copy: PurgedCopy, responder: Link, { vector, gcWatermark }: RepairStart) {
     this.responder = responder.id;
     this.#copy = copy;
     this.#unchecked = vector.minus(copy.vector);
+    this.#freshRevision = copy.vector.revision;
     this.#transferable = gcWatermark.within(vector) ? gcWatermark : new VersionVector();
   }
 
   /** The record is fresh until an unchecked write arrives, because that write may be a deleted value. */
   get isFresh(): boolean {
-    return !this.#unchecked.overlaps(this.#copy.vector);
+    const { vector } = this.#copy;
+    if (vector.revision === this.#freshRevision) return true;
+    if (this.#unchecked.overlaps(vector)) return false;
+    this.#freshRevision = vector.revision;
+    return true;
   }
 
   /**
@@ -46,12 +53,15 @@ export class PurgeRecord {
 
   /**
    * Call this after a chunk is applied. If its source has seen all deletes, the received writes count as checked.
+   * The record must have been fresh before the chunk.
    * @param sourceVector the source's version vector
+   * @param offered the versions of the chunk's entries and claims
    */
-  accept(source: Link, sourceVector: VersionVector | undefined): void {
-    const hasAllDeletes = sourceVector !== undefined && this.#copy.gcWatermark.within(sourceVector);
-    if (source.id === this.responder || hasAllDeletes) {
-      this.#unchecked = this.#unchecked.minus(this.#copy.vector);
-    }
+  accept(source: Link, sourceVector: VersionVector | undefined, offered: VersionVector): void {
+    const { vector, gcWatermark } = this.#copy;
+    const hasAllDeletes = sourceVector !== undefined && gcWatermark.within(sourceVector);
+    if (source.id !== this.responder && !hasAllDeletes) return;
+    offered.forEach((_, writerId) => this.#unchecked.removeAll(writerId, vector.get(writerId)));
+    this.#freshRevision = vector.revision;
   }
 }

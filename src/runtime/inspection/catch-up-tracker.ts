@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { subtract } from '../../model/base/intervals.js';
+import { within } from '../../model/base/intervals.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
@@ -64,9 +64,14 @@ export class CatchUpTracker {
     const targets = getOrCreate(this.#targets, link, () => new Map<BucketName, VersionVector>());
     // The target is the set of writes that were missing at the first measurement.
     const target = getOrCreate(targets, bucket.name, () => findMissingDots(link, bucket));
+    if (target.within(bucket.vector)) {
+      // Free the rows, and save later measurements the comparison.
+      targets.set(bucket.name, new VersionVector());
+      return false;
+    }
     // This runs often during a first sync, so stop at the first writer that is still missing.
     for (const [writerId, set] of target.entries()) {
-      if (subtract(set, bucket.vector.get(writerId)).length === 0) continue;
+      if (within(set, bucket.vector.get(writerId))) continue;
       const row = new VersionVector([[writerId, set]]);
       if (findMissingDots(link, bucket, row).size > 0) return true;
     }

@@ -13,8 +13,7 @@ import { listPeers } from './peer-list.js';
 /** Counts the writes that a neighbour is known to have and this peer lacks. */
 export function countBehind(bucket: BucketState, link: Link): number {
   const remote = link.vectors.get(bucket.name);
-  if (!remote || remote.within(bucket.vector)) return 0;
-  return remote.minus(bucket.vector).count();
+  return remote?.countMissingFrom(bucket.vector) ?? 0;
 }
 
 /** Counts the writes that the local peer has but that a neighbour is not known to have. */
@@ -22,8 +21,8 @@ export function countAhead(bucket: BucketState, link: Link): number {
   if (!link.shared.has(bucket.name)) return 0;
   const remote = link.vectors.get(bucket.name);
   if (!remote) return bucket.vector.count();
-  if (isPresumedInSync(link, bucket) || bucket.vector.within(remote)) return 0;
-  return bucket.vector.minus(remote).count();
+  if (isPresumedInSync(link, bucket)) return 0;
+  return bucket.vector.countMissingFrom(remote);
 }
 
 /**

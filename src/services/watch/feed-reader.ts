@@ -1,11 +1,11 @@
-import type { WriterId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import { dotFromText, isSameDot } from '../../model/vector/dot.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import type { Removal } from '../../model/removal.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { buildClaims, scanMissing } from '../../replica/anti-entropy/delta-source.js';
+import { buildClaims } from '../../replica/anti-entropy/delta-source.js';
+import { MissingEntries } from '../../replica/anti-entropy/missing-entries.js';
 import { BatchCutter } from '../../protocol/atomic-batch-size.js';
 import { isDelete, measureChange, readRowChange, toRemovalRow, toRowChange } from './row-change.js';
 import type { RowChange } from '../../contract/types/watch-and-topic-events.js';
@@ -195,7 +195,7 @@ export class FeedReader {
     const useDirtyKeys = keys !== undefined && hasPrefix && !this.#hasMore;
     const writes = useDirtyKeys
       ? listNewWrites(state, keys, covered)
-      : scanMissing(view, bucket, covered, NO_SCAN_PROGRESS);
+      : new MissingEntries(view, bucket, covered).scan();
     const rows: RowChange[] = [];
     const scanned: Entry[] = [];
     const { batches } = this.#progress;
@@ -335,7 +335,7 @@ function isWithin({ covered, initial, scans = [] }: WritePosition, vector: Versi
   return seenVectors.every((seen) => seen.within(vector));
 }
 
-/** Returns the new writes of the given keys, in the order in which `scanMissing` would find them. */
+/** Returns the new writes of the given keys, in the order in which `MissingEntries` would find them. */
 function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, covered: VersionVector): Entry[] {
   const all = [...keys].flatMap((key) => view.get(bucket.name, key));
   const rising = all.filter((entry) => !covered.covers(entry)).sort(compareWrites);
@@ -344,4 +344,3 @@ function listNewWrites({ view, bucket }: FeedState, keys: Iterable<string>, cove
 
 const NO_GAP = { hasGap: false };
 const UNKNOWN_CHANGES: BufferedChanges = { removals: [], hasGap: true };
-const NO_SCAN_PROGRESS: ReadonlyMap<WriterId, number> = new Map();

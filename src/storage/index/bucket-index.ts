@@ -27,7 +27,8 @@ export class BucketIndex {
   #build: { readonly remaining: Iterator<[string, Slots]>; readonly changed: ShardedMap<true> } | undefined;
   /** The internal keys are always kept in order, because the replica reads them by prefix and cannot wait. */
   readonly #internalOrder = new SortedKeys();
-  readonly #writerIds = new Map<WriterId, WriterFrames>();
+  /** Most past writers have only one frame, which is stored without a list to save memory. */
+  readonly #writerIds = new Map<WriterId, WriterFrames | FrameLocation>();
   #slotBytes = 0;
 
   /** Estimated heap bytes of the keys. */
@@ -42,26 +43,32 @@ export class BucketIndex {
   }
 
   getFrames(writerId: WriterId): WriterFrames | undefined {
-    return this.#writerIds.get(writerId);
+    const stored = this.#writerIds.get(writerId);
+    return stored && toWriterFrames(stored);
   }
 
   /** Returns the current frames of each writer id. Later changes of the index do not affect the lists. */
   copyFrames(): FrameLocation[][] {
-    return Array.from(this.#writerIds.values(), (frames) => frames.copy());
+    return Array.from(this.#writerIds.values(), (stored) => toWriterFrames(stored).copy());
   }
 
   add(location: FrameLocation): void {
     const { writerId } = location.frame;
-    const frames = this.#writerIds.get(writerId);
-    if (frames) frames.add(location);
-    else this.#writerIds.set(writerId, new WriterFrames(location));
+    const frames = this.getFrames(writerId);
+    frames?.add(location);
+    this.#writerIds.set(writerId, frames ?? location);
   }
 
   /** Removes a segment's frames from the index. The segment must have no current writes left. */
   forget(segment: number): void {
-    for (const [writerId, frames] of this.#writerIds) {
-      const hasFramesLeft = frames.forget(segment);
-      if (!hasFramesLeft) this.#writerIds.delete(writerId);
+    for (const [writerId, stored] of this.#writerIds) {
+      if (stored instanceof WriterFrames) {
+        const rest = stored.forget(segment);
+        if (rest.length === 0) this.#writerIds.delete(writerId);
+        if (rest.length === 1) this.#writerIds.set(writerId, rest[0] as FrameLocation);
+      } else if (stored.segment === segment) {
+        this.#writerIds.delete(writerId);
+      }
     }
   }
 
@@ -112,6 +119,9 @@ export class BucketIndex {
     return (this.#order as SortedKeys).within(range);
   }
 }
+
+const toWriterFrames = (stored: WriterFrames | FrameLocation): WriterFrames =>
+  stored instanceof WriterFrames ? stored : new WriterFrames(stored);
 
 /** Whether a key has the prefix of idempotency records, or that of a leader bucket's system keys. */
 const isInternal = (key: string): boolean => key.startsWith(RESERVED_PREFIX) || isInternalRecordKey(key);

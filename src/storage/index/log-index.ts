@@ -346,6 +346,19 @@ export class LogIndex implements StoreView {
     return this.#buckets.get(name)?.getFrames(writerId);
   }
 
+  get position(): number {
+    return this.#slots.end;
+  }
+
+  listWritersSince(name: BucketName, position: number): Iterable<WriterId> {
+    const from = lowerBound(this.#bases.length, (i) => (this.#bases[i] as number) >= position);
+    const writerIds = new Set<WriterId>();
+    for (const { frame } of this.#frames.slice(from)) {
+      if (frame.bucket === name) writerIds.add(frame.writerId);
+    }
+    return writerIds;
+  }
+
   tombstones(...range: Parameters<StoreView['tombstones']>): Iterable<Entry> {
     return this.#scanDots('tombstones', ...range, 'rising');
   }

@@ -36,7 +36,6 @@ export class WriterFrames implements StampRange {
   /** For each frame, the highest sequence number in that frame or in any earlier frame. */
   #maxSeqs: number[];
 
-  /** Most past writers have one frame. An array literal has no spare capacity, unlike an array that has grown. */
   constructor(first: FrameLocation) {
     const { frame } = first;
     this.#frames = [first];
@@ -70,15 +69,15 @@ export class WriterFrames implements StampRange {
     return this.#frames.slice();
   }
 
-  /** Removes the frames of a segment, and returns whether any frames remain. */
-  forget(segment: number): boolean {
+  /** Removes the frames of a segment, and returns the remaining frames. */
+  forget(segment: number): readonly FrameLocation[] {
     const rest = this.#frames.filter((location) => location.segment !== segment);
     if (rest.length < this.#frames.length) {
       this.#frames = rest;
       this.#maxSeqs = rest.map(() => NOT_COMPUTED);
       this.#updateMaxSeqs(0);
     }
-    return rest.length > 0;
+    return rest;
   }
 
   #updateMaxSeqs(from: number): void {

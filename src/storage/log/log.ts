@@ -15,10 +15,7 @@ import { closeMarkerFileName, segmentFileName } from './segment-frame-source.js'
 import { LogWriter } from './log-writer.js';
 
 export interface LogLimits extends CompactionLimits {
-  /**
-   * The minimum size of a full segment. If one eighth of the log's live bytes is larger, that size applies
-   * instead.
-   */
+  /** The minimum size of a full segment. A large log, or one with many writer ids, has larger segments. */
   readonly segmentBytes: number;
   /** Once more than this many bytes are queued, they are written without waiting for further commits. */
   readonly waitingBytes: number;
@@ -31,6 +28,8 @@ export const DEFAULT_LOG_LIMITS: LogLimits = {
   maxSegments: 24,
 };
 const SEGMENT_SHARE = 1 / 8;
+/** A row takes about 35 bytes of a checkpoint, so the rows fill at most a seventh of a full segment. */
+const SEGMENT_BYTES_PER_ROW = 256;
 
 export interface LogCallbacks {
   /**
@@ -164,9 +163,15 @@ export class Log {
   #append(frames: readonly Frame[], metadata: ChangeMetadata): number {
     const bytes = this.#writer.change(frames, metadata);
     this.#filled += bytes;
-    const fullBytes = Math.max(this.#segmentBytes, SEGMENT_SHARE * this.index.liveBytes);
-    if (this.#filled >= fullBytes) this.#roll();
+    if (this.#isSegmentFull()) this.#roll();
     return bytes;
+  }
+
+  #isSegmentFull(): boolean {
+    if (this.#filled < this.#segmentBytes) return false;
+    if (this.#filled < SEGMENT_SHARE * this.index.liveBytes) return false;
+    // Each segment starts with a checkpoint, which repeats the rows of all past writers.
+    return this.#filled >= SEGMENT_BYTES_PER_ROW * this.state.countLargeVectorRows();
   }
 
   /** Starts a new segment. */

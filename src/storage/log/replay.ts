@@ -16,6 +16,7 @@ import {
   SegmentFrameSource,
   unloadFrames,
 } from './segment-frame-source.js';
+import { wipesBucket } from '../../replica/state/store-interface.js';
 import { EMPTY_HARD_STATE } from '../../replica/core/raft-hard-state.js';
 
 /** The state loaded by replaying the log. A `Log` is constructed from it. */
@@ -210,7 +211,9 @@ export class Replay {
         if (isNewest && !this.#isFlushedBeyond(reader, at)) break;
         throw new CorruptionError(`${name} is corrupt at byte ${at}`, name, at);
       }
-      this.#applyRecord(record, segment, source);
+      // The checkpoint of the newest segment replaces the metadata of all older segments.
+      if (isNewest) this.#applyMetadata(record);
+      this.#applyWrites(record, segment, source);
       at += record.length;
       if (at < yieldAt) continue;
       yieldAt = at + BYTES_PER_YIELD;
@@ -219,9 +222,12 @@ export class Replay {
     return at;
   }
 
-  #applyRecord(record: LogRecord, segment: number, source: SegmentFrameSource): void {
-    this.#applyMetadata(record);
+  /** Applies what a checkpoint omits: the writes and the removal histories. */
+  #applyWrites(record: LogRecord, segment: number, source: SegmentFrameSource): void {
     if (record.kind === 'checkpoint') return;
+    for (const row of record.metadata.copyStates ?? []) {
+      if (wipesBucket(row)) this.#state.removals.delete(row.bucket);
+    }
     applyChange(this.#index, segment, record.frames, record.metadata);
     for (const change of record.metadata.removalChanges ?? []) {
       this.#state.removals.apply(decodeRemovals(change), segment);

@@ -4,7 +4,7 @@ import type { Intervals } from '../../model/base/intervals.js';
 import { lww } from '../../model/policies/lww.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import { scanMissing } from '../../replica/anti-entropy/delta-source.js';
+import { MissingEntries } from '../../replica/anti-entropy/missing-entries.js';
 import { wipesBucket } from '../../replica/state/store-interface.js';
 import { BatchCutter } from '../../protocol/atomic-batch-size.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
@@ -152,7 +152,7 @@ export class Salvage {
         Array.from(index.writerIds(bucket), (writerId) => [writerId, ALL_SEQS]),
       );
       // The delta for a peer with an empty version vector contains every write.
-      const all = scanMissing(index, { name: bucket, vector, policy }, new VersionVector(), new Map());
+      const all = new MissingEntries(index, { name: bucket, vector, policy }, new VersionVector()).scan();
       for (const entries of splitIntoParts(all)) yield { bucket, entries };
     }
   }

@@ -1,4 +1,5 @@
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
+import { internId } from '../../model/base/intern-id.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
@@ -151,7 +152,17 @@ export interface Checkpoint {
 
 export const LOG_FORMAT = 6;
 
-export const toVectorRows = (vector: VersionVector): VectorRows => [...vector.entries()];
+export function toVectorRows(vector: VersionVector): VectorRows {
+  const rows: [WriterId, Intervals][] = [];
+  vector.forEach((set, writerId) => rows.push([writerId, set]));
+  return rows;
+}
+
+function fromVectorRows(rows: VectorRows): VersionVector {
+  const vector = new VersionVector();
+  for (const [writerId, set] of rows) vector.addAll(internId(writerId), set);
+  return vector;
+}
 
 /** Returns the base for the patches of a bucket, if there is one. */
 export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
@@ -165,8 +176,8 @@ export function encodeVector(vector: VersionVector, base: VersionVector | undefi
 const isPatch = (encoded: EncodedVector): encoded is EncodedVectorPatch => 'base' in encoded;
 
 export function decodeVector(encoded: EncodedVector, base = new VersionVector()): VersionVector {
-  if (!isPatch(encoded)) return new VersionVector(encoded);
-  return base.patched({ ...encoded, rows: new VersionVector(encoded.rows) });
+  if (!isPatch(encoded)) return fromVectorRows(encoded);
+  return base.patched({ ...encoded, rows: fromVectorRows(encoded.rows) });
 }
 
 export const encodeSyncTarget = (

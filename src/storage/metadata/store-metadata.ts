@@ -1,5 +1,5 @@
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
-import { equal, type Intervals, subtract } from '../../model/base/intervals.js';
+import { equal, type Intervals, subtract, within } from '../../model/base/intervals.js';
 import { RecentWriters, VersionVector } from '../../model/vector/version-vector.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../../model/timestamp.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
@@ -148,7 +148,7 @@ export class StoreMetadata {
     for (const { bucket, writerId: writer, intervals } of vectors) {
       const stored = this.bucket(bucket).vector.get(writer);
       if (equal(stored, intervals)) continue;
-      const losesVersions = subtract(stored, intervals).length > 0;
+      const losesVersions = !within(stored, intervals);
       if (losesVersions) {
         metadata.vectors ??= [];
         metadata.vectors.push([bucket, writer, intervals]);
@@ -245,6 +245,16 @@ export class StoreMetadata {
     }
   }
 
+  /** Returns the number of rows in large vectors and GC watermarks, which make up most of a large checkpoint. */
+  countLargeVectorRows(): number {
+    let rows = 0;
+    for (const { vector, gcWatermark } of this.buckets.values()) {
+      if (vector.isLarge) rows += vector.size;
+      if (gcWatermark.isLarge) rows += gcWatermark.size;
+    }
+    return rows;
+  }
+
   toCheckpoint(): Pick<
     Checkpoint,
     'clock' | 'cluster' | 'generation' | 'writerHistory' | 'buckets' | 'addresses' | 'members'
@@ -300,7 +310,7 @@ function encodeBucket(name: BucketName, bucket: BucketMetadata): EncodedBucket {
 }
 
 function decodeBucket(encoded: EncodedBucket): BucketMetadata {
-  const vector = new VersionVector(encoded.vector);
+  const vector = decodeVector(encoded.vector);
   const gcWatermark = decodeVector(encoded.gcWatermark, vector);
   return {
     raftLog: encoded.raftLog,

@@ -49,7 +49,10 @@ function resumeFromCursor(): (world: World) => void {
     const last = entries.at(-1);
     if (last) reached.set(key, last.stamp);
     if (entries.length === all.length) return chunk;
-    return { ...chunk, frames: buildFrames(getOnlyBucket(from).name, entries) };
+    // The cursor has passed the omitted entries, so the chunk claims them.
+    const claims = chunk.exact ? new VersionVector() : VersionVector.fromDots(all);
+    claims.merge(chunk.claims);
+    return { ...chunk, claims, frames: buildFrames(getOnlyBucket(from).name, entries) };
   });
 }
 

@@ -34,6 +34,17 @@ function expectSame(set: Intervals, model: Iterable<number>): void {
 }
 
 describe('intervals', () => {
+  test('within and overlaps agree with a Set', () => {
+    fc.assert(
+      fc.property(ranges.map(build), ranges.map(build), (a, b) => {
+        const common = [...a.model].filter((n) => b.model.has(n));
+        expect(intervals.within(a.set, b.set)).toBe(common.length === a.model.size);
+        expect(intervals.within(intervals.fromAscending(sorted(common)), b.set)).toBe(true);
+        expect(intervals.overlaps(a.set, b.set)).toBe(common.length > 0);
+      }),
+    );
+  });
+
   test('add, has, count, highest and prefix agree with a Set', () => {
     fc.assert(
       fc.property(ranges, (list) => {

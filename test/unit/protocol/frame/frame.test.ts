@@ -28,6 +28,15 @@ const describeWrites = (writes: readonly UnsealedEntry[]): unknown => toPlainDat
 const buildFrame = (...writes: UnsealedEntry[]): Frame => Frame.of(DEFAULT_BUCKET, writes.map(sealEntry));
 
 describe('a frame', () => {
+  test.each([1, -1, 2 ** 37 - 1, 2 ** 37, -(2 ** 40)])(
+    'keeps timestamps that are %d ms apart',
+    (distance) => {
+      const stamps = [createStamp(2 ** 41, 0), createStamp(2 ** 41 + distance, 1)];
+      const built = buildFrame(...stamps.map((stamp, i) => ({ ...tombstone(i + 1), stamp })));
+      expect(built.entries.map(({ stamp }) => stamp)).toEqual(stamps);
+    },
+  );
+
   test('is built from the writes of other frames by copying the bytes of their values', () => {
     fc.assert(
       fc.property(ops, fc.infiniteStream(fc.boolean()), (list, isKept) => {

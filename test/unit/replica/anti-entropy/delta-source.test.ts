@@ -87,7 +87,7 @@ describe('serving a delta', () => {
     source.receive(link, request({ vector: remote }));
     expect(remote.within(source.getRemoteVector(link))).toBe(true);
     const merge = jest.spyOn(VersionVector.prototype, 'merge');
-    for (const text of ['a3 | a:3-3', 'a2 | a:2-2']) {
+    for (const text of ['a3 | ', 'a2 | ']) {
       expect(nextChunk(source, link)).toBe(text);
       expect(source.getRemoteVector(link).covers({ writerId: many[0] as WriterId, seq: 1 })).toBe(true);
     }
@@ -129,7 +129,7 @@ describe('serving a delta', () => {
       op('a', 2, 12, 'y'),
     );
     source.receive(link, request());
-    expect(readRemainingChunks(source, link)).toEqual(['b2 | b:2-2', 'a2 | a:2-2', 'a1 | a:1-1 b:1-1 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['b2 | ', 'a2 | ', 'a1 | a:1-1 b:1-1 last']);
   });
 
   test('includes writes made between two chunks (rule "fresh scan")', () => {
@@ -139,11 +139,11 @@ describe('serving a delta', () => {
       op('a', 2, 20, 'y'),
     );
     source.receive(link, request());
-    expect(nextChunk(source, link)).toBe('a2 | a:2-2');
+    expect(nextChunk(source, link)).toBe('a2 | ');
     // The new write e.1 supersedes write d.5, which has not been sent yet. The source must send e.1 before it
     // lets the requester mark d.5 as received.
     source.receiveWrites(other, op('e', 1, 30, 'k'));
-    expect(readRemainingChunks(source, link)).toEqual(['e1 | e:1-1', 'a1 | a:1-1 d:5-5 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['e1 | ', 'a1 | a:1-1 d:5-5 last']);
   });
 
   test('waits until the last chunk to claim a writer id that has no entries to send (rule "bounded claims")', () => {
@@ -155,7 +155,7 @@ describe('serving a delta', () => {
       op('b', 1, 9, 'z'),
     );
     source.receive(link, request());
-    expect(readRemainingChunks(source, link)).toEqual(['b1 | b:1-1', 'a1 | a:1-1 c:1-2 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['b1 | ', 'a1 | a:1-1 c:1-2 last']);
   });
 
   test('does not claim a superseded write early when it sends the next write of that writer (rule "bounded claims")', () => {
@@ -169,7 +169,7 @@ describe('serving a delta', () => {
       op('a', 3, 4, 'z'),
     );
     source.receive(link, request());
-    expect(readRemainingChunks(source, link)).toEqual(['a3 | a:3-3', 'b1 | b:1-1', 'a1 | a:1-2 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['a3 | ', 'b1 | ', 'a1 | a:1-2 last']);
   });
 
   test('claims the writes that the sent entries superseded', () => {
@@ -180,7 +180,7 @@ describe('serving a delta', () => {
       op('b', 1, 4, 'z'),
     );
     source.receive(link, request());
-    expect(readRemainingChunks(source, link)).toEqual(['b1 | b:1-1', 'a2 | a:2-3', 'a1 | a:1-1 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['b1 | ', 'a2 | a:3-3', 'a1 | a:1-1 last']);
   });
 
   test('omits the writes that the requester already has', () => {
@@ -217,7 +217,7 @@ describe('first-write-wins buckets (rule "oldest first")', () => {
     const link = source.connect('A');
     source.clear();
     source.receive(link, request());
-    expect(readRemainingChunks(source, link)).toEqual(['a1 | a:1-1', 'b2 | b:1-2', 'a3 | a:2-3 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['a1 | ', 'b2 | b:1-1', 'a3 | a:2-3 last']);
   });
 });
 
@@ -239,13 +239,13 @@ describe('the GC watermark (rule "watermark check")', () => {
     const { source, link } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'), op('b', 1, 3, 'z'));
     raiseWatermark(source, 'a:1-2');
     source.receive(link, request({ vector: vector('a:1-1'), gcWatermark: vector('a:2-2') }));
-    expect(readRemainingChunks(source, link)).toEqual(['b1 | b:1-1', 'a2 | a:2-2 last']);
+    expect(readRemainingChunks(source, link)).toEqual(['b1 | ', 'a2 | a:2-2 last']);
   });
 
   test('checks the watermark before every chunk, because GC may run during a delta', () => {
     const { source, link } = createSource(op('a', 1, 1, 'x'), op('b', 1, 2, 'y'), op('a', 2, 3, 'z'));
     source.receive(link, request());
-    expect(nextChunk(source, link)).toBe('a2 | a:2-2');
+    expect(nextChunk(source, link)).toBe('a2 | ');
     raiseWatermark(source, 'a:1-1');
     expect(nextChunk(source, link)).toBe('');
     expect(source.sent('repairRequired')).toHaveLength(1);
@@ -268,7 +268,7 @@ describe('writes whose timestamps are too far in the future for the requester (r
   test('also skips such writes if they arrive between two chunks', () => {
     const { source, link, other } = createSource(op('a', 1, 1, 'x'), op('a', 2, 2, 'y'));
     source.receive(link, request({ horizon: EPOCH + 1000 }));
-    expect(nextChunk(source, link)).toBe('a2 | a:2-2');
+    expect(nextChunk(source, link)).toBe('a2 | ');
     source.receiveWrites(other, op('b', 1, 50_000, 'x'));
     expect(readRemainingChunks(source, link)).toEqual([' |  exact last']);
   });
@@ -343,7 +343,7 @@ describe('flow control and hostile requests', () => {
     source.receive(link, request({ vector: vector(`a:1-${Number.MAX_SAFE_INTEGER} m:1-9`), horizon: 0 }));
     expect(readRemainingChunks(source, link)).toEqual([' |  last']);
     source.receive(link, request({ request: 2, horizon: Number.MAX_SAFE_INTEGER, credit: 1 }));
-    expect(nextChunk(source, link)).toBe('a12 | a:12-12');
+    expect(nextChunk(source, link)).toBe('a12 | ');
   });
 
   test('refuses an unknown bucket, and ends a delta on cancel or link loss', () => {

@@ -141,7 +141,7 @@ describe('a receiver', () => {
   });
 });
 
-test('a delta first sends the write that overwrote part of a batch, then the rest, and claims the whole batch', () => {
+test('a delta first sends the write that overwrote part of a batch, then the rest, and claims the overwritten part', () => {
   const { subject, a, b } = createLinked();
   subject.receive(
     a,
@@ -152,7 +152,7 @@ test('a delta first sends the write that overwrote part of a batch, then the res
   subject.advance(10);
   const chunks = subject.sent('chunk', b);
   expect(formatMessageDots(chunks)).toEqual(['b1', 'a3 a4', 'a1']);
-  expect(formatVector(chunks[1]?.claims ?? vector(''))).toBe('a:2-4');
+  expect(formatVector(chunks[1]?.claims ?? vector(''))).toBe('a:2-2');
   const rest = collectEntries(chunks[1]?.frames ?? []);
   expect(rest.map(({ batch }) => batch?.first)).toEqual([2, 2]);
 });

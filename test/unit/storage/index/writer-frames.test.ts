@@ -31,8 +31,8 @@ test('yields the entries of a range in order, even from overlapping frames', () 
         const frames = new WriterFrames(all[0] as FrameLocation);
         for (const located of all.slice(1)) frames.add(located);
         const left = all.filter(({ segment }) => segment !== removedSegment);
-        const hasFramesLeft = frames.forget(removedSegment);
-        expect(hasFramesLeft).toBe(left.length > 0);
+        const remaining = frames.forget(removedSegment);
+        expect(remaining).toHaveLength(left.length);
         const hi = lo + more;
         const listSeqs = ({ frame }: FrameLocation): number[] => {
           const inFrame = Array.from({ length: frame.last - frame.first + 1 }, (_, i) => frame.first + i);
