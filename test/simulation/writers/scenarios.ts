@@ -1,5 +1,6 @@
 /** Cases that random faults rarely reach, or in which the number of writer ids is exact. Each throws a `Violation`. */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import type { WorldOptions } from '../../../simulator/world.js';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { STAMP_ZERO } from '../../../src/model/timestamp.js';
 import { encodeMessage } from '../../../src/protocol/codec.js';
@@ -39,8 +40,14 @@ function startWithPool(): { world: WriterWorld; lender: SimPeer; pod: SimPeer } 
   return { world, lender, pod };
 }
 
-function startSecure() {
-  const world = new WriterWorld(1);
+interface SecureStart {
+  readonly world: WriterWorld;
+  readonly lender: SimPeer;
+  readonly admit: (role: 'admin' | 'member', temporary: boolean) => SimPeer;
+}
+
+export function startSecure(options?: WorldOptions): SecureStart {
+  const world = new WriterWorld(1, options);
   world.network.authenticate = authenticate;
   const lender = world.add([], { settings: { trustStore: createTrustStore('lender') } });
   const admit = (role: 'admin' | 'member', temporary: boolean): SimPeer => {
