@@ -4,6 +4,7 @@ import type { PolicyName } from '../src/model/policies/policy.js';
 import type { StoreBatch, StoredState } from '../src/replica/state/store-interface.js';
 import type { Replica, ReplicaSettings } from '../src/replica/replica.js';
 import type { LocalWrite, WriteOutcome } from '../src/replica/core/inputs-and-effects.js';
+import type { LogLimits } from '../src/storage/log/log.js';
 import type { SimStore } from './sim-store.js';
 
 export interface SimPeerOptions {
@@ -28,6 +29,8 @@ export interface SimPeerOptions {
   readonly durable: boolean;
   /** Uses an in-memory store without a log, for large simulations. Requires `durable: false`. */
   readonly light: boolean;
+  /** Replaces the small segments of the simulated log. */
+  readonly logLimits?: LogLimits;
   /** Replaces the simulated disk with the returned store, at each start. */
   readonly openStore?: () => SimStore;
   /** Overrides the bucket policies that are set in `World`. */

@@ -195,6 +195,7 @@ export class SimPeer {
       flushMs: () => random.integer(...this.options.flushMs),
     };
     return new SimLog(this.disk, schedule, {
+      limits: this.options.logLimits,
       newId,
       keepsWriterId: this.injectedBugs.keepsWriterId === true,
       onFailure: () => this.#failed(),

@@ -31,10 +31,16 @@ export interface SimStore {
 }
 
 /** Small limits, so that a simulation fills and compacts several segments. */
-const LIMITS: LogLimits = { segmentBytes: 16_384, waitingBytes: 8192, slackBytes: 32_768, maxSegments: 8 };
+const SMALL_LOG_LIMITS: LogLimits = {
+  segmentBytes: 16_384,
+  waitingBytes: 8192,
+  slackBytes: 32_768,
+  maxSegments: 8,
+};
 
 export interface SimLogOptions {
   readonly newId: () => string;
+  readonly limits?: LogLimits | undefined;
   /**
    * An injected bug: if true, the peer keeps its writer id after an unclean stop instead of getting a new
    * one.
@@ -53,7 +59,8 @@ export class SimLog implements SimStore {
   #isFlushDue = false;
 
   /** Opens the log by replaying the disk. Virtual time does not advance. */
-  constructor(disk: SimDisk, schedule: DiskScheduler, { newId, keepsWriterId, onFailure }: SimLogOptions) {
+  constructor(disk: SimDisk, schedule: DiskScheduler, options: SimLogOptions) {
+    const { newId, keepsWriterId, onFailure, limits = SMALL_LOG_LIMITS } = options;
     this.#fs = new SimFileSystem(disk, schedule);
     this.#schedule = schedule;
     const found = replay(this.#fs, disk.isUnreliable);
@@ -69,7 +76,7 @@ export class SimLog implements SimStore {
     const markReliable = (): void => {
       disk.isUnreliable = false;
     };
-    this.log = new Log(this.#fs, found, ids, { failed }, markReliable, LIMITS);
+    this.log = new Log(this.#fs, found, ids, { failed }, markReliable, limits);
     this.#fs.settle();
     this.initial = runToCompletion(loadStoredState(found, ids));
   }

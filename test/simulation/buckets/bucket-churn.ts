@@ -45,10 +45,9 @@ export class BucketChurn {
     cluster.run();
     if (day % RESTART_EVERY_DAYS === 0) this.#restartPeer();
     if (day % REPLACE_EVERY_DAYS === 0) this.#replacePeer();
-    if (day % RETURN_EVERY_DAYS === 1) {
-      this.verify();
-      this.#cutOff(day);
-    }
+    if (day % RETURN_EVERY_DAYS === 1) this.verify();
+    // The absent peer stays for a day, so that a sweep renews its presence record.
+    if (day % RETURN_EVERY_DAYS === 2) this.#cutOff(day);
     cluster.passDays(1);
   }
 
@@ -121,6 +120,7 @@ export class BucketChurn {
     if (this.#unsent) {
       this.#absent.start();
       this.#track(this.#unsent);
+      this.#unsent = undefined;
     }
     const live = [this.#permanent, ...this.#live];
     for (const bucket of live) cluster.expectLive(bucket);
@@ -139,6 +139,7 @@ export class BucketChurn {
   measure(): Record<string, number> {
     const [peer] = this.#peers as [SimPeer];
     const statements = listStatements(peer);
+    const { trustStore } = peer.options.settings;
     return {
       'deleted buckets': this.#deleted.length,
       'creating processes': this.#series.size,
@@ -146,6 +147,7 @@ export class BucketChurn {
       ranges: countStoredRanges(peer),
       bytes: JSON.stringify(statements).length,
       tombstones: peer.getBucket(CATALOG_BUCKET).tombstones,
+      ...(trustStore && { 'trust records': trustStore.size }),
     };
   }
 }

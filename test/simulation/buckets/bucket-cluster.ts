@@ -18,6 +18,8 @@ export const DAY_MS = 86_400_000;
 const MAX_WAIT_MS = 120_000;
 const AWAKE_MS = 10_000;
 const POLL_MS = 100;
+/** With smaller segments, an aged peer spends much of the run on the checkpoint that starts each of them. */
+const LOG_LIMITS = { segmentBytes: 2 ** 20, waitingBytes: 2 ** 19, slackBytes: 2 ** 20, maxSegments: 8 };
 
 export function check(condition: boolean, expectation: string): void {
   if (!condition) throw new Error(`expected that ${expectation}`);
@@ -62,9 +64,10 @@ export class BucketCluster {
     if (trustStore && inviter) invite(inviter, trustStore, redeemer, Math.floor(time));
     const peer = this.world.addPeer({
       peers: running.map(({ url }) => url),
+      logLimits: LOG_LIMITS,
       settings: {
         labels: { host: `h${peers.length}` },
-        deltaChunkBytes: 16_384,
+        deltaChunkBytes: 262_144,
         durableWatermarkIntervalMs: 1_000,
         ...(trustStore && { trustStore }),
       },

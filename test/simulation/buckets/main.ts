@@ -10,7 +10,7 @@ import { runScenario } from './scenarios.js';
 
 /** The repository root, relative to the compiled file in `dist/`. */
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
-const REPORTS = 10;
+const REPORTS = 20;
 
 const { buckets, days, seed, secure, mutants } = new Command('npm run simulate -- buckets')
   .description(
