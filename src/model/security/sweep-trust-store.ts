@@ -184,14 +184,16 @@ function mayAdopt(
 
 /**
  * Whether most of the established admins are among `adopters`. This settles a disagreement, as when a key has
- * returned to some peers while the others forgot it. An admin that another key has evicted still counts, so
- * that a stolen key cannot evict its way to a majority.
+ * returned to some peers while the others forgot it. An admin that another key has evicted counts until
+ * that eviction is established too, so that a stolen key cannot evict its way to a majority.
  */
 function isMajority(state: TrustState, activity: KeyActivity, adopters: readonly string[]): boolean {
-  const retirements = state.evictionRecords.filter(({ by, statement }) => by === statement.subject);
-  const retired = new Set(retirements.map(({ by }) => by));
+  const departures = state.evictionRecords.filter(({ by, statement: { subject, at = 0 } }) => {
+    return by === subject || at <= activity.establishedBy;
+  });
+  const departed = new Set(departures.map(({ statement }) => statement.subject));
   const voters = [...activity.joinedAt].filter(([key, joinedAt]) => {
-    if (!state.wasAdmin(key) || !state.presences.has(key) || retired.has(key)) return false;
+    if (!state.wasAdmin(key) || !state.presences.has(key) || departed.has(key)) return false;
     return joinedAt <= activity.establishedBy && activity.getLastSeen(key) > activity.maxCutoff;
   });
   const votes = voters.filter(([key]) => adopters.includes(key)).length;

@@ -353,4 +353,14 @@ export const MUTANTS: readonly TrustMutant[] = [
     scenario: 'backdated presence',
     patch: ['model/security/sweep-trust-store', " && statement.kind !== 'presence'", ''],
   },
+  {
+    name: 'majority: an evicted admin always counts',
+    scenario: 'against a majority',
+    patch: ['model/security/sweep-trust-store', 'at <= activity.establishedBy', 'false'],
+  },
+  {
+    name: 'majority: an evicted admin never counts',
+    scenario: 'against a majority',
+    patch: ['model/security/sweep-trust-store', 'at <= activity.establishedBy', 'true'],
+  },
 ];

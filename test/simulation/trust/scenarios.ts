@@ -525,6 +525,21 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!newcomer.state.checkpoint);
   },
 
+  'an evicted admin counts against a majority only until its eviction is established'() {
+    const { cluster, a, b, c } = setUp();
+    const others = [cluster.join(), cluster.join()];
+    cluster.admitVanishing(a, 40);
+    cluster.passDays(11);
+    for (const other of others) cluster.evict(a, other);
+    forge(cluster, a, cluster.now - DAY_MS);
+    b.renewPresence({ checkpoint: a.state.checkpoint?.statement.subject });
+    cluster.sync();
+    cluster.passDays(10, [c]);
+    assert.equal(c.state.cutoff, -1);
+    cluster.passDays(1, [c]);
+    assert.equal(c.state.cutoff, a.state.cutoff);
+  },
+
   'no majority sets a future cutoff'() {
     const { cluster, b, c } = setUp();
     cluster.admitVanishing(b, 40);
