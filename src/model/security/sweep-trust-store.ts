@@ -44,6 +44,10 @@ export function sweepTrustStore(store: TrustStore, context: SweepContext): void 
 const hasFewKeys = (state: TrustState, activity: KeyActivity): boolean =>
   !state.checkpoint && activity.joinedAt.size < MIN_FORGOTTEN_KEYS;
 
+/** A cheap estimate of whether the cluster is past `hasFewKeys`. It may be true too early, but not too late. */
+export const mayForgetKeys = (state: TrustState): boolean =>
+  state.checkpoint !== undefined || state.all('admit').length + 1 >= MIN_FORGOTTEN_KEYS;
+
 /** Lists the admins that have adopted a newer checkpoint than this peer. */
 export function listAdminsAhead(state: TrustState): string[] {
   return listProposals(state).flatMap((proposal) => listAdopters(state, proposal));

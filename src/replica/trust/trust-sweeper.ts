@@ -1,5 +1,5 @@
 import { getRenewalIntervalMs, getSweepIntervalMs } from '../../model/security/retention.js';
-import { listAdminsAhead, sweepTrustStore } from '../../model/security/sweep-trust-store.js';
+import { listAdminsAhead, mayForgetKeys, sweepTrustStore } from '../../model/security/sweep-trust-store.js';
 import { awaitsFirstSync, isForming } from '../../model/security/trust-history.js';
 import { MAX_TOKENS, type TrustStore } from '../../model/security/trust-store.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -16,6 +16,8 @@ const STEADY_CLOCK_MS = 3_600_000;
 const CHECKPOINT_DELAY_MS = 1_000;
 /** The time that a new peer gets to fetch the trust records. */
 const FIRST_SYNC_MS = 10_000;
+/** The delay before the first attempt at an early sweep. It doubles after each attempt that has to wait. */
+const EARLY_SWEEP_DELAY_MS = 250;
 
 /** Runs `sweepTrustStore` periodically, while this peer is in sync and has a confirmed time. */
 export class TrustSweeper implements Component {
@@ -25,6 +27,8 @@ export class TrustSweeper implements Component {
   readonly #bucket: BucketState;
   readonly #intervalMs: number;
   #sweepAt: number | undefined;
+  #hasSwept = false;
+  #earlyDelayMs = EARLY_SWEEP_DELAY_MS;
   /** The wall clock at the last wake-up, its lead over the monotonic clock, and since when it has had that lead. */
   #clock = { wall: 0, lead: Infinity, steadySince: 0 };
   /** Set while a neighbour has a newer checkpoint. */
@@ -49,20 +53,34 @@ export class TrustSweeper implements Component {
     // The jitter lets one admin propose a checkpoint for all.
     this.#sweepAt = turn.now + this.#intervalMs * (1 + this.#core.random.float());
     if (!hasJustStarted) this.#sweep(turn);
+    this.#scheduleEarlySweep(turn);
+  }
+
+  /**
+   * A peer may stop before its first periodic sweep. Without an earlier one, it would never renew its presence
+   * record, and the cluster would forget its key.
+   */
+  #scheduleEarlySweep({ now }: Turn): void {
+    if (this.#hasSwept || this.#sweepAt === undefined) return;
+    const earlyAt = now + this.#earlyDelayMs;
+    if (this.#sweepAt <= earlyAt || !mayForgetKeys(this.#store.state)) return;
+    this.#sweepAt = earlyAt;
+    this.#earlyDelayMs *= 2;
   }
 
   nextWakeAt(): number {
     return this.#sweepAt ?? 0;
   }
 
-  #onTrustChanged({ now }: Turn): void {
+  #onTrustChanged(turn: Turn): void {
+    this.#scheduleEarlySweep(turn);
     const { state } = this.#store;
     const before = this.#seen;
     this.#seen = { checkpoints: state.checkpoints.size, isBehind: listAdminsAhead(state).length > 0 };
     const hasNewProposal = this.#seen.checkpoints > before.checkpoints;
     const hasFallenBehind = this.#seen.isBehind && !before.isBehind;
     if (hasNewProposal || hasFallenBehind) {
-      this.#sweepAt &&= Math.min(this.#sweepAt, now + CHECKPOINT_DELAY_MS);
+      this.#sweepAt &&= Math.min(this.#sweepAt, turn.now + CHECKPOINT_DELAY_MS);
     }
   }
 
@@ -82,6 +100,7 @@ export class TrustSweeper implements Component {
     if (this.#hasJustAdmitted(turn)) return;
     const linked = new Set(links.flatMap(({ identity }) => identity?.key ?? []));
     sweepTrustStore(this.#store, { now: Math.max(0, Math.floor(now)), retentionMs, linked, isTemporary });
+    this.#hasSwept = true;
     this.#sendOwnRecords(turn, links);
     this.#catchUp(turn, links);
   }
@@ -117,7 +136,8 @@ export class TrustSweeper implements Component {
       );
     }
     // `TrustExchange` has no vectors. It sends all records when a link opens.
-    return links.length === 0 || links.some(({ openedAt }) => now - openedAt >= this.#intervalMs);
+    const syncMs = Math.min(FIRST_SYNC_MS, this.#intervalMs);
+    return links.length === 0 || links.some(({ openedAt }) => now - openedAt >= syncMs);
   }
 
   /**

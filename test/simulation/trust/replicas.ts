@@ -50,7 +50,7 @@ class AgeingWorld extends World {
 }
 
 /**
- * Replaces one admin after each first sweep, next to an admin, a `member` and an invited temporary peer that stay.
+ * Replaces one admin every second, next to an admin, a `member` and an invited temporary peer that stay.
  * @returns the highest number of records at the admin that stays
  */
 export function churnReplicas(replacements: number): number {
@@ -64,9 +64,6 @@ export function churnReplicas(replacements: number): number {
   let current = first;
   let peak = 0;
   for (let i = 0; i < replacements; i++) {
-    // Before its first sweep, an inviter has no digest, so each new peer would start its own probation.
-    const inviter = getTrustStore(current);
-    world.run(world.now + RETENTION_MS, () => inviter.hasSynced);
     const next = world.admit(current);
     world.issue(root, 1);
     world.advance(1000);
