@@ -14,8 +14,11 @@ const REPLACE_EVERY_DAYS = 5;
 /** The fourth peer returns at this interval, which is far beyond the retention time. */
 const RETURN_EVERY_DAYS = 45;
 const PAGES = 36;
-/** A secure peer also keeps the summaries of each key that its trust store has not forgotten yet. */
-const MAX_STATEMENTS = { plain: 2 * PAGES, secure: 40 * PAGES };
+/**
+ * A secure peer keeps the summaries of each key that its trust store has not forgotten yet. A checkpoint needs
+ * 32 dead keys and 64 later ones. The rest are the live keys, and those within their retention time.
+ */
+const MAX_SIGNERS = 110;
 
 /** Creates and deletes buckets day after day, while peers restart, are replaced and return. */
 export class BucketChurn {
@@ -133,7 +136,9 @@ export class BucketChurn {
       check(!copies.some((copy) => catalog.isDeleted(copy)), 'each deleted bucket is wiped');
       check(catalog.list().length === live.length, 'only the live buckets exist');
     }
-    cluster.expectStatements(cluster.isSecure ? MAX_STATEMENTS.secure : MAX_STATEMENTS.plain);
+    const signers = Math.max(...cluster.world.running.map(countSigners));
+    check(signers <= MAX_SIGNERS, 'the summaries of forgotten keys are replaced');
+    cluster.expectStatements((signers + 2) * PAGES);
   }
 
   measure(): Record<string, number> {
@@ -147,7 +152,13 @@ export class BucketChurn {
       ranges: countStoredRanges(peer),
       bytes: JSON.stringify(statements).length,
       tombstones: peer.getBucket(CATALOG_BUCKET).tombstones,
-      ...(trustStore && { 'trust records': trustStore.size }),
+      ...(trustStore && { signers: countSigners(peer), 'trust records': trustStore.size }),
     };
   }
+}
+
+/** The number of keys that have signed a stored statement. Without security, it is 0. */
+function countSigners(peer: SimPeer): number {
+  const records = peer.options.settings.trustStore?.state.all('catalog') ?? [];
+  return new Set(records.map(({ by }) => by)).size;
 }
