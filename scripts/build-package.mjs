@@ -67,9 +67,16 @@ export async function bundleModules(external) {
   });
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(LIB)) {
-    if (!current.has(file) && !file.endsWith('.cjs')) rmSync(join(LIB, file));
+    if (current.has(file)) removeDocComments(join(LIB, file));
+    else if (!file.endsWith('.cjs')) rmSync(join(LIB, file));
   }
   return metafile;
+}
+
+/** esbuild keeps the doc comments of members, which add a tenth. Editors read them from dist/types. */
+function removeDocComments(file) {
+  const source = readFileSync(file, 'utf8');
+  writeFileSync(file, source.replaceAll(/^ +\/\*\*\s.*?\*\/\n?/gms, ''));
 }
 
 /** esbuild cannot split CommonJS. All bundles require one errors.cjs, so that `instanceof` works. */
