@@ -44,7 +44,7 @@ test('a member cannot change the cluster, and records cross a chain of members i
   await shop.removePeer('hq');
   await hq.createToken('till', { grants: ['read *:*'] });
   await eventually('the token reaches the shop', async () => (await shop.tokens()).length === 1);
-  expect(peers.read(hq, 'trustStore')).toContain(shop.id);
+  await eventually('the id of the shop reaches hq', () => peers.read(hq, 'trustStore').includes(shop.id));
 });
 
 test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
