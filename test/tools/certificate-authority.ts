@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { requireFaketime } from './faketime.js';
 import { requireProgram } from './programs.js';
 
 const NEW_CERT_ARGS = [
@@ -42,6 +43,6 @@ function createCertificate(
   const cert = `${base}.crt`;
   const key = `${base}.key`;
   const openssl = [requireProgram('openssl'), ...NEW_CERT_ARGS, ...args, '-out', cert, '-keyout', key];
-  execFileSync(requireProgram('faketime'), ['-f', `-${daysAgo}d`, ...openssl], { stdio: 'pipe' });
+  execFileSync(requireFaketime(), ['-f', `-${daysAgo}d`, ...openssl], { stdio: 'pipe' });
   return { cert: readFileSync(cert, 'utf8'), key: readFileSync(key, 'utf8') };
 }

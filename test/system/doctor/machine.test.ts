@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DnsServer } from '../../integration/dns/dns-server.js';
@@ -7,6 +7,7 @@ import { CertificateAuthority } from '../../tools/certificate-authority.js';
 import { eventually } from '../../tools/eventually.js';
 import { CLI, Cluster, NODE } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
+import { findFaketimeLibrary, requireFaketime } from '../../tools/faketime.js';
 import { requireProgram } from '../../tools/programs.js';
 import { SmallDisk } from '../../tools/small-disk.js';
 import { configurePair, getFinding, startAll, waitForCodes } from '../../integration/doctor/helpers.js';
@@ -27,8 +28,7 @@ test('reports the wrong clock and the slow disk of other peers', async () => {
   const good = configure('good', 0);
   const early = configure('early', 1);
   const slow = configure('slow', 2);
-  const library = execFileSync(requireProgram('faketime'), ['-f', '+20', 'printenv', 'LD_PRELOAD']);
-  early.env = { LD_PRELOAD: String(library).trim(), FAKETIME: '+20' };
+  early.env = { LD_PRELOAD: findFaketimeLibrary(), FAKETIME: '+20' };
   // With -D, the peer stays the direct child, so that killing it also ends strace.
   slow.launcher = [
     ...[requireProgram('strace'), '-D', '-f', '--seccomp-bpf', '-o', '/dev/null'],
@@ -132,7 +132,7 @@ test('reports a failed backup, and a last good backup that is too old', async ()
     { everyMs: 500 },
   );
   const later = ['-f', '+3d', NODE, CLI, working.config, 'doctor'];
-  const { stdout } = spawnSync(requireProgram('faketime'), later, { encoding: 'utf8' });
+  const { stdout } = spawnSync(requireFaketime(), later, { encoding: 'utf8' });
   // The peer measures the age, so the clock of the CLI does not matter.
   expect(stdout).toMatch(/^ok +backups$/m);
 

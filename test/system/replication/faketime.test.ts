@@ -1,9 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { execFileSync } from 'node:child_process';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { requireProgram } from '../../tools/programs.js';
+import { findFaketimeLibrary } from '../../tools/faketime.js';
 import { sampleRows } from '../../tools/long.js';
 
 /** Uses Debian's faketime to start processes with a wrong wall clock. */
@@ -23,7 +22,7 @@ describe('a process whose clock is one hour off', () => {
       const wrong = cluster.configure('wrong', { port: p3, peers: [p1, p2] });
 
       // Without neighbours the peer cannot detect the skew, so it accepts writes.
-      wrong.env = wrongClock(offset);
+      wrong.env = { LD_PRELOAD: findFaketimeLibrary(), FAKETIME: offset };
       await wrong.start();
       await wrong.set('alone', 'written at a wrong time');
       await wrong.set('both', 'from the wrong clock');
@@ -65,12 +64,3 @@ describe('a process whose clock is one hour off', () => {
     },
   );
 });
-
-/**
- * Returns the environment variables that the `faketime` command sets. Running the peer under `faketime`
- * itself would put a wrapper process between the test and the peer.
- */
-function wrongClock(offset: string): NodeJS.ProcessEnv {
-  const library = execFileSync(requireProgram('faketime'), ['-f', offset, 'printenv', 'LD_PRELOAD']);
-  return { LD_PRELOAD: String(library).trim(), FAKETIME: offset };
-}

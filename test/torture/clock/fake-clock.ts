@@ -1,5 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
+import { findFaketimeLibrary } from '../../tools/faketime.js';
 
 /**
  * Controls the wall clock of a child process through libfaketime, which reads its setting from a file on
@@ -19,9 +19,8 @@ export class FakeClock {
    * command, which would add a wrapper process.
    */
   get environment(): NodeJS.ProcessEnv {
-    const { stdout } = spawnSync('faketime', ['-f', '+0', 'printenv', 'LD_PRELOAD'], { encoding: 'utf8' });
     return {
-      LD_PRELOAD: stdout.trim(),
+      LD_PRELOAD: findFaketimeLibrary(),
       FAKETIME_TIMESTAMP_FILE: this.#file,
       FAKETIME_NO_CACHE: '1',
       FAKETIME_DONT_FAKE_MONOTONIC: '1',
