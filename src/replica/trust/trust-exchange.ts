@@ -13,11 +13,16 @@ import { EvictionWatcher } from './eviction-watcher.js';
 
 /** A link gets one message per interval. */
 const INTERVAL_MS = 20;
+/**
+ * How often the outboxes forget the discarded records. A peer relays a redundant record before it discards it.
+ * If it forgot the record at once, it would relay it again at each return, and the record would loop.
+ */
+const FORGET_INTERVAL_MS = 60_000;
 
 interface Outbox {
   /** The version of the trust store when the outbox was filled. */
   readonly version: number;
-  /** The ids of the stored records that the link has received. */
+  /** The ids of the records that the link has received. */
   readonly sent: Set<string>;
   readonly unsent: SignedRecord[];
 }
@@ -34,6 +39,7 @@ export class TrustExchange implements Component {
   readonly #outboxes = new Map<Link, Outbox>();
   readonly #evictions = new EvictionWatcher();
   #sendAt = Infinity;
+  #forgetAt = 0;
 
   readonly handlers: MessageHandlers = {
     trust: (_turn, { identity }, { records }) => {
@@ -62,7 +68,9 @@ export class TrustExchange implements Component {
 
   #send(turn: Turn, links: Iterable<Link>): void {
     const { state } = this.#trustStore;
-    if (this.#evictions.hasNew(state)) this.#markCatalogUnsent();
+    const hasNewEviction = this.#evictions.hasNew(state);
+    if (hasNewEviction) this.#markCatalogUnsent();
+    if (hasNewEviction || turn.now >= this.#forgetAt) this.#forgetDiscarded(turn);
     for (const link of links) {
       const { identity, hello, closing } = link;
       if (!identity || !hello || closing) continue;
@@ -93,6 +101,15 @@ export class TrustExchange implements Component {
     if (batch.length > 0) turn.send(link, { type: 'trust', records: batch.map(({ json }) => json) });
   }
 
+  #forgetDiscarded({ now }: Turn): void {
+    this.#forgetAt = now + FORGET_INTERVAL_MS;
+    for (const { sent } of this.#outboxes.values()) {
+      for (const id of sent) {
+        if (!this.#trustStore.has(id)) sent.delete(id);
+      }
+    }
+  }
+
   #markCatalogUnsent(): void {
     for (const { sent } of this.#outboxes.values()) {
       for (const { id } of this.#trustStore.state.catalogRecords) sent.delete(id);
@@ -114,9 +131,6 @@ export class TrustExchange implements Component {
     const previous = this.#outboxes.get(link);
     if (previous?.version === store.version) return previous;
     const sent = previous?.sent ?? new Set<string>();
-    for (const id of sent) {
-      if (!store.has(id)) sent.delete(id);
-    }
     const unsent = store.state.listInOrder().filter(({ id }) => !sent.has(id));
     // The receiver needs the evictions first, to know which catalog records it may discard.
     unsent.sort((a, b) => Number(isCatalogRecord(a)) - Number(isCatalogRecord(b)));

@@ -155,6 +155,13 @@ export const MUTANTS: readonly BucketMutant[] = [
     ';',
   ),
   mutant(
+    'relay once: a discarded record is forgotten at once',
+    'secure: late record at a member',
+    'replica/trust/trust-exchange',
+    'now + FORGET_INTERVAL_MS',
+    'now',
+  ),
+  mutant(
     'late adoption: a final summary is only discarded',
     'secure: forgotten signer',
     SIGNED,

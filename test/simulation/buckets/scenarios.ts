@@ -16,6 +16,8 @@ const LONG_DAYS = 9;
 const MANY = 8;
 /** The trust store forgets at least this many keys at a time. */
 const EARLY_KEYS = 32;
+/** Far more than four peers need to exchange a few records. */
+const MAX_TRUST_MESSAGES = 500;
 
 export const countStoredRanges = (peer: SimPeer): number =>
   listStatements(peer).reduce((sum, item) => sum + (item.kind === 'summary' ? countRanges(item) : 0), 0);
@@ -189,6 +191,23 @@ const SECURE: Record<string, Scenario> = {
     cluster.evictKey(a, thief);
     cluster.run();
     cluster.expectLive(bucket);
+  },
+
+  'late record at a member'(cluster, a) {
+    let messages = 0;
+    cluster.world.observer.delivered = (_from, _to, kind) => {
+      if (kind === 'trust') messages++;
+      check(messages <= MAX_TRUST_MESSAGES, 'a discarded record does not loop');
+    };
+    const member = cluster.add('member');
+    const bucket = cluster.create(a, 'orders');
+    const { catalogRecords } = getTrustStore(a).state;
+    cluster.delete(a, bucket);
+    cluster.expectDeleted(bucket);
+    cluster.passDays(1);
+    for (const { json } of catalogRecords) getTrustStore(member).add(json);
+    member.take({ kind: 'wake' });
+    cluster.run();
   },
 
   'two evictions of one key'(cluster, a, b, evicted) {

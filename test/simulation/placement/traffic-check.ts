@@ -4,11 +4,15 @@ import { Violation } from '../violation.js';
 import { formatPeer, type PlacementCluster } from './cluster.js';
 import type { ClusterModel } from './model.js';
 
+/** Far more than any run needs. Without this check, a record that loops only makes its seed slow. */
+const MAX_TRUST_MESSAGES = 5_000;
+
 /** Searches the raw bytes of every message for keys and values that its receiver must not see. */
 export class TrafficCheck {
   readonly #cluster: PlacementCluster;
   readonly #model: ClusterModel;
   readonly #restricted = new Map<string, readonly SimPeer[]>();
+  #trustMessages = 0;
 
   constructor(cluster: PlacementCluster, model: ClusterModel) {
     this.#cluster = cluster;
@@ -21,6 +25,9 @@ export class TrafficCheck {
   }
 
   check(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void {
+    if (kind === 'trust') this.#trustMessages++;
+    if (this.#trustMessages > MAX_TRUST_MESSAGES)
+      throw new Violation('loop', 'trust records keep circulating');
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     // Every marker starts with these characters.
     if (!buffer.includes('<<')) return;
