@@ -13,6 +13,8 @@ const RESTART_EVERY_DAYS = 2;
 const REPLACE_EVERY_DAYS = 5;
 /** The fourth peer returns at this interval, which is far beyond the retention time. */
 const RETURN_EVERY_DAYS = 45;
+/** It then outlasts its probation, so that it adopts the checkpoints that it has missed. */
+const STAY_DAYS = 5;
 const PAGES = 36;
 /**
  * A secure peer keeps the summaries of each key that its trust store has not forgotten yet. A checkpoint needs
@@ -49,8 +51,10 @@ export class BucketChurn {
     if (day % RESTART_EVERY_DAYS === 0) this.#restartPeer();
     if (day % REPLACE_EVERY_DAYS === 0) this.#replacePeer();
     if (day % RETURN_EVERY_DAYS === 1) this.verify();
-    // The absent peer stays for a day, so that a sweep renews its presence record.
-    if (day % RETURN_EVERY_DAYS === 2) this.#cutOff(day);
+    if (day % RETURN_EVERY_DAYS === 1 + STAY_DAYS) {
+      check(this.#countSigners() <= MAX_SIGNERS, 'the summaries of forgotten keys are replaced');
+      this.#cutOff(day);
+    }
     cluster.passDays(1);
   }
 
@@ -111,7 +115,7 @@ export class BucketChurn {
   #cutOff(day: number): void {
     const cluster = this.#cluster;
     cluster.isolate(this.#absent);
-    for (const bucket of this.#live) cluster.update(this.#absent, bucket);
+    for (const [i, bucket] of this.#live.entries()) this.#live[i] = cluster.update(this.#absent, bucket);
     this.#unsent = cluster.create(this.#absent, `unsent${day}`);
     this.#absent.leave();
     cluster.heal();
@@ -136,9 +140,11 @@ export class BucketChurn {
       check(!copies.some((copy) => catalog.isDeleted(copy)), 'each deleted bucket is wiped');
       check(catalog.list().length === live.length, 'only the live buckets exist');
     }
-    const signers = Math.max(...cluster.world.running.map(countSigners));
-    check(signers <= MAX_SIGNERS, 'the summaries of forgotten keys are replaced');
-    cluster.expectStatements((signers + 2) * PAGES);
+    cluster.expectStatements((this.#countSigners() + 2) * PAGES);
+  }
+
+  #countSigners(): number {
+    return Math.max(...this.#cluster.world.running.map(countSigners));
   }
 
   measure(): Record<string, number> {
