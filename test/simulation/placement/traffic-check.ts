@@ -26,8 +26,9 @@ export class TrafficCheck {
 
   check(from: SimPeer, to: SimPeer, kind: string, bytes: Uint8Array): void {
     if (kind === 'trust') this.#trustMessages++;
-    if (this.#trustMessages > MAX_TRUST_MESSAGES)
+    if (this.#trustMessages > MAX_TRUST_MESSAGES) {
       throw new Violation('loop', 'trust records keep circulating');
+    }
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     // Every marker starts with these characters.
     if (!buffer.includes('<<')) return;
