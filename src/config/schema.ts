@@ -252,6 +252,11 @@ const limits = section(
       75,
       'The JavaScript heap usage, in percent, at which the peer starts to reject new keys with MEMORY_FULL. Usage includes all live memory of the process. The peer logs a warning at 15 percentage points below this limit.',
     ).default(65),
+    valueCacheBytes: integerField(
+      0,
+      2 ** 30,
+      'Maximum memory for recently read values and their index, in bytes. It is outside the JavaScript heap. 0 disables the cache.',
+    ).default(16_777_216),
     siblings: integerField(
       1,
       1000,

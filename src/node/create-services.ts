@@ -58,7 +58,8 @@ export function createServices(environment: ServiceEnvironment): Services {
   const { engine, config, wallClock, tables, security, getDispatcher } = environment;
   const ttl = new TtlTracker(engine);
   const ephemeral = new EphemeralService(engine, ttl, tables, config.gossip.evictAfterMs, wallClock);
-  const reads = new ReaderProvider(engine, ephemeral.clock, () => ttl.load());
+  const reads = new ReaderProvider(engine, ephemeral.clock, config.limits.valueCacheBytes, () => ttl.load());
+  reads.registerTables(tables);
   const latency = new LatencyTracker(wallClock);
   const consensus = new ConsensusService(engine, config);
   const placement = new PlacementService(engine, config);

@@ -137,7 +137,8 @@ type CacheName =
   | 'pooled_writer_ids'
   | 'starting_watches'
   | 'suspicions'
-  | 'tag_index_bytes';
+  | 'tag_index_bytes'
+  | 'value_cache_bytes';
 
 type CapacityName = keyof typeof CAPACITIES;
 export type TableName = CapacityName | (typeof QUEUES)[number] | CacheName;

@@ -34,6 +34,11 @@ export interface StoreView {
   /** Returns the current writes of a key, including tombstones. The result is empty if there are none. */
   get(bucket: BucketName, key: string): Cell;
   /**
+   * Returns the `position` at which the store added the only current write of a key, or `undefined` if the key
+   * has none or several. In one view, a position never names another write.
+   */
+  findPosition?(bucket: BucketName, key: string): number | undefined;
+  /**
    * Yields one writer's current entries whose sequence numbers are between `lo` and `hi` inclusive, ordered
    * by sequence number.
    */

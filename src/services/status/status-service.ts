@@ -12,6 +12,7 @@ import { VERSION } from '../../model/base/package-version.js';
 import type { Keyring } from '../../security/keyring.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { EphemeralService } from '../ephemeral/ephemeral-service.js';
+import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { BucketNames } from '../placement/bucket-names.js';
 import { nameReplication } from './display-names.js';
 import { HealthChecker, type Readiness, ReadinessWaiter } from './health-checker.js';
@@ -31,6 +32,7 @@ export interface StatusDependencies {
   readonly wallClock: () => number;
   readonly ephemeral: EphemeralService;
   readonly tables: TableRegistry;
+  readonly reads: Pick<ReaderProvider, 'counters'>;
   readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
   readonly placement: BucketNames & { show(name: string): BucketDetails };
@@ -75,14 +77,18 @@ export class StatusService {
 
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, latency, placement } = this.#dependencies;
+    const { engine, latency, placement, reads } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
       ...this.describeSelf(),
       ...this.#describeBuckets(),
       ...this.describeLimits(),
       latency: latency.read(),
-      counters: { ...engine.inspector.counters, ...(backups && { backupFailures: backups.failures }) },
+      counters: {
+        ...engine.inspector.counters,
+        ...reads.counters,
+        ...(backups && { backupFailures: backups.failures }),
+      },
     };
     const uniqueName = bucket?.includes('@') ? placement.resolve(bucket).uniqueName : bucket;
     return filterByBucket(status, uniqueName);

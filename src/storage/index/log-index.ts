@@ -316,6 +316,11 @@ export class LogIndex implements StoreView {
     return slots === undefined ? EMPTY_CELL : this.#cell(key, slots);
   }
 
+  findPosition(name: BucketName, key: string): number | undefined {
+    const slots = this.#buckets.get(name)?.slots.get(key);
+    return typeof slots === 'number' ? slots : undefined;
+  }
+
   /** Yields the entries of each key. The keys are in no particular order. */
   *all(name: BucketName): Iterable<Cell> {
     for (const [key, slots] of this.#buckets.get(name)?.slots ?? []) yield this.#cell(key, slots);

@@ -85,6 +85,7 @@ describe('defaults', () => {
         watchesPerClient: 1000,
         addresses: 512,
         pendingWrites: 10000,
+        valueCacheBytes: 2 ** 24,
         heapPercent: 65,
         siblings: 64,
         idempotencyBytes: 134217728,

@@ -1,5 +1,6 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { BucketName } from '../../../model/base/ids.js';
+import type { TableRegistry } from '../../../model/base/table-registry.js';
 import type { ReadClock } from '../../../model/ttl.js';
 import type { ChangeList } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine, ReadableState } from '../../../runtime/engine.js';
@@ -7,6 +8,7 @@ import { runCooperatively } from '../../../storage/run-cooperatively.js';
 import { Reader } from './reader.js';
 import { findCopyError } from './find-copy-error.js';
 import { createRenewalCheck } from './partial-batches.js';
+import { ValueCache } from './value-cache.js';
 
 /** Provides the `Reader` for the open store, and creates a new `Reader` whenever the store is reopened. */
 export class ReaderProvider {
@@ -15,14 +17,25 @@ export class ReaderProvider {
   readonly #onOpen: () => void;
   /** The running builds of key orders. All reads of a bucket wait for the same build. */
   readonly #builds = new Map<BucketName, Promise<void>>();
+  readonly #maxCacheBytes: number;
+  #cache = new ValueCache(0);
   #state: ReadableState | undefined;
   #reader: Reader | undefined;
 
   /** @param onOpen called on the first read after the store is opened or reopened */
-  constructor(engine: Engine, now: ReadClock, onOpen: () => void) {
+  constructor(engine: Engine, now: ReadClock, maxCacheBytes: number, onOpen: () => void) {
     this.#engine = engine;
     this.#now = now;
+    this.#maxCacheBytes = maxCacheBytes;
     this.#onOpen = onOpen;
+  }
+
+  registerTables(tables: TableRegistry): void {
+    tables.register('value_cache_bytes', this.#maxCacheBytes, () => this.#cache.bytes);
+  }
+
+  get counters(): Record<string, number> {
+    return { valueCacheHits: this.#cache.hits, valueCacheMisses: this.#cache.misses };
   }
 
   get reader(): Reader {
@@ -70,12 +83,15 @@ export class ReaderProvider {
     };
     const findIncompleteError = (): RumeurError | undefined =>
       state.isComplete ? undefined : createRecoveringError();
+    // A reopened store gives its writes other positions.
+    this.#cache = new ValueCache(this.#maxCacheBytes);
     this.#reader = new Reader(
       state.view,
       this.#now,
       findReadError,
       findIncompleteError,
       createRenewalCheck(this.#engine),
+      this.#cache,
     );
     this.#onOpen();
     return this.#reader;

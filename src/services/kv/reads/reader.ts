@@ -4,9 +4,9 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
-import { EPHEMERAL_EXPIRY, isRelease } from '../../../model/ephemeral-keys.js';
+import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
-import { type ReadClock, findLastExpiry, filterVisible } from '../../../model/ttl.js';
+import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.js';
 import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
 import { contextToText, buildReadContext } from '../../../model/policies/client-causal-context.js';
 import { parseSetMembers } from '../../../model/policies/leader.js';
@@ -30,6 +30,7 @@ import { SnapshotView } from '../snapshots/snapshot-view.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import type { BucketName } from '../../../model/base/ids.js';
 import type { RenewalCheck } from './partial-batches.js';
+import { ValueCache } from './value-cache.js';
 
 /** When `readMany` reads sets, it yields to the event loop each time it has read this many bytes. */
 const MAX_SET_BYTES_PER_TURN = 16 * 1024;
@@ -55,12 +56,14 @@ export class Reader {
   readonly #findReadError: FindError;
   readonly #findIncompleteError: FindError;
   readonly #checkRenewal: RenewalCheck;
+  readonly #cache: ValueCache;
 
   /**
    * @param now returns the time in milliseconds since 1970
    * @param findReadError returns an error once the view, or the given bucket in it, must no longer be read
    * @param findIncompleteError returns an error while recovery may still find missing keys
    * @param checkRenewal is called for each key of a read of several keys
+   * @param cache serves reads by key, but not scans. It must not be used with another view.
    */
   constructor(
     view: StoreView,
@@ -68,12 +71,14 @@ export class Reader {
     findReadError: FindError = () => undefined,
     findIncompleteError: FindError = () => undefined,
     checkRenewal: RenewalCheck = () => undefined,
+    cache = new ValueCache(0),
   ) {
     this.#view = view;
     this.#now = now;
     this.#findReadError = findReadError;
     this.#findIncompleteError = findIncompleteError;
     this.#checkRenewal = checkRenewal;
+    this.#cache = cache;
   }
 
   /**
@@ -99,7 +104,36 @@ export class Reader {
 
   read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
     if (bucket.policy.storesSetMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
-    return this.#readVisible(bucket, key)?.value;
+    return this.#readValue(bucket, key);
+  }
+
+  #readValue(bucket: BucketState, key: string, cell?: Cell): string | undefined {
+    const position = this.#findCachePosition(bucket, key);
+    return this.#readCache(position) ?? this.#readAndCache(bucket, key, position, cell)?.value;
+  }
+
+  /** Returns `undefined` unless the value of the key is that of a single write. */
+  #findCachePosition({ name, policy }: BucketState, key: string): number | undefined {
+    if (policy.aggregate) return undefined;
+    return this.#getView(name).findPosition?.(name, key);
+  }
+
+  #readCache(position: number | undefined): string | undefined {
+    return position === undefined ? undefined : this.#cache.get(position, this.#now);
+  }
+
+  #readAndCache(
+    bucket: BucketState,
+    key: string,
+    position: number | undefined,
+    cell?: Cell,
+  ): VisibleValue | undefined {
+    const visible = this.#readVisible(bucket, key, cell);
+    if (!visible || position === undefined) return visible;
+    // An ephemeral value disappears with its host, without a new write.
+    if (getOwner(visible.entry)) return visible;
+    this.#cache.set(position, visible.value, visible.expiresAt);
+    return visible;
   }
 
   /** @throws `BATCH_TOO_LARGE` as soon as the values exceed `MAX_PAGE_BYTES` */
@@ -115,7 +149,7 @@ export class Reader {
     const readValue = (key: string): string | undefined => {
       const cell = this.cell(bucket, key);
       this.#checkRenewal(bucket, cell);
-      const value = this.#readVisible(bucket, key, cell)?.value;
+      const value = this.#readValue(bucket, key, cell);
       addToSize(value);
       return value;
     };
@@ -141,8 +175,16 @@ export class Reader {
   /** Returns a value with its version and timestamp. */
   entry(bucket: BucketState, key: string): MaybePromise<Row | undefined> {
     if (bucket.policy.storesSetMembers) return this.#readSet(bucket, key);
-    const visible = this.#readVisible(bucket, key);
+    const visible = this.#readWithMetadata(bucket, key);
     return visible && addMetadata(toVisibleRow(key, visible), visible.entry);
+  }
+
+  #readWithMetadata(bucket: BucketState, key: string): VisibleValue | undefined {
+    const position = this.#findCachePosition(bucket, key);
+    const value = this.#readCache(position);
+    if (value === undefined) return this.#readAndCache(bucket, key, position);
+    const entry = this.cell(bucket, key)[0] as Entry;
+    return { value, entry, siblings: 1, expiresAt: getExpiry(entry) };
   }
 
   #readSet(bucket: BucketState, key: string): MaybePromise<Row | undefined> {

@@ -1,0 +1,106 @@
+import { Buffer } from 'node:buffer';
+import type { WallClock } from '../../../model/ttl.js';
+
+/** The fields of a row of the index. `START` counts all bytes since the allocation, so it never wraps. */
+const POSITION = 0;
+const START = 1;
+const LENGTH = 2;
+const EXPIRES_AT = 3;
+const ROW_FIELDS = 4;
+/** The index has one row for this many bytes of the cache, and so takes a quarter of it. */
+const BYTES_PER_ROW = 128;
+
+/** The cache starts small, so that a peer with few reads uses little memory. */
+const INITIAL_BYTES = 2 ** 18;
+const GROWTH_FACTOR = 4;
+/** A larger value would evict many others, and decoding it costs much more than its system call. */
+const MAX_CACHED_VALUE_BYTES = 2 ** 16;
+
+/**
+ * Recently read values, by the position of their write in one open store. A position never names another
+ * write, so the cache needs no invalidation.
+ *
+ * The values are in a ring buffer, where new ones overwrite the oldest. The index has one possible row for each
+ * position. Both are outside the JavaScript heap, so their size is exact and they cause no garbage collection.
+ * Based on the circular log and lossy index of Lim et al., "MICA", 2014.
+ */
+export class ValueCache {
+  hits = 0;
+  misses = 0;
+  readonly #maxBytes: number;
+  #ring = Buffer.alloc(0);
+  #rows = new Float64Array(0);
+  /** The `START` of the next value. */
+  #end = 0;
+
+  /** @param maxBytes the limit on the values and their index together. 0 disables the cache. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** The allocated memory. */
+  get bytes(): number {
+    return this.#ring.length + this.#rows.byteLength;
+  }
+
+  /** Returns the value of a write, unless it is not cached or has expired. */
+  get(position: number, now: WallClock): string | undefined {
+    const value = this.#find(position, now);
+    if (value === undefined) this.misses++;
+    else this.hits++;
+    return value;
+  }
+
+  #find(position: number, now: WallClock): string | undefined {
+    const rows = this.#rows;
+    if (rows.length === 0) return undefined;
+    const row = this.#getRow(position);
+    if (rows[row + POSITION] !== position) return undefined;
+    const length = rows[row + LENGTH] as number;
+    // An unused row has only zeros, and no value is empty.
+    if (length === 0) return undefined;
+    const start = rows[row + START] as number;
+    const isOverwritten = this.#end - start > this.#ring.length;
+    if (isOverwritten) return undefined;
+    const expiresAt = rows[row + EXPIRES_AT] as number;
+    if (expiresAt !== Infinity && expiresAt <= now()) return undefined;
+    const offset = start % this.#ring.length;
+    return this.#ring.toString('utf8', offset, offset + length);
+  }
+
+  /** @param expiresAt milliseconds since 1970, or `Infinity` */
+  set(position: number, value: string, expiresAt: number): void {
+    if (this.#maxBytes < BYTES_PER_ROW) return;
+    // The number of characters is a lower bound, which saves measuring a large value.
+    if (value.length > MAX_CACHED_VALUE_BYTES) return;
+    const length = Buffer.byteLength(value);
+    if (length > MAX_CACHED_VALUE_BYTES) return;
+    const isFull = this.#end + length > this.#ring.length;
+    if (isFull && this.bytes < this.#maxBytes) this.#grow();
+    const ring = this.#ring;
+    if (length > ring.length) return;
+    // A value must be contiguous, so it skips a rest of the ring that is too short.
+    const rest = ring.length - (this.#end % ring.length);
+    if (length > rest) this.#end += rest;
+    ring.write(value, this.#end % ring.length, length);
+    const row = this.#getRow(position);
+    this.#rows[row + POSITION] = position;
+    this.#rows[row + START] = this.#end;
+    this.#rows[row + LENGTH] = length;
+    this.#rows[row + EXPIRES_AT] = expiresAt;
+    this.#end += length;
+  }
+
+  /** Starts over with more memory. That happens only a few times, so the old values are not copied. */
+  #grow(): void {
+    const wanted = Math.max(INITIAL_BYTES, GROWTH_FACTOR * this.bytes);
+    const bytes = Math.min(wanted, this.#maxBytes);
+    this.#rows = new Float64Array(ROW_FIELDS * Math.floor(bytes / BYTES_PER_ROW));
+    this.#ring = Buffer.alloc(bytes - this.#rows.byteLength);
+    this.#end = 0;
+  }
+
+  #getRow(position: number): number {
+    return (position * ROW_FIELDS) % this.#rows.length;
+  }
+}
