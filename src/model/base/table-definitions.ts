@@ -125,6 +125,7 @@ type CacheName =
   | 'client_addresses'
   | 'collected_tombstones'
   | 'connections'
+  | 'feed_listings'
   | 'history_arrivals'
   | 'history_keys'
   | 'invalidation_history_bytes'

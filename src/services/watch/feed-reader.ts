@@ -14,6 +14,7 @@ import { createCursorExpiredError, type FeedScope, type ReaderKind } from './cur
 import type { ExpiryState } from './expiry-progress.js';
 import { FeedProgress, type FeedStart, type WritePosition } from './feed-progress.js';
 import type { BatchArrivals } from './open-batches.js';
+import { type ListingUsage, PrefixListing } from './prefix-listing.js';
 import { VisibilityChanges, type VisibilitySource } from './visibility-changes.js';
 import type { WriterTables } from './writer-tables.js';
 
@@ -44,7 +45,7 @@ export interface FeedPage {
 
 /**
  * Reads the change feed of a bucket for one client, using the same scan as anti-entropy between peers. The
- * reader's position is a version vector, so the feed needs no change log and a slow reader uses no memory. A
+ * reader's position is a version vector, so the feed needs no change log and a slow reader needs no queue. A
  * write is scanned before the writes that it supersedes. The cursor expires if the reader may have missed a
  * removal that the bucket's removal history has forgotten.
  *
@@ -66,6 +67,8 @@ export class FeedReader {
   #hasSeenAllRepairs = false;
   /** Garbage-collected deletes that must be reported in a later page. */
   #deferredDeletes: readonly Removal[] = [];
+  readonly #listingUsage: ListingUsage | undefined;
+  #listing: PrefixListing | undefined;
 
   /**
    * @param since `now`, `start` or a cursor
@@ -75,10 +78,11 @@ export class FeedReader {
     bucket: BucketState,
     prefix: string,
     since: string,
-    start: FeedStart & { readonly ephemeral?: VisibilitySource } = {},
+    start: FeedStart & { readonly ephemeral?: VisibilitySource; readonly listings?: ListingUsage } = {},
   ) {
     this.#scope = { bucket: bucket.name, prefix };
     this.#tables = start.tables;
+    this.#listingUsage = start.listings;
     this.#isResumed = since !== 'now' && since !== 'start';
     this.#visibility = start.ephemeral && new VisibilityChanges(start.ephemeral, this.#isResumed);
     this.#progress = new FeedProgress(this.#scope, bucket, since, start);
@@ -122,6 +126,16 @@ export class FeedReader {
     return !isWithin(position, vector);
   }
 
+  /** Frees the reader's share of `listings`. */
+  close(): void {
+    this.#dropListing();
+  }
+
+  #dropListing(): void {
+    this.#listing?.close();
+    this.#listing = undefined;
+  }
+
   /** @throws `CURSOR_EXPIRED` */
   read(state: FeedState, buffered: BufferedChanges = UNKNOWN_CHANGES): FeedPage {
     const { view, bucket, vectorRollbacks } = state;
@@ -135,6 +149,7 @@ export class FeedReader {
     const page =
       buffered.rows && !this.#hasMore ? this.#passOn(state, buffered.rows) : this.#readStore(state, buffered);
     this.#hasMore = !page.isLast;
+    if (page.isLast) this.#dropListing();
     this.#lastRead = { bucket, count: bucket.removals.count };
     if (page.isLast && this.kind === 'consumer') {
       progress.reader = { kind: 'consumer', caughtUpAt: Math.floor(state.now()) };
@@ -175,11 +190,29 @@ export class FeedReader {
       return !hasNewWrite;
     };
     const deletes = [...this.#deferredDeletes, ...collected].filter(needsOwnRow);
+    const isListing = this.#advanceListing(state);
+    if (isListing) {
+      // The scan must wait. The reader still follows the removals, because the history could forget them.
+      this.#deferredDeletes = deletes;
+      if (state.awaitsRepair) this.#progress.batches.endPage(state, undefined);
+      return { rows: [...removed.values(), ...hiddenOrShown], isLast: false };
+    }
     const { rows, end } = this.#scanWrites(state, buffered.keys);
     const deleted = this.#toRemovalRows(state, this.#takeDueDeletes(deletes, end));
     const hasOtherChanges = expiry.hasMore || this.#visibility?.hasMore;
     const isLast = end === undefined && !hasOtherChanges;
     return { rows: [...removed.values(), ...deleted.values(), ...hiddenOrShown, ...rows], isLast };
+  }
+
+  /** Runs one step of listing the writes of the prefix. Returns whether more steps must follow. */
+  #advanceListing(state: FeedState): boolean {
+    const { covered } = this.#position;
+    if (!this.#lastRead && this.#listingUsage) {
+      this.#listing ??= PrefixListing.start(state, this.#scope.prefix, covered, this.#listingUsage);
+    }
+    const outcome = this.#listing?.build(state, covered);
+    if (outcome === 'unusable') this.#dropListing();
+    return outcome === 'building';
   }
 
   /** Reads the next writes. `end` is the last one in scan order, or `undefined` if no more follow. */
@@ -189,20 +222,13 @@ export class FeedReader {
   ): { rows: RowChange[]; end: Entry | undefined } {
     const { view, bucket } = state;
     const { covered } = this.#position;
-    // If the reader has a key prefix, look up only the changed keys with that prefix when possible. This
-    // avoids scanning the writes to all other keys.
-    const hasPrefix = this.#scope.prefix !== '';
-    const useDirtyKeys = keys !== undefined && hasPrefix && !this.#hasMore;
-    const writes = useDirtyKeys
-      ? listNewWrites(state, keys, covered)
-      : new MissingEntries(view, bucket, covered).scan();
     const rows: RowChange[] = [];
     const scanned: Entry[] = [];
     const { batches } = this.#progress;
     const cutter = new BatchCutter();
     let characters = 0;
     let end: Entry | undefined;
-    for (const entry of writes) {
+    for (const entry of this.#findWrites(state, keys)) {
       const previous = scanned.at(-1);
       const growth = batches.mayFollow(previous) ? MAX_PAGE_GROWTH : 1;
       const isFull = scanned.length >= growth * MAX_PAGE_WRITES || characters >= growth * MAX_PAGE_CHARACTERS;
@@ -211,6 +237,7 @@ export class FeedReader {
         break;
       }
       scanned.push(entry);
+      if (!entry.key.startsWith(this.#scope.prefix)) continue;
       const stored = view.get(bucket.name, entry.key);
       const row = this.#toChange(state, entry, stored);
       if (!row) continue;
@@ -226,6 +253,17 @@ export class FeedReader {
     batches.endPage(state, end);
     if (bucket.policy.superseder === 'newer') rows.reverse();
     return { rows, end };
+  }
+
+  /** Returns at least the unreported writes of the prefix, in scan order. */
+  #findWrites(state: FeedState, keys: BufferedChanges['keys']): Iterable<Entry> {
+    const { covered } = this.#position;
+    if (this.#listing) return this.#listing.scan(state.view, covered);
+    // If the reader has a key prefix, look up only the changed keys with that prefix when possible. This
+    // avoids scanning the writes to all other keys.
+    const hasPrefix = this.#scope.prefix !== '';
+    if (keys !== undefined && hasPrefix && !this.#hasMore) return listNewWrites(state, keys, covered);
+    return new MissingEntries(state.view, state.bucket, covered).scan();
   }
 
   #takeVisibilityChanges({ view, bucket, now }: FeedState): RowChange[] {

@@ -50,14 +50,18 @@ export async function* streamChanges(
   catchUpTimeoutMs = MAX_CATCH_UP_MS,
 ): AsyncGenerator<FeedBatch> {
   const buffer = source.takeBuffer?.() ?? new ChangeBuffer(source.watch);
-  // Also close the buffer on abort. The consumer may never resume the generator after an abort, and then
+  const close = (): void => {
+    buffer.close();
+    reader.close();
+  };
+  // Also close them on abort. The consumer may never resume the generator after an abort, and then
   // `finally` would not run.
-  signal.addEventListener('abort', buffer.close);
+  signal.addEventListener('abort', close);
   try {
     yield* streamPages(source, reader, buffer, signal, catchUpTimeoutMs);
   } finally {
-    signal.removeEventListener('abort', buffer.close);
-    buffer.close();
+    signal.removeEventListener('abort', close);
+    close();
   }
 }
 

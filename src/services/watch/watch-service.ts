@@ -6,6 +6,7 @@ import type { TtlTracker } from '../kv/ttl-tracker.js';
 import type { ConsensusService } from '../consensus/consensus-service.js';
 import type { StartWatch } from './change-buffer.js';
 import { findStartTime } from './expiry-progress.js';
+import { type ListingUsage, MAX_LISTED_WRITES } from './prefix-listing.js';
 import { StartingWatches } from './starting-watches.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Cell } from '../../model/cell.js';
@@ -56,6 +57,7 @@ export class WatchService implements EngineListener {
   /** The number of each bucket's deletes when its idle feeds last got a new cursor. */
   readonly #deleteCounts = new WeakMap<BucketState, number>();
   readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
+  readonly #listings: ListingUsage = { writes: 0 };
 
   constructor({
     engine,
@@ -79,6 +81,7 @@ export class WatchService implements EngineListener {
       () => this.#pulls.total,
       () => this.#pulls.largestUsage,
     );
+    tables.register('feed_listings', MAX_LISTED_WRITES, () => this.#listings.writes);
     tables.register('durable_consumers', MAX_HOLDS_PER_BUCKET, () =>
       findLargest(engine.buckets(), ({ name }) => this.#countHolds(name)),
     );
@@ -203,7 +206,7 @@ export class WatchService implements EngineListener {
    * @throws `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`; the iterator throws `CURSOR_EXPIRED`
    */
   changes(bucket: string, prefix: string, since: string, signal: AbortSignal): AsyncIterable<FeedBatch> {
-    const start = { ...this.#describeStart(bucket), ephemeral: this.#ephemeral };
+    const start = { ...this.#describeStart(bucket), ephemeral: this.#ephemeral, listings: this.#listings };
     const reader = new FeedReader(this.#getServing(bucket), prefix, since, start);
     const source: FeedSource = {
       readState: () => this.#readFeedState(bucket),
