@@ -73,6 +73,8 @@ export class MemoryMonitor {
   state: MemoryState = 'ok';
   readonly #store: MonitoredStore;
   readonly #options: MemoryMonitorOptions;
+  /** One percent of the heap. */
+  readonly #pointBytes: number;
   readonly #unsubscribe: () => void;
   /** The live heap and the size of the index at the last measurement. */
   #measuredBytes = 0;
@@ -86,6 +88,7 @@ export class MemoryMonitor {
   constructor(store: MonitoredStore, options: MemoryMonitorOptions) {
     this.#store = store;
     this.#options = options;
+    this.#pointBytes = options.heap.maxBytes / 100;
     this.#unsubscribe = options.heap.onCollected(() => this.measure());
   }
 
@@ -100,10 +103,6 @@ export class MemoryMonitor {
 
   get #usedBytes(): number {
     return this.#measuredBytes + this.#store.indexBytes - this.#measuredIndexBytes;
-  }
-
-  get #pointBytes(): number {
-    return this.#options.heap.maxBytes / 100;
   }
 
   #toBytes(threshold: number): number {
@@ -144,6 +143,8 @@ export class MemoryMonitor {
   }
 
   #findState(usedBytes: number): MemoryState {
+    // This is the usual case, and it runs after every commit.
+    if (usedBytes < this.#toBytes(THRESHOLDS.warning - HYSTERESIS)) return 'ok';
     const currentRank = MEMORY_STATES.indexOf(this.state);
     const reached = MEMORY_STATES.findLast((state, rank) => {
       const wasReached = rank <= currentRank;

@@ -222,12 +222,13 @@ export class ReplicaLoop {
   };
 
   #drain(): void {
-    const until = performance.now() + SLICE_MS;
+    let mono = performance.now();
+    const until = mono + SLICE_MS;
     while (!this.#failure && !this.#paused) {
-      const input = this.#next();
+      const input = this.#next(mono);
       if (!input) break;
       try {
-        const now = this.#now();
+        const now = { mono, wall: this.#options.wallClock() };
         this.#perform(this.#replica.handle(input, now), now);
       } catch (error) {
         this.fail(toRumeurError(error));
@@ -236,10 +237,11 @@ export class ReplicaLoop {
       // Apply back-pressure by pausing while the store's backlog is full. Other peers then run out of
       // flow-control credits and stop sending.
       if (this.#backlog.mustWait()) this.#paused = true;
-      if (performance.now() > until) break;
+      mono = performance.now();
+      if (mono > until) break;
     }
     if (this.#inbox.length === 0) this.#whenIdle?.();
-    if (this.#inbox.length > 0 || this.#isDue()) this.#schedule();
+    if (this.#inbox.length > 0 || this.#isDue(mono)) this.#schedule();
     else this.#setTimer();
   }
 
@@ -248,29 +250,25 @@ export class ReplicaLoop {
    * may contain a reply that would otherwise time out. Once the tick is overdue, it goes first, so that
    * steady traffic cannot starve the timers.
    */
-  #next(): ReplicaInput | undefined {
+  #next(now: number): ReplicaInput | undefined {
     // Report a change of memory state to the replica before any queued work, because the queued writes might
     // not fit in the heap.
     const state = this.#options.memory?.state ?? 'ok';
     if (state !== this.#replica.core.memory) return { kind: 'memory', state };
     // Measure from the previous tick if that is later, so that queued events get time between two ticks.
     const dueAt = Math.max(this.#wakeAt, this.#wokenAt);
-    const isOverdue = this.#isDue() && performance.now() - dueAt > OVERDUE_MS;
+    const isOverdue = this.#isDue(now) && now - dueAt > OVERDUE_MS;
     if (!isOverdue) {
       const queued = this.#inbox.take();
       if (queued) return queued;
     }
-    if (!this.#isDue()) return undefined;
-    this.#wokenAt = performance.now();
+    if (!this.#isDue(now)) return undefined;
+    this.#wokenAt = now;
     return WAKE;
   }
 
-  #now(): Now {
-    return { mono: performance.now(), wall: this.#options.wallClock() };
-  }
-
-  #isDue(): boolean {
-    return this.#transport !== undefined && this.#wakeAt <= performance.now();
+  #isDue(now: number): boolean {
+    return this.#transport !== undefined && this.#wakeAt <= now;
   }
 
   #resume(): void {

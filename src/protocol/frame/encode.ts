@@ -101,15 +101,16 @@ export function encodeFrame(
   const length = valuesAt + (values.ends[count - 1] as number);
 
   const bytes = Buffer.allocUnsafe(length);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   // The kind is one byte. Writing four also clears the unused bytes before the checksum.
-  bytes.writeUInt32LE(FRAME_KIND, 0);
+  view.setUint32(0, FRAME_KIND, LITTLE_ENDIAN);
   bytes[HOPS_OFFSET] = hops;
-  bytes.writeUInt32LE(length, FRAME_LENGTH_OFFSET);
-  bytes.writeUInt32LE(valuesAt, VALUES_AT_OFFSET);
-  bytes.writeUInt32LE(keysEnd, KEYS_END_OFFSET);
-  bytes.writeUInt32LE(count, COUNT_OFFSET);
-  bytes.writeDoubleLE(firstSeq, FIRST_SEQ_OFFSET);
-  bytes.writeBigUInt64LE(firstStamp, FIRST_STAMP_OFFSET);
+  view.setUint32(FRAME_LENGTH_OFFSET, length, LITTLE_ENDIAN);
+  view.setUint32(VALUES_AT_OFFSET, valuesAt, LITTLE_ENDIAN);
+  view.setUint32(KEYS_END_OFFSET, keysEnd, LITTLE_ENDIAN);
+  view.setUint32(COUNT_OFFSET, count, LITTLE_ENDIAN);
+  view.setFloat64(FIRST_SEQ_OFFSET, firstSeq, LITTLE_ENDIAN);
+  view.setBigUint64(FIRST_STAMP_OFFSET, firstStamp, LITTLE_ENDIAN);
   bytes.write(writerId, WRITER_ID_OFFSET, 'latin1');
   let flags = 0;
   if (isListed) flags |= LISTED;
@@ -119,18 +120,17 @@ export function encodeFrame(
   bytes[FLAGS_OFFSET] = flags;
   bytes[BUCKET_LENGTH_OFFSET] = bucket.length;
   bytes.write(bucket, FIXED_HEADER_BYTES, 'latin1');
-  const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   writeRows(view, rowsAt, columns);
   if (isListed) writeListedRows(view, listedRowsAt, writes, firstSeq);
   if (runs.length > 0) writeBatchTable(bytes, rowsEnd, runs, writes);
   bytes.write(keys, keysAt);
   if (metas !== '') {
     const metaBytes = bytes.write(metas, keysEnd + META_PREFIX);
-    bytes.writeUInt32LE(metaBytes, keysEnd);
+    view.setUint32(keysEnd, metaBytes, LITTLE_ENDIAN);
   }
   bytes.set(contexts, contextsAt);
   values.copyTo(bytes, valuesAt);
-  bytes.writeUInt32LE(computeHeaderChecksum(bytes, valuesAt), CHECKSUM_OFFSET);
+  view.setUint32(CHECKSUM_OFFSET, computeHeaderChecksum(bytes, valuesAt), LITTLE_ENDIAN);
   return bytes;
 }
 

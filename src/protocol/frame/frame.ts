@@ -145,7 +145,9 @@ export class Frame {
    * @throws MalformedMessage
    */
   static open(message: Uint8Array): Frame {
-    const bytes = Buffer.from(message.buffer, message.byteOffset, message.byteLength);
+    const bytes = Buffer.isBuffer(message)
+      ? message
+      : Buffer.from(message.buffer, message.byteOffset, message.byteLength);
     const size = readHeaderSize(bytes);
     if (size === undefined || size > bytes.length) throw malformed('a wrong length');
     if (bytes.readUInt32LE(FRAME_LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');

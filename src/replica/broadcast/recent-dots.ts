@@ -16,7 +16,7 @@ interface Slice {
 
 /** The versions of recently received writes, grouped into time windows by arrival time. */
 export class RecentDots {
-  #slices: Slice[] = [];
+  readonly #slices: Slice[] = [];
   readonly #sliceMs: number;
   readonly #historyMs: number;
 
@@ -32,7 +32,7 @@ export class RecentDots {
   add(now: number, bucket: BucketState, writerId: WriterId, seqs: Intervals): void {
     let last = this.#slices.at(-1);
     if (!last || now - last.since >= this.#sliceMs) {
-      this.#slices = this.#slices.filter(({ since }) => now - since < this.#historyMs);
+      while (this.#slices[0] && now - this.#slices[0].since >= this.#historyMs) this.#slices.shift();
       last = { dots: new Map(), since: now, until: now };
       this.#slices.push(last);
     }

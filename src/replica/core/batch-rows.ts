@@ -1,17 +1,15 @@
 /** Converts the changed state of buckets to the rows of a `StoreBatch`. */
 import type { WriterId } from '../../model/base/ids.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { DroppedRow, RemovalChange, SyncTargetRow, VectorRow } from '../state/store-interface.js';
 import type { BucketState } from './bucket-state.js';
 
 export function buildVectorRows(
-  changed: ReadonlyMap<BucketState, ReadonlySet<WriterId>> | undefined,
-  getVector: (bucket: BucketState) => VersionVector,
+  changed: ReadonlyMap<BucketState, ReadonlySet<WriterId>>,
+  field: 'vector' | 'gcWatermark',
 ): VectorRow[] {
-  if (!changed) return [];
   const rows: VectorRow[] = [];
   for (const [bucket, writerIds] of changed) {
-    const vector = getVector(bucket);
+    const vector = bucket[field];
     for (const writerId of writerIds) {
       rows.push({ bucket: bucket.name, writerId, intervals: vector.get(writerId) });
     }

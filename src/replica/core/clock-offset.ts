@@ -63,8 +63,12 @@ export function findClockError(core: ReplicaCore, times: ClockReading): RumeurEr
       },
     );
   }
-  const offset = getClockOffset(core, times);
-  if (Math.abs(offset) <= core.options.maxClockDriftMs) return undefined;
+  const isTolerated = (offsetMs: number): boolean => Math.abs(offsetMs) <= core.options.maxClockDriftMs;
+  const offsets = listClockOffsets(core, times);
+  // Every write passes here, and the median needs a sort.
+  if (offsets.every(isTolerated)) return undefined;
+  const offset = computeMedianOffset(offsets);
+  if (isTolerated(offset)) return undefined;
   const seconds = Math.round(Math.abs(offset) / 1000);
   const direction = offset > 0 ? 'behind' : 'ahead of';
   return new RumeurError(

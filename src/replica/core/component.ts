@@ -103,6 +103,10 @@ interface Listener {
  */
 export class ComponentHost {
   readonly #components: readonly Component[];
+  /** The components that take part in each phase of a turn. */
+  readonly #withBegin: readonly Component[];
+  readonly #withEnd: readonly Component[];
+  readonly #withTimers: readonly Component[];
   readonly #handlers: ReadonlyMap<string, readonly Listener[]>;
   readonly #inputs: ReadonlyMap<string, readonly Listener[]>;
   readonly #events: ReadonlyMap<string, readonly Listener[]>;
@@ -111,6 +115,9 @@ export class ComponentHost {
 
   constructor(components: readonly Component[]) {
     this.#components = components;
+    this.#withBegin = components.filter((component) => 'begin' in component);
+    this.#withEnd = components.filter((component) => 'end' in component);
+    this.#withTimers = components.filter((component) => 'nextWakeAt' in component);
     this.#handlers = this.#indexListeners(({ handlers }) => handlers);
     this.#inputs = this.#indexListeners(({ inputs }) => inputs);
     this.#events = this.#indexListeners(({ on }) => on);
@@ -135,12 +142,16 @@ export class ComponentHost {
    * continue if its preparation has failed.
    */
   begin(turn: Turn): void {
-    for (const component of this.#components) component.begin?.(turn);
+    for (const component of this.#withBegin) component.begin?.(turn);
   }
 
   end(turn: Turn): void {
-    for (const component of this.#components) {
-      if (component.end) this.#guard(turn, component, () => component.end?.(turn));
+    for (const component of this.#withEnd) {
+      try {
+        component.end?.(turn);
+      } catch (error) {
+        reportFailure(turn, component.name, error);
+      }
     }
   }
 
@@ -166,7 +177,11 @@ export class ComponentHost {
 
   readonly emit = (turn: Turn, event: ReplicaEvent): void => {
     for (const { component, handle } of this.#events.get(event.kind) ?? []) {
-      this.#guard(turn, component, () => handle(turn, event));
+      try {
+        handle(turn, event);
+      } catch (error) {
+        reportFailure(turn, component.name, error);
+      }
     }
   };
 
@@ -175,32 +190,26 @@ export class ComponentHost {
       if (!component.wake) continue;
       const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
       if (turn.now < backoffUntil) continue;
-      const hasSucceeded = this.#guard(turn, component, () => component.wake?.(turn));
-      if (hasSucceeded) this.#backoffUntil.delete(component);
-      else this.#backoffUntil.set(component, turn.now + FAILURE_BACKOFF_MS);
+      try {
+        component.wake(turn);
+        this.#backoffUntil.delete(component);
+      } catch (error) {
+        reportFailure(turn, component.name, error);
+        this.#backoffUntil.set(component, turn.now + FAILURE_BACKOFF_MS);
+      }
     }
   }
 
   nextWakeAt(now: number): number {
     let next = Infinity;
-    for (const component of this.#components) {
+    for (const component of this.#withTimers) {
       const wantedAt = component.nextWakeAt?.(now) ?? Infinity;
+      if (wantedAt >= next) continue;
       const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
       const dueAt = Math.max(wantedAt, backoffUntil);
       next = Math.min(next, dueAt);
     }
     return next;
-  }
-
-  /** @returns whether `run` succeeded */
-  #guard(turn: Turn, component: Component, run: () => unknown): boolean {
-    try {
-      run();
-      return true;
-    } catch (error) {
-      reportFailure(turn, component.name, error);
-      return false;
-    }
   }
 }
 

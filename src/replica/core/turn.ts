@@ -29,6 +29,7 @@ import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
 import { hasValue } from '../../model/ttl.js';
 import { FrameUpdate, isChange } from './frame-update.js';
+import { TurnBatch } from './turn-batch.js';
 import { UncommittedCells } from './uncommitted-cells.js';
 import type { ReplicaCounters } from './replica-core.js';
 import type { ReplicaEvent } from './component-events.js';
@@ -528,53 +529,45 @@ export class Turn {
   }
 
   #buildBatch(more: UntrackedChanges): StoreBatch | undefined {
-    const puts = this.#puts;
-    const changed = [
-      puts,
-      this.#vectors,
-      this.#gcWatermarks,
-      this.#dropped,
-      this.#removals,
-      this.#syncTargets,
-      this.#members,
-      this.#raftLogChanges,
-      this.#copies,
-    ];
-    const isIdle = changed.every((collection) => collection === undefined);
+    const trackedChange =
+      this.#puts ??
+      this.#vectors ??
+      this.#gcWatermarks ??
+      this.#dropped ??
+      this.#removals ??
+      this.#syncTargets ??
+      this.#members ??
+      this.#raftLogChanges ??
+      this.#copies;
     const untrackedChange =
       more.clock ?? more.writerId ?? more.writerHistory ?? more.generation ?? more.addresses;
-    if (isIdle && untrackedChange === undefined) return undefined;
-    const members: MemberRecord[] = [];
-    const removedMembers: PeerId[] = [];
-    for (const [peer, record] of this.#members ?? []) {
-      if (record) members.push(record);
-      else removedMembers.push(peer);
-    }
+    if (trackedChange === undefined && untrackedChange === undefined) return undefined;
+    const batch = new TurnBatch(this.#puts);
     // True if the frames passed to `keepFrame` contain exactly the changes in `puts`.
     const framesMatchPuts =
       this.#otherChanges === 0 && this.#inserted + this.#replaced === this.#framedWrites;
-    return {
-      // Computed lazily, because the store does not read `puts` when `frames` is set.
-      get puts() {
-        return puts ? [...puts.values()].flatMap((cells) => cells.list()) : [];
-      },
-      frames: framesMatchPuts ? this.#frames : undefined,
-      areNew: framesMatchPuts && this.#replaced === 0,
-      vectors: buildVectorRows(this.#vectors, (bucket) => bucket.vector),
-      gcWatermarks: buildVectorRows(this.#gcWatermarks, (bucket) => bucket.gcWatermark),
-      dropped: this.#dropped ? Array.from(this.#dropped, toDroppedRow) : [],
-      removalChanges: this.#removals && Array.from(this.#removals, takeRemovalChange),
-      syncTargets: this.#syncTargets && Array.from(this.#syncTargets, toSyncTargetRow),
-      members,
-      removedMembers,
-      clock: more.clock,
-      writerId: more.writerId,
-      writerHistory: more.writerHistory,
-      generation: more.generation,
-      addresses: more.addresses,
-      raftLogChanges: this.#raftLogChanges,
-      copies: this.#copies,
-    };
+    if (framesMatchPuts) {
+      batch.frames = this.#frames;
+      batch.areNew = this.#replaced === 0;
+    }
+    if (this.#vectors) batch.vectors = buildVectorRows(this.#vectors, 'vector');
+    if (this.#gcWatermarks) batch.gcWatermarks = buildVectorRows(this.#gcWatermarks, 'gcWatermark');
+    if (this.#dropped) batch.dropped = Array.from(this.#dropped, toDroppedRow);
+    if (this.#removals) batch.removalChanges = Array.from(this.#removals, takeRemovalChange);
+    if (this.#syncTargets) batch.syncTargets = Array.from(this.#syncTargets, toSyncTargetRow);
+    if (this.#members) {
+      const changes = [...this.#members];
+      batch.members = changes.flatMap(([, record]) => record ?? []);
+      batch.removedMembers = changes.filter(([, record]) => !record).map(([peer]) => peer);
+    }
+    batch.clock = more.clock;
+    batch.writerId = more.writerId;
+    batch.writerHistory = more.writerHistory;
+    batch.generation = more.generation;
+    batch.addresses = more.addresses;
+    batch.raftLogChanges = this.#raftLogChanges;
+    batch.copies = this.#copies;
+    return batch;
   }
 }
 

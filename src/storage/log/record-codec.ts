@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { Frame } from '../../protocol/frame/frame.js';
 import { FRAME_LENGTH_OFFSET, readHeaderSize } from '../../protocol/frame/layout.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { ChangeMetadata, Checkpoint } from '../metadata/metadata-records.js';
+import { type ChangeMetadata, type Checkpoint, isEmpty } from '../metadata/metadata-records.js';
 import type { FileSystem } from './file-system.js';
 
 const MAGIC = Buffer.from('RLOG');
@@ -56,14 +56,14 @@ export function encodeHeader(content: RecordContent): Buffer {
   const frames = content.kind === 'checkpoint' ? NO_FRAMES : content.frames;
   const hasNoMetadata = content.kind === 'change' && isEmpty(content.metadata);
   const metadata = hasNoMetadata ? '' : JSON.stringify(content.metadata);
-  const size = HEADER_BYTES + Buffer.byteLength(metadata);
+  const size = hasNoMetadata ? HEADER_BYTES : HEADER_BYTES + Buffer.byteLength(metadata);
   const bytes = Buffer.alloc(size);
   bytes.set(MAGIC);
   const length = frames.reduce((sum, frame) => sum + frame.length, size);
   bytes.writeUInt32LE(length, LENGTH_AT);
   bytes.writeUInt32LE(size - HEADER_BYTES, METADATA_LENGTH_AT);
   bytes[TYPE_AT] = content.kind === 'checkpoint' ? CHECKPOINT : CHANGE;
-  bytes.write(metadata, HEADER_BYTES);
+  if (!hasNoMetadata) bytes.write(metadata, HEADER_BYTES);
   return bytes;
 }
 
@@ -82,12 +82,6 @@ export function sealHeader(header: Buffer, name: string, at: number, flushedLeng
 function checksum(header: Buffer, name: string, at: number): number {
   const seed = crc32(`${name} ${at}`);
   return crc32(header.subarray(CHECKED_FROM), seed);
-}
-
-/** Unlike `Object.keys`, this allocates no array. */
-function isEmpty(metadata: ChangeMetadata): boolean {
-  for (const _ in metadata) return false;
-  return true;
 }
 
 /** Reads the records of a file through a read-ahead buffer. Values are read only if they must be verified. */

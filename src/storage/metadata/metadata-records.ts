@@ -265,3 +265,9 @@ export function parseStamp(text: string | undefined): Stamp {
   if (text === undefined) return STAMP_ZERO;
   return stampFromText(text) ?? STAMP_ZERO;
 }
+
+/** Unlike `Object.keys`, this allocates no array. */
+export function isEmpty(metadata: ChangeMetadata): boolean {
+  for (const _ in metadata) return false;
+  return true;
+}

@@ -32,6 +32,7 @@ import {
   parseStamp,
   decodeVector,
   encodeVector,
+  isEmpty,
 } from './metadata-records.js';
 import { StoredRemovals } from './stored-removals.js';
 import { applyRaftLogChange, type StoredRaftLog } from '../../replica/core/raft-hard-state.js';
@@ -130,7 +131,7 @@ export class StoreMetadata {
     const metadata = this.#diff(batch);
     // The member records of the batch share their rows with the replica. Decoded copies would not.
     for (const record of batch.members) this.members.set(record.peer, record);
-    this.#applyExceptMemberRecords(metadata);
+    if (!isEmpty(metadata)) this.#applyExceptMemberRecords(metadata);
     // A sync target is a patch of the updated GC watermark.
     if (batch.syncTargets) metadata.syncTargets = batch.syncTargets.map((row) => this.#putSyncTarget(row));
     return metadata;

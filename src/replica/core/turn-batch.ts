@@ -1,0 +1,39 @@
+import type { BucketName } from '../../model/base/ids.js';
+import type { CellChange, StoreBatch } from '../state/store-interface.js';
+import type { UncommittedCells } from './uncommitted-cells.js';
+
+const NONE: readonly never[] = [];
+
+/**
+ * The `StoreBatch` that a turn fills. It is a class because of its getter: V8 stores an object literal that
+ * has a getter as a hash table, which is slow to build and to read.
+ */
+export class TurnBatch implements StoreBatch {
+  frames: StoreBatch['frames'];
+  areNew = false;
+  vectors: StoreBatch['vectors'] = NONE;
+  gcWatermarks: StoreBatch['gcWatermarks'] = NONE;
+  dropped: StoreBatch['dropped'] = NONE;
+  members: StoreBatch['members'] = NONE;
+  removedMembers: StoreBatch['removedMembers'];
+  removalChanges: StoreBatch['removalChanges'];
+  syncTargets: StoreBatch['syncTargets'];
+  clock: StoreBatch['clock'];
+  writerId: StoreBatch['writerId'];
+  writerHistory: StoreBatch['writerHistory'];
+  generation: StoreBatch['generation'];
+  addresses: StoreBatch['addresses'];
+  raftLogChanges: StoreBatch['raftLogChanges'];
+  copies: StoreBatch['copies'];
+  readonly #cells: ReadonlyMap<BucketName, UncommittedCells> | undefined;
+
+  constructor(cells: ReadonlyMap<BucketName, UncommittedCells> | undefined) {
+    this.#cells = cells;
+  }
+
+  /** Computed on demand, because the store does not read `puts` when `frames` is set. */
+  get puts(): readonly CellChange[] {
+    if (!this.#cells) return NONE;
+    return [...this.#cells.values()].flatMap((cells) => cells.list());
+  }
+}
