@@ -1,9 +1,9 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { saveBudget, listRegressions, listUnchecked, readBudget } from './report/budget.js';
+import { checkRows, formatCheckTable, judgeRounds, toExitCode } from './report/regression-check.js';
+import { buildBase, findCommit, resolveBase } from './harness/base-commit.js';
 import {
   formatConditions,
   formatPromiseTable,
@@ -15,9 +15,9 @@ import { writeDocs } from './report/docs-report.js';
 import { describeMachine, BackgroundLoad, getInstalledVersion } from './harness/machine-info.js';
 import { HELP, parseOptions, type BenchOptions } from './harness/options.js';
 import type { Variant } from './systems/bench-peer.js';
-import { findLibraryEntry } from './systems/rumeur-peer.js';
-import { ALL_ROWS, planRun } from './harness/plan.js';
-import { ROWS, formatResultTable } from './report/result-table.js';
+import { findLibraryEntry, THIS_CHECKOUT } from './systems/rumeur-peer.js';
+import { planRun, selectRows } from './harness/plan.js';
+import { ROWS, formatResultTable, type RowSpec } from './report/result-table.js';
 import {
   evaluateAll,
   readResultFile,
@@ -25,11 +25,14 @@ import {
   type BenchResults,
   type ScenarioResult,
 } from './report/results.js';
+import { calls, leaderCalls } from './scenarios/core/calls.js';
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
 import { churn } from './scenarios/core/churn.js';
 import { cliGet } from './scenarios/core/cli-get.js';
 import { events } from './scenarios/core/events.js';
+import { guest } from './scenarios/core/guest.js';
 import { http } from './scenarios/core/http.js';
+import { idle } from './scenarios/core/idle.js';
 import { latency } from './scenarios/core/latency.js';
 import { leader } from './scenarios/core/leader.js';
 import { limits } from './scenarios/core/machine-limits.js';
@@ -51,6 +54,10 @@ const SCENARIOS: readonly BenchScenario[] = [
   catchUp,
   joinManyWriters,
   leader,
+  calls,
+  leaderCalls,
+  guest,
+  idle,
   cliGet,
   limits,
   scale,
@@ -58,7 +65,12 @@ const SCENARIOS: readonly BenchScenario[] = [
   events,
   churn,
 ];
-const CLIENT_PACKAGES: Partial<Record<Variant, string>> = { redis: 'ioredis', nats: '@nats-io/kv' };
+const CLIENT_PACKAGES: Partial<Record<Variant, string>> = {
+  redis: 'ioredis',
+  'redis-default': 'ioredis',
+  'redis-auto': 'ioredis',
+  nats: '@nats-io/kv',
+};
 /** The `statfs` type of Linux's tmpfs. */
 const TMPFS = 0x01021994;
 /** By shell convention, 128 plus the signal number. */
@@ -72,6 +84,7 @@ export async function main(argv: readonly string[]): Promise<number> {
   try {
     options = parseOptions(argv);
     validate(options);
+    if (needsBuild(options)) options = { ...options, base: resolveBase(THIS_CHECKOUT, options.base) };
   } catch (error) {
     printNote(`${(error as Error).message}\n\n${HELP}`);
     return 2;
@@ -83,26 +96,46 @@ export async function main(argv: readonly string[]): Promise<number> {
   const failures: string[] = [];
   const results =
     options.from === undefined ? await measure(options, failures) : readResultFile(options.from);
-  const rows = evaluateAll(ALL_ROWS, results);
+  const exitCode = options.check ? printCheck(options, results) : printReport(options, results);
+  failures.forEach(printNote);
+  return failures.length > 0 ? 1 : exitCode;
+}
+
+const needsBuild = ({ systems, before, from }: BenchOptions): boolean =>
+  systems.includes('before') && before === undefined && from === undefined;
+
+/** @returns the exit code */
+function printCheck(options: BenchOptions, results: BenchResults): number {
+  const wanted = planRun(SCENARIOS, options).flatMap(({ rows }) => rows);
+  const check = checkRows(wanted, results);
+  const rows = evaluateAll(wanted, results);
+  if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows, check })}\n`);
+  else process.stdout.write(`\n${formatCheckTable(check, results)}\n${formatConditions(results)}`);
+  if (check.some(({ verdict }) => verdict === 'undecided')) {
+    printNote('repeat the undecided rows with --rows, on a quieter machine or with more --rounds');
+  }
+  return toExitCode(check);
+}
+
+/** @returns the exit code */
+function printReport(options: BenchOptions, results: BenchResults): number {
+  const wanted = selectRows(options);
+  const rows = evaluateAll(wanted, results);
   const verdicts = listVerdicts(results);
   const notes = verdicts.flatMap(({ lines }) => lines);
   if (options.json) process.stdout.write(`${JSON.stringify({ ...results, rows })}\n`);
-  else process.stdout.write(formatReport(results, notes));
-  if (options.keep) saveBudget(rows);
+  else process.stdout.write(formatReport(results, wanted, notes));
   if (options.report) writeDocs(results, notes);
-  if (options.check) {
-    listUnchecked(rows, readBudget()).forEach(printNote);
-    failures.push(...listRegressions(rows, readBudget()));
-  }
-  failures.forEach(printNote);
-  const hasPassed = failures.length === 0 && verdicts.every(({ passed }) => passed);
-  return hasPassed ? 0 : 1;
+  return verdicts.every(({ passed }) => passed) ? 0 : 1;
 }
 
-function validate({ only, before, from }: BenchOptions): void {
+function validate(options: BenchOptions): void {
+  const { only, before, from } = options;
   const knownNames = SCENARIOS.map(({ name }) => name);
   const unknown = only.find((name) => !knownNames.includes(name));
   if (unknown !== undefined) throw new Error(`unknown scenario '${unknown}'`);
+  if (planRun(SCENARIOS, options).length === 0) throw new Error('these options select no row');
+  if (options.check && options.report) throw new Error('pass either --check or --report');
   if (from !== undefined && !existsSync(from)) throw new Error(`the result file ${from} does not exist`);
   if (before === undefined) return;
   if (!existsSync(join(before, 'package.json')) || !existsSync(findLibraryEntry(before))) {
@@ -111,15 +144,12 @@ function validate({ only, before, from }: BenchOptions): void {
 }
 
 /** Returns the wanted systems that are installed, and their versions. */
-function findSystems({ systems, before }: BenchOptions): {
+function findSystems({ systems, base, before }: BenchOptions): {
   systems: Variant[];
   versions: Record<string, string>;
 } {
   const versions: Record<string, string> = {};
-  if (before !== undefined) {
-    const git = spawnSync('git', ['rev-parse', '--short', 'HEAD'], { cwd: before, encoding: 'utf8' });
-    if (git.status === 0) versions['before'] = git.stdout.trim();
-  }
+  if (before !== undefined) versions['before'] = base ?? findCommit(before, 'HEAD') ?? 'unknown';
   const installed: Variant[] = [];
   for (const variant of systems) {
     if (!isRival(variant)) {
@@ -147,7 +177,11 @@ async function measure(options: BenchOptions, failures: string[]): Promise<Bench
   process.once('SIGTERM', () => process.exit(SIGTERM_EXIT_CODE));
   try {
     await warnIfTmpfs(folder);
-    return await runAll(options, folder, failures);
+    if (options.base === undefined) return await runAll(options, folder, failures);
+    const before = join(folder, 'base');
+    printNote(`building the base, commit ${options.base}`);
+    buildBase(THIS_CHECKOUT, options.base, before);
+    return await runAll({ ...options, before }, folder, failures);
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
@@ -162,13 +196,18 @@ async function runAll(options: BenchOptions, folder: string, failures: string[])
   const plan = planRun(SCENARIOS, { ...options, systems });
   const start = performance.now();
   const secondsSince = (time: number): number => Math.round((performance.now() - time) / 1000);
-  for (const [i, { scenario, variants }] of plan.entries()) {
+  for (const [i, { scenario, variants, rows }] of plan.entries()) {
     const load = new BackgroundLoad();
     const begin = performance.now();
     const measured = await scenario.run({
       sizes,
       rounds,
       variants,
+      figures: rows.map(({ figure }) => figure),
+      isDecided(figure, finished) {
+        if (!options.check) return false;
+        return rows.some((row) => row.figure === figure && judgeRounds(row, finished) !== 'undecided');
+      },
       beforeDir: options.before === undefined ? undefined : resolve(options.before),
       profileDir: options.profile,
       freshDir: () => mkdtemp(join(folder, 'round-')),
@@ -200,15 +239,23 @@ const listVerdicts = ({ scenarios }: BenchResults): BenchVerdict[] =>
     return [judge(result.rounds)];
   });
 
-function formatReport(results: BenchResults, notes: readonly string[]): string {
-  const others = ['before', 'redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
+function formatReport(results: BenchResults, wanted: readonly RowSpec[], notes: readonly string[]): string {
+  const others = [
+    'before',
+    'redis',
+    'redis-default',
+    'redis-auto',
+    'redis-everysec',
+    'nats',
+    'etcd',
+  ] as const;
   const baseline = evaluateAll(ROWS, results);
   const parts = [
     baseline.length > 0 ? formatResultTable(baseline) : '',
     formatValueTable(results, others),
     formatRatioTable(results, others),
     formatPromiseTable(results),
-    formatTargetTable(results),
+    formatTargetTable(results, wanted),
     [...notes, formatConditions(results)].join('\n'),
   ];
   return `\n${parts.filter((part) => part !== '').join('\n')}`;

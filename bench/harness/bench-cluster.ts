@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import type { BenchPeerSettings, Variant } from '../systems/bench-peer.js';
 import type { ServerGroup } from '../systems/servers/server-process.js';
 import { startServers } from '../systems/servers/rivals.js';
+import { findCheckout } from '../systems/rumeur-peer.js';
 import { now } from './test-data.js';
 import type { ResourceUsage } from './peer-driver.js';
 import { ChildPeer } from './child-peer.js';
@@ -29,6 +30,8 @@ interface NewPeerOptions {
   readonly peers?: readonly string[];
   /** An existing process to run in. Defaults to a new process. */
   readonly sharedProcess?: ChildPeer | undefined;
+  /** Runs after the process has loaded its modules. */
+  readonly beforeOpen?: (peer: ChildPeer) => Promise<void>;
 }
 
 const LINK_TIMEOUT_MS = 20_000;
@@ -45,6 +48,7 @@ export class BenchCluster {
   readonly #members: { peer: ChildPeer; url: string; name: string }[] = [];
   /** All processes ever started, including those of closed peers. They are all killed during cleanup. */
   readonly #started: ChildPeer[] = [];
+  readonly #clients: ChildPeer[] = [];
   #servers: ServerGroup | undefined;
 
   private constructor(options: BenchClusterOptions) {
@@ -67,6 +71,7 @@ export class BenchCluster {
       for (let i = 0; i < peers; i++) await cluster.add();
       await cluster.waitForLinks(LINK_TIMEOUT_MS);
       const result = await use(cluster);
+      await Promise.all(cluster.#clients.map((client) => client.close()));
       await Promise.all(cluster.peers.map((peer) => peer.close()));
       return result;
     } finally {
@@ -96,6 +101,7 @@ export class BenchCluster {
     name = `peer${this.#members.length + 1}`,
     peers = this.urls,
     sharedProcess,
+    beforeOpen,
   }: NewPeerOptions = {}): Promise<JoinedPeer> {
     const forked = now();
     const peer = sharedProcess ?? new ChildPeer(this.#options.profileDir);
@@ -103,12 +109,22 @@ export class BenchCluster {
     const { variant, config, beforeDir, dataDir } = this.#options;
     const settings = { variant, name, peers, config, beforeDir, dataDir: join(dataDir, name) };
     await peer.call('prepare', settings);
+    await beforeOpen?.(peer);
     // A rival's data is in its server, which starts next. Other systems keep it in the forked process.
     const launched = this.#servers ? now() : forked;
     const server = await this.#servers?.start(this.#members.length);
     const { url, begin } = await peer.call('open', { ...settings, server });
     this.#members.push({ peer, url, name });
     return { peer, begin, launched, bytesBefore: 0 };
+  }
+
+  /** Starts a process with a remote client of Rumeur. A list of endpoints selects the cluster client. */
+  async addClient(endpoints: string | string[]): Promise<ChildPeer> {
+    const client = new ChildPeer(this.#options.profileDir);
+    this.#started.push(client);
+    this.#clients.push(client);
+    await client.call('connect', { checkout: findCheckout(this.#options), endpoints });
+    return client;
   }
 
   /** Closes all peers except the first `count`. */

@@ -10,10 +10,14 @@ export interface BenchOptions {
   readonly sizes: BenchSizes;
   /** The names of the scenarios to run. An empty list runs the default scenarios. */
   readonly only: readonly string[];
+  /** Selects the rows by their labels. */
+  readonly rows: RegExp | undefined;
   /** The systems to run, if they are installed. Always includes Rumeur with its defaults. */
   readonly systems: readonly Variant[];
   /** The built checkout that runs as the `before` system. */
   readonly before: string | undefined;
+  /** The commit to build as the `before` system. */
+  readonly base: string | undefined;
   /** Measures only what the table of targets needs. */
   readonly targets: boolean;
   /** `save` is a result file to write, and `from` is a result file to read instead of measuring. */
@@ -22,9 +26,8 @@ export interface BenchOptions {
   /** The peers' data directory. Defaults to the system's temporary directory. */
   readonly data: string | undefined;
   readonly profile: string | undefined;
-  /** `check` compares the results with `bench/budget.json`, and `keep` saves them there. */
+  /** Compares this build with the `before` system, and with no other. */
   readonly check: boolean;
-  readonly keep: boolean;
   /** Writes the results to the benchmarks page, its charts and the README. */
   readonly report: boolean;
 }
@@ -35,19 +38,27 @@ Compares Rumeur with Redis, NATS JetStream KV and etcd (where installed), and wi
 
 What to measure:
   --only <names>      comma-separated scenarios. The default is all of these:
-                        write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, cli-get, limits
-                        with --before also write-ttl, three-writers, overwrite, join-ten-writers
+                        write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, cli-get, limits,
+                        calls and leader-calls (embedded and through each client)
+                        with a base also write-ttl, three-writers, overwrite, join-ten-writers,
+                        guest (event loop delay of a join, feed of a prefix), idle (leader buckets)
                       These run only when named: scale (10 million keys; takes minutes and 6 GB of memory),
                         http and events (overhead over the bare framework), churn (disk usage after deletes)
+  --rows <pattern>    only the rows whose label matches this regular expression, such as 'shards|cold'
   --systems <names>   comma-separated systems to run beside Rumeur (default all):
-                        redis, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
+                        redis, redis-default, redis-auto, redis-everysec, nats, etcd, plain, buffered, memory;
                         rumeur runs Rumeur alone
-  --before <folder>   also run the build of Rumeur in this checkout, as the system "before"
+  --base <commit>     build this commit, and also run it, as the system "before"
+  --before <folder>   the same with a checkout that is already built
+  --check             compare only with the base, and repeat each row until its verdict is clear.
+                        The default base is the commit at which the branch or the last change began.
+                        Exit code 1: a row is worse, or failed. Exit code 3: a row is undecided
   --targets           run only the scenarios and systems that have a target
-  --rounds <n>        rounds per scenario (default 3; 2 with --check; 1 with --quick)
+  --rounds <n>        rounds per scenario (default 3; 1 with --quick; at most 24 with --check)
   --quick             use smaller sizes and shorter runs
   --keys <n>          the number of sets or keys in every scenario; scale loads 100 times as many
-  --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000)
+  --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000);
+                        calls, leader-calls and idle scale with it
   --data <folder>     data directory for all systems; use a real disk, not tmpfs
   --profile <folder>  write a CPU profile of each Node.js peer process to this directory
 
@@ -56,11 +67,9 @@ What to do with the results:
   --save <file>       write them to a result file. Its other scenarios stay if machine and sizes are equal
   --from <file>       read them from a result file instead of measuring
   --report            write the tables and charts of docs/internals/benchmarks.md and the README
-  --check             run the rows of bench/budget.json, and exit with code 1 if a ratio is worse
-  --keep              save the ratios to bench/budget.json
 `;
 
-const DEFAULT_ROUNDS = { full: 3, check: 2, quick: 1 };
+const DEFAULT_ROUNDS = { full: 3, check: 24, quick: 1 };
 
 const FULL: BenchSizes = {
   writes: 100_000,
@@ -100,6 +109,8 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
       only: { type: 'string' },
       systems: { type: 'string' },
       before: { type: 'string' },
+      base: { type: 'string' },
+      rows: { type: 'string' },
       duration: { type: 'string' },
       save: { type: 'string' },
       from: { type: 'string' },
@@ -107,7 +118,6 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
       data: { type: 'string' },
       profile: { type: 'string' },
       check: { type: 'boolean', default: false },
-      keep: { type: 'boolean', default: false },
       report: { type: 'boolean', default: false },
     },
   });
@@ -115,17 +125,22 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
   if (values.keys !== undefined) sizes = resize(sizes, parsePositive('--keys', values.keys));
   let rounds = DEFAULT_ROUNDS.full;
   if (values.rounds !== undefined) rounds = parsePositive('--rounds', values.rounds);
-  else if (values.quick) rounds = DEFAULT_ROUNDS.quick;
   else if (values.check) rounds = DEFAULT_ROUNDS.check;
+  else if (values.quick) rounds = DEFAULT_ROUNDS.quick;
   if (values.duration !== undefined) {
     sizes = { ...sizes, durationMs: parsePositive('--duration', values.duration) };
   }
+  if (values.base !== undefined && values.before !== undefined)
+    throw new Error('pass either --base or --before');
+  const hasBase = values.check || values.base !== undefined || values.before !== undefined;
   return {
     help: values.help,
     json: values.json,
     rounds,
     sizes,
-    systems: parseSystems(values.systems, values.before !== undefined),
+    systems: parseSystems(values.check ? 'before' : values.systems, hasBase),
+    rows: values.rows === undefined ? undefined : new RegExp(values.rows, 'i'),
+    base: values.base,
     before: values.before,
     targets: values.targets,
     save: values.save,
@@ -134,7 +149,6 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
     data: values.data,
     profile: values.profile,
     check: values.check,
-    keep: values.keep,
     report: values.report,
   };
 }
@@ -157,7 +171,7 @@ function parseSystems(list: string | undefined, hasBefore: boolean): Variant[] {
   if (unknown !== undefined) throw new Error(`unknown system '${unknown}'`);
   const asksForBefore = list !== undefined && names.includes('before');
   if (asksForBefore && !hasBefore) {
-    throw new Error("the system 'before' needs --before <folder>");
+    throw new Error("the system 'before' needs --before <folder> or --base <commit>");
   }
   return VARIANTS.filter((name) => {
     if (name === 'before') return hasBefore;

@@ -1,10 +1,20 @@
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setImmediate as turn, setTimeout as wait } from 'node:timers/promises';
 import { buildKey, now, buildValue, type BenchValue } from './test-data.js';
-import { canReconnect, type BenchPeer, type BenchPeerSettings } from '../systems/bench-peer.js';
+import {
+  canReconnect,
+  type BenchPeer,
+  type BenchPeerSettings,
+  type CallTarget,
+} from '../systems/bench-peer.js';
 import { importSystem } from '../systems/import-system.js';
 import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
 import { destroySockets, getWireBytes } from './wire-bytes.js';
 import { readOwnCpuMs } from './cpu-time.js';
+import { type CallLoad, fillKeys, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.js';
+import { connectClient } from '../systems/rumeur-peer.js';
+import type { CreateBucketOptions, Database } from '../../src/index.js';
+import { eventually } from '../../test/tools/eventually.js';
 
 /** A range of keys: the indexes `from` to `from + count - 1`, with a one-letter prefix. */
 export interface KeyLoad {
@@ -31,6 +41,14 @@ export interface MixedLoad extends KeyLoad {
   readonly distribution: KeyDistribution;
 }
 
+/** A bucket to create. */
+interface NewBucket {
+  readonly name: string;
+  readonly options: CreateBucketOptions;
+  /** The number of peers that will hold each shard. */
+  readonly copies: number;
+}
+
 /** The time from a write until a watcher had the value, and until it was notified of the change. */
 export interface ChangeArrival {
   readonly valueMs: number;
@@ -55,8 +73,8 @@ const POLL_MS = 5;
 const SAMPLES = 200;
 /** One garbage collection does not return all free memory to the system. */
 const COLLECTIONS = 4;
-/** How many operations a caller makes before it lets the event loop run. Embedded reads never do that. */
-const OPERATIONS_PER_TURN = 256;
+const NANOSECONDS_PER_MS = 1e6;
+const DELAY_PERCENTILE = 99;
 
 /**
  * The commands that the runner can send to the peers in this process. Reads and writes use the first peer.
@@ -65,6 +83,8 @@ const OPERATIONS_PER_TURN = 256;
 export class PeerDriver {
   readonly #notify: (arrival: ChangeArrival) => void;
   readonly #peers: BenchPeer[] = [];
+  readonly #loopDelay = monitorEventLoopDelay({ resolution: 1 });
+  #client: Database | undefined;
 
   constructor(notify: (arrival: ChangeArrival) => void) {
     this.#notify = notify;
@@ -74,6 +94,70 @@ export class PeerDriver {
     const [first] = this.#peers;
     if (first === undefined) throw new Error('no peer is open yet');
     return first;
+  }
+
+  /** The remote client of this process, or else its embedded peer. */
+  get #database(): Database {
+    const database = this.#client ?? this.#firstPeer.database;
+    if (!database) throw new Error('only Rumeur has this command');
+    return database;
+  }
+
+  /** @param bucket the bucket of Rumeur, or `undefined` for another system */
+  #findTarget(bucket: string | undefined): CallTarget {
+    if (bucket === undefined) return this.#firstPeer;
+    return bucket === 'default' ? this.#database : this.#database.bucket<BenchValue>(bucket);
+  }
+
+  /** Makes this process a remote client of Rumeur. */
+  async connect({ checkout, endpoints }: { checkout: string; endpoints: string | string[] }): Promise<void> {
+    this.#client = await connectClient(checkout, endpoints);
+  }
+
+  /** Resolves when every copy of the new bucket serves requests. */
+  async createBucket({ name, options, copies }: NewBucket): Promise<void> {
+    await this.#database.createBucket(name, options);
+    await eventually(`bucket ${name} is in place`, async () => {
+      const { placement } = await this.#database.showBucket(name);
+      const serving = placement.map(({ holders }) => holders.filter(({ state }) => state === 'serving'));
+      return serving.every((holders) => holders.length === copies);
+    });
+  }
+
+  async fillKeys(load: Pick<CallLoad, 'count' | 'inFlight'> & { bucket: string }): Promise<void> {
+    await fillKeys(this.#findTarget(load.bucket), load);
+  }
+
+  async repeatCall(load: CallLoad & { bucket?: string }): Promise<number> {
+    return repeatCall(this.#findTarget(load.bucket), load);
+  }
+
+  /** Reads a feed from the start until it is up to date. Returns the time in milliseconds. */
+  async readFeed({ prefix, count }: KeyLoad): Promise<number> {
+    const begin = now();
+    let changes = 0;
+    for await (const item of this.#database.changes({ prefix, since: 'start' })) {
+      if (item.upToDate) break;
+      changes++;
+    }
+    if (changes !== count) throw new Error(`the feed has ${changes} changes instead of ${count}`);
+    return now() - begin;
+  }
+
+  async startLoopDelay(): Promise<void> {
+    this.#loopDelay.enable();
+    // The monitor records the time between two of its ticks, so it needs one before the work and one after.
+    await wait(POLL_MS);
+  }
+
+  /** Returns the event loop delay since `startLoopDelay`. */
+  async stopLoopDelay(): Promise<{ p99Ms: number; maxMs: number }> {
+    await wait(POLL_MS);
+    this.#loopDelay.disable();
+    return {
+      p99Ms: this.#loopDelay.percentile(DELAY_PERCENTILE) / NANOSECONDS_PER_MS,
+      maxMs: this.#loopDelay.max / NANOSECONDS_PER_MS,
+    };
   }
 
   /** Loads the modules of a system, so that a later `open` does not include that time. */
@@ -258,6 +342,7 @@ export class PeerDriver {
   }
 
   async close(): Promise<void> {
+    await this.#client?.close();
     await Promise.all(this.#peers.map((peer) => peer.close()));
   }
 }

@@ -1,5 +1,4 @@
-import { BUDGET_ROWS } from '../report/budget.js';
-import { COMPARED_ROWS } from '../report/figures.js';
+import { COMPARED_ROWS, fillSizes } from '../report/figures.js';
 import type { BenchOptions } from './options.js';
 import type { Variant } from '../systems/bench-peer.js';
 import { ROWS, type RowSpec } from '../report/result-table.js';
@@ -10,36 +9,40 @@ export const ALL_ROWS: readonly RowSpec[] = [...ROWS, ...COMPARED_ROWS];
 export interface PlannedScenario {
   readonly scenario: BenchScenario;
   readonly variants: readonly Variant[];
+  /** The wanted rows of the scenario, including those whose other system does not run. */
+  readonly rows: readonly RowSpec[];
 }
+
+/** Returns the rows that `--check`, `--targets` and `--rows` leave. */
+export const selectRows = ({ check, targets, rows, sizes }: BenchOptions): RowSpec[] =>
+  ALL_ROWS.filter((row) => {
+    if (check && row.against !== 'before') return false;
+    if (targets && row.target === undefined) return false;
+    return rows?.test(fillSizes(row.label, sizes)) ?? true;
+  });
 
 /**
  * Chooses the scenarios of a run, and the variants of each. A variant runs only where a wanted row needs it.
- * Unless `--only` names it, a scenario runs only if it has something to compare.
+ * Unless `--only` or `--rows` selects it, a scenario runs only if it has something to compare.
  */
-export function planRun(
-  scenarios: readonly BenchScenario[],
-  { only, systems, check, targets }: Pick<BenchOptions, 'only' | 'systems' | 'check' | 'targets'>,
-): PlannedScenario[] {
-  const wantsAllRows = !check && !targets;
-  const wanted = ALL_ROWS.filter((row) => {
-    if (wantsAllRows) return true;
-    if (check && BUDGET_ROWS.includes(row)) return true;
-    return targets && row.target !== undefined;
-  });
+export function planRun(scenarios: readonly BenchScenario[], options: BenchOptions): PlannedScenario[] {
+  const { only, systems, check, targets } = options;
+  const hasPattern = options.rows !== undefined;
+  const wantsAllRows = !check && !targets && !hasPattern;
+  const wanted = selectRows(options);
   return scenarios.flatMap((scenario) => {
-    const rows = wanted.filter(
-      (row) =>
-        row.scenario === scenario.name && systems.includes(row.variant) && systems.includes(row.against),
-    );
+    const rows = wanted.filter((row) => row.scenario === scenario.name);
+    if (!wantsAllRows && rows.length === 0) return [];
+    const comparable = rows.filter((row) => systems.includes(row.variant) && systems.includes(row.against));
     // A scenario with a `judge` reports its own verdict, even without a row.
     const isJudged = wantsAllRows && scenario.judge !== undefined;
-    const hasResults = rows.length > 0 || isJudged;
+    const hasResults = hasPattern || comparable.length > 0 || isJudged;
     const isDefault = hasResults && !scenario.isExtra;
     const isSelected = only.length > 0 ? only.includes(scenario.name) : isDefault;
     if (!isSelected) return [];
-    const compared = rows.flatMap(({ variant, against }) => [variant, against]);
+    const compared = comparable.flatMap(({ variant, against }) => [variant, against]);
     // `fsync` is Rumeur with its defaults, which always runs.
     const variants = systems.filter((name) => name === 'fsync' || compared.includes(name));
-    return [{ scenario, variants }];
+    return [{ scenario, variants, rows }];
   });
 }

@@ -41,9 +41,12 @@ function formatMatrix(
   return rows.length === 0 ? '' : formatAlignedTable(header, rows);
 }
 
-/** Formats the values of Rumeur and of the other systems. */
-export function formatValueTable(results: BenchResults, others: readonly Variant[]): string {
-  const figures = FIGURES.filter(({ against }) => against.some((variant) => others.includes(variant)));
+/** Formats the values of Rumeur and of the other systems, by default for the figures that compare them. */
+export function formatValueTable(
+  results: BenchResults,
+  others: readonly Variant[],
+  figures = FIGURES.filter(({ against }) => against.some((variant) => others.includes(variant))),
+): string {
   const variants: Variant[] = ['fsync', ...others];
   const columns = variants.map((variant): MatrixColumn => ({
     title: SYSTEM_NAMES[variant],
@@ -79,8 +82,8 @@ const meetsTarget = ({ ratio, better, target = NaN }: ResultRow): boolean =>
   better === 'more' ? ratio.median >= target : ratio.median <= target;
 
 /** Formats every target with its measured ratio. Returns no table if no target was measured. */
-export function formatTargetTable(results: BenchResults): string {
-  const specs = COMPARED_ROWS.filter(({ target }) => target !== undefined);
+export function formatTargetTable(results: BenchResults, wanted = COMPARED_ROWS): string {
+  const specs = wanted.filter(({ target }) => target !== undefined);
   if (evaluateAll(specs, results).length === 0) return '';
   const rows = specs.map((spec) => {
     const [row] = evaluateAll([spec], results);
@@ -97,7 +100,7 @@ export function formatTargetTable(results: BenchResults): string {
 const MAX_BACKGROUND_LOAD = 0.05;
 
 /** Describes the sizes, the machine, and the scenarios that other programs disturbed. */
-export function formatConditions({ date, machine, sizes, scenarios }: BenchResults): string {
+export function formatConditions({ date, firstDate, machine, sizes, scenarios }: BenchResults): string {
   const { cpu, cores, memoryGiB, system, node, versions } = machine;
   const software = [system, `Node ${node}`, ...Object.entries(versions).map((entry) => entry.join(' '))];
   const all = Object.entries(scenarios);
@@ -106,10 +109,11 @@ export function formatConditions({ date, machine, sizes, scenarios }: BenchResul
   const withRounds = all.filter(([name]) => name !== 'cli-get');
   const counts = new Set(withRounds.map(([, scenario]) => scenario.rounds.length));
   const rounds = counts.size > 0 ? [...counts].join(' or ') : String(sizes.gets);
+  const dates = firstDate === undefined ? date : `${firstDate} to ${date}`;
   const lines = [
     `Median (lowest-highest) of ${rounds} round${rounds === '1' ? '' : 's'}. Ratios are computed per round.`,
     fillSizes('Writes: up to {writes} sets. YCSB: {records} records. Timed runs: {durationMs} ms.', sizes),
-    `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${date}.`,
+    `${cores} x ${cpu}, ${memoryGiB} GiB, ${software.join(', ')}; ${seconds} s, ${dates}.`,
   ];
   for (const [name, { foreign = 0 }] of all) {
     if (foreign <= MAX_BACKGROUND_LOAD) continue;

@@ -8,13 +8,14 @@ import {
   formatValueTable,
   summarizeFigure,
 } from './comparison-tables.js';
-import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
+import { FIGURES, fillSizes, REDIS_CLIENTS, type ComparedFigure } from './figures.js';
 import { formatResultTable, ROWS } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber } from '../harness/stats.js';
+import type { Variant } from '../systems/bench-peer.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
-const RIVALS = ['redis', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
+const RIVALS = ['redis', 'redis-default', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
 /** The systems in the README and in the charts. */
 const SYSTEMS = ['fsync', 'redis', 'nats', 'etcd'] as const;
 
@@ -23,6 +24,8 @@ const README_FIGURES = [
   ...['write.replicated', 'read.gets', 'ycsb.a', 'latency.p50', 'latency.warmP50'],
   ...['catch-up.join', 'catch-up.memory', 'leader.writes1', 'leader.writes256'],
 ];
+const CALL_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'calls');
+const GUEST_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'guest' || scenario === 'idle');
 const CHARTS = {
   throughput: {
     title: 'Throughput of Rumeur, Redis, NATS KV and etcd. Longer bars are better.',
@@ -44,9 +47,14 @@ const selectFigures = (results: BenchResults, paths: readonly string[]): Compare
     .filter((figure) => summarizeFigure(results, figure, 'fsync'));
 
 /** Formats the medians of a few figures. The best value of each row is bold. */
-export function formatReadmeTable(results: BenchResults): string {
-  const rows = selectFigures(results, README_FIGURES).map((figure) => {
-    const medians = SYSTEMS.map((variant) => summarizeFigure(results, figure, variant)?.median);
+function formatMedians(
+  results: BenchResults,
+  figures: readonly ComparedFigure[],
+  systems: readonly Variant[],
+): string {
+  if (figures.length === 0) return '';
+  const rows = figures.map((figure) => {
+    const medians = systems.map((variant) => summarizeFigure(results, figure, variant)?.median);
     const measured = medians.filter((value) => value !== undefined);
     const best = figure.better === 'more' ? Math.max(...measured) : Math.min(...measured);
     const cells = medians.map((value) => {
@@ -55,11 +63,20 @@ export function formatReadmeTable(results: BenchResults): string {
     });
     return [fillSizes(figure.label, results.sizes), ...cells];
   });
-  const header = ['', ...SYSTEMS.map((variant) => SYSTEM_NAMES[variant])];
+  const header = ['', ...systems.map((variant) => SYSTEM_NAMES[variant])];
   const table = [header, header.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`);
+  return table.join('\n');
+}
+
+export function formatReadmeTable(results: BenchResults): string {
+  const calls = CALL_FIGURES.filter((figure) => summarizeFigure(results, figure, 'fsync'));
+  const tables = [
+    formatMedians(results, calls, ['fsync', ...REDIS_CLIENTS]),
+    formatMedians(results, selectFigures(results, README_FIGURES), SYSTEMS),
+  ];
   const { cores, cpu, node } = results.machine;
   const note = `Medians on ${cores} cores (${cpu}) with Node.js ${node}. The best value is bold.`;
-  return [...table, '', note].join('\n');
+  return [...tables, note].filter((part) => part !== '').join('\n\n');
 }
 
 const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel => ({
@@ -98,8 +115,11 @@ export function renderDocs(
       formatPromiseTable(results),
       formatValueTable(results, RIVALS),
       formatRatioTable(results, RIVALS),
+      formatValueTable(results, [], GUEST_FIGURES),
       formatConditions(results),
-    ].join('\n'),
+    ]
+      .filter((part) => part !== '')
+      .join('\n'),
     targets: formatTargetTable(results),
     results: [formatResultTable(evaluateAll(ROWS, results)), ...notes].join('\n'),
   };

@@ -1,6 +1,7 @@
 import type { Variant } from '../systems/bench-peer.js';
 import type { RowSpec } from './result-table.js';
 import type { BenchSizes } from '../scenarios/core/scenario.js';
+import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS } from '../scenarios/core/call-rows.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
@@ -16,6 +17,9 @@ const RIVALS = ['redis', 'nats', 'etcd'] as const;
 const ALL = ['before', ...RIVALS] as const;
 const REDIS = ['before', 'redis'] as const;
 const OTHER_REDIS = ['redis-auto', 'redis-everysec'] as const;
+const ETCD = ['before', 'etcd'] as const;
+/** The ways to use ioredis that the `calls` scenario compares. */
+export const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
 const BEFORE = ['before'] as const;
 
 const goal = (ratio: number, ...against: Variant[]): ComparedFigure['target'] => ({ ratio, against });
@@ -36,10 +40,22 @@ const define =
 const rate = define('more');
 const cost = define('less');
 
+/** @param rivals the first one is the reference of the row's target */
+function defineCall(
+  scenario: string,
+  row: CallRow,
+  rivals: readonly [Variant, ...Variant[]],
+): ComparedFigure {
+  const label = formatCallRow(row);
+  const target = row.target === undefined ? undefined : goal(row.target, rivals[0]);
+  return rate(`${scenario}.${label}`, label, ['before', ...rivals], target);
+}
+
 export const FIGURES: readonly ComparedFigure[] = [
   rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], goal(1.2, 'redis', ...OTHER_REDIS)),
   cost('write.writerCpu', 'CPU us per set, writer', BEFORE, CPU_TARGET),
   cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE, CPU_TARGET),
+  cost('write.bytes', 'wire bytes per set', BEFORE),
   cost('write-ttl.writerCpu', 'CPU us per set with a TTL, writer', BEFORE, CPU_TARGET),
   cost('write-ttl.receiverCpu', 'CPU us per set with a TTL, receiver', BEFORE, CPU_TARGET),
   cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE, CPU_TARGET),
@@ -59,11 +75,21 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE, goal(0.45, 'before')),
   cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS, goal(0.55, 'before')),
   cost('catch-up.rejoinFromLaunch', 'restart and rejoin with process start, ms', REDIS),
+  cost('catch-up.joinBytes', 'join of {keys} keys, bytes', BEFORE),
+  cost('catch-up.rejoinBytes', 'restart and rejoin, bytes', BEFORE),
   cost('catch-up.memory', 'resident bytes per key, {keys} keys', REDIS, goal(1.1, 'redis')),
   cost('read.memory', 'resident bytes per key, {readKeys} keys', REDIS, goal(1.1, 'redis')),
-  rate('leader.writes1', 'leader writes/s, 1 client', ['etcd']),
-  rate('leader.writes16', 'leader writes/s, 16 clients', ['etcd'], goal(1, 'etcd')),
-  rate('leader.writes256', 'leader writes/s, 256 clients', ['etcd'], goal(1, 'etcd')),
+  rate('leader.writes1', 'leader writes/s, 1 client', ETCD),
+  rate('leader.writes16', 'leader writes/s, 16 clients', ETCD, goal(1, 'etcd')),
+  rate('leader.writes256', 'leader writes/s, 256 clients', ETCD, goal(1, 'etcd')),
+  ...CALL_ROWS.map((row) => defineCall('calls', row, REDIS_CLIENTS)),
+  ...LEADER_CALL_ROWS.map((row) => defineCall('leader-calls', row, ['etcd'])),
+  cost('guest.delayP99', 'event loop delay in a join of {keys} keys, p99 ms', BEFORE),
+  cost('guest.delayMax', 'event loop delay in a join of {keys} keys, longest ms', BEFORE),
+  cost('guest.firstFeed', 'first feed of 11 keys among {keys}, ms', BEFORE),
+  cost('guest.feed', 'later feed of 11 keys among {keys}, ms', BEFORE),
+  cost('idle.cpu', 'CPU of 20 idle leader buckets, % of a core', BEFORE),
+  cost('cli-get.wall', 'CLI get, ms', BEFORE),
   {
     ...rate('scale.large', 'sets/s at {scaleKeys} keys, to those at {keys}', ['fsync'], goal(0.6, 'fsync')),
     baseFigure: 'small',

@@ -15,6 +15,8 @@ export interface ScenarioResult {
 export interface BenchResults {
   /** The day of the run, as YYYY-MM-DD. */
   readonly date: string;
+  /** The day of the oldest run, if the file combines runs of several days. */
+  readonly firstDate?: string | undefined;
   readonly machine: MachineInfo;
   readonly sizes: BenchSizes;
   readonly scenarios: Readonly<Record<string, ScenarioResult>>;
@@ -29,8 +31,10 @@ export function mergeResults(earlier: BenchResults, later: BenchResults): BenchR
   // The software versions may differ, because each run lists only the systems that it has measured.
   const getConditions = ({ machine, sizes }: BenchResults): object => ({ ...machine, versions: {}, sizes });
   if (!isDeepStrictEqual(getConditions(earlier), getConditions(later))) return later;
+  const firstDate = earlier.firstDate ?? earlier.date;
   return {
     ...later,
+    firstDate: firstDate === later.date ? undefined : firstDate,
     machine: { ...later.machine, versions: { ...earlier.machine.versions, ...later.machine.versions } },
     scenarios: { ...earlier.scenarios, ...later.scenarios },
   };

@@ -1,11 +1,11 @@
-import type { ConfigInput } from '../../src/index.js';
+import type { ConfigInput, Database } from '../../src/index.js';
 import type { BenchValue } from '../harness/test-data.js';
 
 /**
- * A database server that the benchmark compares with Rumeur. `redis-auto` is Redis with the automatic
- * pipelining of ioredis. `redis-everysec` also has the default flush interval.
+ * A database server that the benchmark compares with Rumeur. `redis-default` is Redis with the defaults of
+ * ioredis, and `redis-auto` with its automatic pipelining. `redis-everysec` also has the default flush interval.
  */
-export type Rival = 'redis' | 'redis-auto' | 'redis-everysec' | 'nats' | 'etcd';
+export type Rival = 'redis' | 'redis-default' | 'redis-auto' | 'redis-everysec' | 'nats' | 'etcd';
 /**
  * The system under test. `fsync` is Rumeur with its defaults, and `buffered` and `memory` are its other
  * storage modes. `before` is another build of Rumeur with its defaults. `plain` is the baseline peer.
@@ -39,12 +39,19 @@ export interface BenchPeerSettings {
   readonly config?: Partial<ConfigInput> | undefined;
 }
 
+/** The calls of an application. */
+export interface CallTarget extends Pick<BenchPeer, 'get' | 'incr'> {
+  set(key: string, value: BenchValue): Promise<unknown> | undefined;
+}
+
 /**
  * The operations that the benchmark calls on every system, inside the peer's own process. For a rival, this
  * is a client of one server.
  */
 export interface BenchPeer {
   readonly url: string;
+  /** The library's own interface, if the system is Rumeur. */
+  readonly database?: Database;
   /**
    * Returns a promise that resolves when the write is acknowledged, or `undefined` if it was acknowledged
    * synchronously. Only Rumeur implements `ttlMs`.
@@ -53,6 +60,7 @@ export interface BenchPeer {
   /** Writes many keys in the fastest way available. */
   load(rows: readonly (readonly [key: string, value: BenchValue])[]): Promise<unknown> | undefined;
   get(key: string): Promise<unknown>;
+  incr?(key: string): Promise<unknown>;
   /** Returns the number of stored keys. */
   keys(): number | Promise<number>;
   /** Returns the number of connected peers. */

@@ -1,23 +1,30 @@
 import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
 
+const REDIS_BATCHING = {
+  redis: 'corked',
+  'redis-default': 'none',
+  'redis-auto': 'auto',
+  'redis-everysec': 'auto',
+} as const;
+
 /**
  * Loads the modules of one system, and returns a function that opens a peer. A peer process loads no other
  * system, because that would add to its memory and its start-up time.
  */
 export async function importSystem(settings: BenchPeerSettings): Promise<() => Promise<BenchPeer>> {
-  const { variant, peers, beforeDir, server = { port: 0 } } = settings;
+  const { variant, peers, server = { port: 0 } } = settings;
   switch (variant) {
     case 'plain': {
       const { BaselinePeer } = await import('./baseline-peer.js');
       return () => BaselinePeer.open(peers);
     }
     case 'redis':
+    case 'redis-default':
     case 'redis-everysec':
     case 'redis-auto': {
       const { RedisPeer } = await import('./redis-peer.js');
       const [primary] = peers;
-      const isCorked = variant === 'redis';
-      return () => RedisPeer.open(server, primary, isCorked);
+      return () => RedisPeer.open(server, primary, REDIS_BATCHING[variant]);
     }
     case 'nats': {
       const { NatsPeer } = await import('./nats-peer.js');
@@ -31,8 +38,8 @@ export async function importSystem(settings: BenchPeerSettings): Promise<() => P
     case 'buffered':
     case 'memory':
     case 'before': {
-      const { importLibrary, RumeurPeer } = await import('./rumeur-peer.js');
-      const library = await importLibrary(variant === 'before' ? beforeDir : undefined);
+      const { findCheckout, importLibrary, RumeurPeer } = await import('./rumeur-peer.js');
+      const library = await importLibrary(findCheckout(settings));
       return () => RumeurPeer.open(library, settings);
     }
   }

@@ -7,9 +7,11 @@ import type { BenchChangeListener, BenchPeer, ServerAddress } from './bench-peer
 
 const KEYSPACE_CHANNEL = '__keyspace@0__:';
 
+type Batching = 'corked' | 'auto' | 'none';
+
 /**
  * Drives one Redis server through ioredis. A corked client sends the commands of each tick in one socket
- * write. That is faster than the automatic pipelining of ioredis, which the other clients use.
+ * write. That is faster than the automatic pipelining of ioredis.
  */
 export class RedisPeer implements BenchPeer {
   readonly url: string;
@@ -17,20 +19,23 @@ export class RedisPeer implements BenchPeer {
   readonly #isCorked: boolean;
   #subscriber: Redis | undefined;
 
-  private constructor(port: number, isCorked: boolean) {
-    this.#isCorked = isCorked;
+  private constructor(port: number, batching: Batching) {
+    this.#isCorked = batching === 'corked';
     this.url = `redis://127.0.0.1:${port}`;
     // The ready check of ioredis would sleep for up to a second while the server loads its data.
-    this.#client = new Redis(this.url, { enableAutoPipelining: !isCorked, enableReadyCheck: false });
+    this.#client = new Redis(this.url, {
+      enableAutoPipelining: batching === 'auto',
+      enableReadyCheck: false,
+    });
   }
 
   /** @param primary the URL of the primary, if this server is to be a replica */
   static async open(
     { port }: ServerAddress,
     primary: string | undefined,
-    isCorked: boolean,
+    batching: Batching,
   ): Promise<RedisPeer> {
-    const peer = new RedisPeer(port, isCorked);
+    const peer = new RedisPeer(port, batching);
     await once(peer.#client, 'connect');
     if (primary !== undefined) {
       const follow = (): Promise<unknown> => peer.#client.replicaof('127.0.0.1', new URL(primary).port);
@@ -52,6 +57,11 @@ export class RedisPeer implements BenchPeer {
     if (this.#isCorked) coalesceWrites(this.#client.stream);
     const json = await this.#client.get(key);
     return json === null ? undefined : JSON.parse(json);
+  }
+
+  incr(key: string): Promise<unknown> {
+    if (this.#isCorked) coalesceWrites(this.#client.stream);
+    return this.#client.incr(key);
   }
 
   async keys(): Promise<number> {

@@ -1,22 +1,46 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type { Peer } from '../../src/index.js';
+import type { connect } from '../../src/client/connect.js';
+import type { Database, Peer } from '../../src/index.js';
 import type { BenchValue } from '../harness/test-data.js';
 import type { BenchPeer, BenchPeerSettings } from './bench-peer.js';
 
-const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+export const THIS_CHECKOUT = fileURLToPath(new URL('../../..', import.meta.url));
+
+interface PackageExports {
+  readonly '.': { readonly import: string };
+  readonly './client': { readonly import: string; readonly node?: { readonly import: string } };
+}
+
+/** Returns the checkout whose build a variant of Rumeur runs. */
+export const findCheckout = ({
+  variant,
+  beforeDir,
+}: Pick<BenchPeerSettings, 'variant' | 'beforeDir'>): string =>
+  variant === 'before' && beforeDir !== undefined ? beforeDir : THIS_CHECKOUT;
+
+function readExports(checkout: string): PackageExports {
+  const text = readFileSync(join(checkout, 'package.json'), 'utf8');
+  const manifest = JSON.parse(text) as { exports: PackageExports };
+  return manifest.exports;
+}
 
 /** Returns the file that `import 'rumeur'` loads from a checkout. */
-export function findLibraryEntry(checkout: string): string {
-  const manifest = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as {
-    exports: { '.': { import: string } };
-  };
-  return join(checkout, manifest.exports['.'].import);
+export const findLibraryEntry = (checkout: string): string =>
+  join(checkout, readExports(checkout)['.'].import);
+
+/** Connects with the `rumeur/client` of a checkout. A list of endpoints selects the cluster client. */
+export async function connectClient(checkout: string, endpoints: string | string[]): Promise<Database> {
+  const conditions = readExports(checkout)['./client'];
+  const file = conditions.node?.import ?? conditions.import;
+  const entry = pathToFileURL(join(checkout, file));
+  const client = (await import(entry.href)) as { connect: typeof connect };
+  return typeof endpoints === 'string' ? client.connect(endpoints) : client.connect({ endpoints });
 }
 
 /** Imports the library as an application does, so that two builds are loaded in the same way. */
-export function importLibrary(checkout = THIS_CHECKOUT): Promise<{ Peer: typeof Peer }> {
+export function importLibrary(checkout: string): Promise<{ Peer: typeof Peer }> {
   const entry = pathToFileURL(findLibraryEntry(checkout));
   return import(entry.href) as Promise<{ Peer: typeof Peer }>;
 }
@@ -44,6 +68,10 @@ export class RumeurPeer implements BenchPeer {
       ...config,
     });
     return new RumeurPeer(peer);
+  }
+
+  get database(): Database {
+    return this.#peer;
   }
 
   get url(): string {

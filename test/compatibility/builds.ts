@@ -1,8 +1,9 @@
 /** Other builds of Rumeur for the upgrade tests. Each function returns the path of a `cli.js`. */
-import { execFileSync, spawnSync } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { build } from 'esbuild';
+import { buildBase } from '../../bench/harness/base-commit.js';
 import { PROTOCOL_MAX } from '../../src/protocol/limits.js';
 import { LOG_FORMAT } from '../../src/storage/metadata/metadata-records.js';
 import { readJson, REPOSITORY } from './golden-files.js';
@@ -98,15 +99,6 @@ export function findOldBuild(): string | undefined {
 /** Builds the result of `findOldBuild` in `folder`. It installs packages only if the lock file differs. */
 export function buildOld(folder: string, source: string): string {
   if (existsSync(resolve(source, 'cli.js'))) return resolve(source, 'cli.js');
-  mkdirSync(folder, { recursive: true });
-  execFileSync('git', ['archive', '--output', join(folder, 'source.tar'), source], { cwd: REPOSITORY });
-  execFileSync('tar', ['-xf', 'source.tar'], { cwd: folder });
-  const readLock = (root: string): string => readFileSync(join(root, 'package-lock.json'), 'utf8');
-  if (readLock(folder) === readLock(REPOSITORY)) {
-    symlinkSync(join(REPOSITORY, 'node_modules'), join(folder, 'node_modules'), 'junction');
-  } else {
-    execFileSync('npm', ['ci', '--ignore-scripts'], { cwd: folder });
-  }
-  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: folder });
+  buildBase(REPOSITORY, source, folder);
   return join(folder, 'cli.js');
 }

@@ -2,17 +2,17 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { buildKey, now } from '../../harness/test-data.js';
 import { BenchCluster } from '../../harness/bench-cluster.js';
+import type { Variant } from '../../systems/bench-peer.js';
+import { findCheckout } from '../../systems/rumeur-peer.js';
 import { type BenchRound, type BenchScenario, rotate } from './scenario.js';
 
-const CLI = fileURLToPath(new URL('../../../../cli.js', import.meta.url));
-
-/** Compares a CLI `get` with the start-up of an empty Node process. */
+/** Compares a CLI `get` with the start-up of an empty Node process, and with the CLI of the base. */
 export const cliGet: BenchScenario = {
   name: 'cli-get',
-  run: async ({ sizes, freshDir, progress }) => {
+  run: async (context) => {
+    const { sizes, variants, beforeDir, freshDir, progress } = context;
     const dataDir = await freshDir();
     return BenchCluster.with({ variant: 'fsync', dataDir }, 1, async (cluster) => {
       const [peer] = cluster.peers;
@@ -21,18 +21,20 @@ export const cliGet: BenchScenario = {
       const config = join(dataDir, 'peer.json');
       const { port } = new URL(cluster.urls[0] ?? '');
       await writeFile(config, JSON.stringify({ port: Number(port) }));
-      const get = [CLI, config, 'get', buildKey('w', 0)];
-      const emptyScript = ['-e', '0'];
-      progress(`cli-get, ${sizes.gets} pairs`);
+      const timeCommand = (variant: Variant): Promise<number> => {
+        if (variant === 'plain') return wallTime(['-e', '0']);
+        const cli = join(findCheckout({ variant, beforeDir }), 'cli.js');
+        return wallTime([cli, config, 'get', buildKey('w', 0)]);
+      };
+      const count = Math.max(sizes.gets, context.rounds);
+      progress(`cli-get, ${count} rounds`);
       // Warm up the file system cache.
-      await wallTime(get);
-      await wallTime(emptyScript);
+      for (const variant of variants) await timeCommand(variant);
       const rounds: BenchRound[] = [];
-      for (let pair = 0; pair < sizes.gets; pair++) {
+      while (rounds.length < count && !context.isDecided('wall', rounds)) {
         const round: Record<string, { wall: number }> = {};
-        for (const variant of rotate(['fsync', 'plain'], pair)) {
-          const argv = variant === 'fsync' ? get : emptyScript;
-          round[variant] = { wall: await wallTime(argv) };
+        for (const variant of rotate(variants, rounds.length)) {
+          round[variant] = { wall: await timeCommand(variant) };
         }
         rounds.push(round);
       }

@@ -76,6 +76,6 @@ async function sampleDelays(
   };
 }
 
-export const latency = runInterleaved('latency', (options, sizes) =>
-  measureLatency(options, sizes, { isWarmToo: true }),
+export const latency = runInterleaved('latency', (options, sizes, { figures }) =>
+  measureLatency(options, sizes, { isWarmToo: figures.some((figure) => figure.startsWith('warm')) }),
 );

@@ -2,14 +2,16 @@ import { startEtcd } from '../leader/etcd.js';
 import { CLIENT_COUNTS, fill, measure } from '../leader/load.js';
 import { startRumeur } from '../leader/rumeur.js';
 import { locateServer } from '../../systems/servers/rivals.js';
+import { findCheckout } from '../../systems/rumeur-peer.js';
 import { runInterleaved } from './scenario.js';
 
 /** Compares the writes of a leader bucket with those of etcd. `npm run bench -- leader` adds the details. */
-export const leader = runInterleaved('leader', async ({ variant, dataDir, profileDir }, { durationMs }) => {
+export const leader = runInterleaved('leader', async (options, { durationMs }) => {
+  const { variant, dataDir, profileDir } = options;
   const system =
     variant === 'etcd'
       ? await startEtcd(locateServer('etcd'), dataDir)
-      : await startRumeur({ default: { policy: 'leader' } }, dataDir, profileDir);
+      : await startRumeur({ default: { policy: 'leader' } }, dataDir, profileDir, findCheckout(options));
   try {
     await fill(system, durationMs);
     const rates: Record<string, number> = {};

@@ -41,6 +41,10 @@ interface BenchContext {
   readonly rounds: number;
   /** The variants to measure in this scenario. */
   readonly variants: readonly Variant[];
+  /** The wanted figures. A scenario may measure others too. */
+  readonly figures: readonly string[];
+  /** Whether a figure needs no further round. */
+  readonly isDecided: (figure: string, rounds: readonly BenchRound[]) => boolean;
   readonly beforeDir: string | undefined;
   /** Makes an empty directory. */
   readonly freshDir: () => Promise<string>;
@@ -50,6 +54,9 @@ interface BenchContext {
   /** Reports a measurement that failed. The run continues, and ends with exit code 1. */
   readonly reportFailure: (text: string) => void;
 }
+
+/** The context of one variant in one round. */
+type BenchStep = Pick<BenchContext, 'figures' | 'progress'>;
 
 export interface BenchVerdict {
   readonly lines: readonly string[];
@@ -81,26 +88,32 @@ export function rotate<T>(items: readonly T[], round: number): T[] {
 /** Builds a scenario that runs every variant in each round, one at a time and in rotating order. */
 export function runInterleaved(
   name: string,
-  measure: (options: BenchClusterOptions, sizes: BenchSizes) => Promise<BenchMetrics>,
+  measure: (options: BenchClusterOptions, sizes: BenchSizes, step: BenchStep) => Promise<BenchMetrics>,
 ): BenchScenario {
   const run = async (context: BenchContext): Promise<BenchRound[]> => {
     const { sizes, rounds, variants, freshDir, profileDir, beforeDir } = context;
     const results: BenchRound[] = [];
     for (let round = 0; round < rounds; round++) {
-      const figures: Partial<Record<Variant, BenchMetrics>> = {};
+      const figures = context.figures.filter((figure) => !context.isDecided(figure, results));
+      if (figures.length === 0 && context.figures.length > 0) break;
+      const metrics: Partial<Record<Variant, BenchMetrics>> = {};
       for (const variant of rotate(variants, round)) {
         const step = `${name}, round ${round + 1} of ${rounds}: ${SYSTEM_NAMES[variant]}`;
         context.progress(step);
+        const progress = (text: string): void => context.progress(`${step}: ${text}`);
         const dataDir = await freshDir();
         try {
-          figures[variant] = await measure({ variant, dataDir, profileDir, beforeDir }, sizes);
+          metrics[variant] = await measure({ variant, dataDir, profileDir, beforeDir }, sizes, {
+            figures,
+            progress,
+          });
         } catch (error) {
           context.reportFailure(`${step}: ${(error as Error).message}`);
         }
         // Otherwise the kernel would write back unflushed files while the next system is measured.
         await rm(dataDir, { recursive: true, force: true });
       }
-      results.push(figures);
+      results.push(metrics);
     }
     return results;
   };

@@ -82,7 +82,7 @@ export const measureWrites = (
     return timeWrites(cluster, { ...kind, prefix: 'w', count: writes, held: keys, maxMs: MAX_WRITE_MS });
   });
 
-export const write = runInterleaved('write', measureWrites);
+export const write = runInterleaved('write', (options, sizes) => measureWrites(options, sizes));
 
 export const writeTtl = runInterleaved('write-ttl', (options, sizes) =>
   measureWrites(options, sizes, { ttlMs: TTL_MS }),

@@ -15,6 +15,7 @@ const REDIS = { program: 'redis-server', debianPackage: 'redis-server', start: c
 
 export const RIVALS: Readonly<Record<Rival, RivalServer>> = {
   redis: REDIS,
+  'redis-default': REDIS,
   'redis-auto': REDIS,
   'redis-everysec': { ...REDIS, start: (program, folder) => createRedisGroup(program, folder, 'everysec') },
   nats: {

@@ -24,7 +24,13 @@ test('--targets and --check run only the systems that their rows need', () => {
     'write-ttl: before,fsync',
     'leader: fsync,etcd',
   ]);
-  expect(plan('--check')).toEqual(['write: fsync,redis,plain,buffered,memory', 'leader: fsync,etcd']);
+  expect(plan('--check')).toEqual(['write: before,fsync', 'write-ttl: before,fsync', 'leader: before,fsync']);
+});
+
+test('--rows runs only the scenarios and systems of the matching rows', () => {
+  expect(plan('--rows', 'ycsb a.*etcd')).toEqual(['ycsb: fsync,etcd']);
+  expect(plan('--rows', 'TTL')).toEqual(['write-ttl: fsync']);
+  expect(plan('--check', '--rows', 'ycsb')).toEqual([]);
 });
 
 test('--only runs a scenario even if it is an extra or has nothing to compare', () => {
@@ -36,7 +42,7 @@ test('each round starts with the next system', () => {
   expect(orders).toEqual(['abc', 'bca', 'cab', 'abc']);
 });
 
-test('row labels are unique, because the budget uses them as keys', () => {
+test('row labels are unique, because --rows selects by label', () => {
   const labels = ALL_ROWS.map(({ label }) => label);
   expect(new Set(labels).size).toBe(ALL_ROWS.length);
 });

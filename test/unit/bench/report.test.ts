@@ -73,6 +73,17 @@ describe('the benchmark report', () => {
     expect(findRow(table, 'join of 100,000 keys, ms')).toEqual(['400', '**200**', '', '']);
   });
 
+  test('shows remote calls in the README, beside each way to use ioredis', () => {
+    const label = 'cluster client: sets/s, 64 in flight';
+    const round = {
+      fsync: { [label]: 100 },
+      'redis-default': { [label]: 200 },
+      'redis-auto': { [label]: 300 },
+    };
+    const table = formatReadmeTable({ ...results, scenarios: { calls: { seconds: 1, rounds: [round] } } });
+    expect(findRow(table, label)).toEqual(['100', '200', '**300**', '']);
+  });
+
   test('fills the marked sections of the real pages, and a second run changes nothing', () => {
     const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
     expect(files['README.md']).toContain('| **40.0** |');

@@ -35,6 +35,17 @@ describe('npm run bench', () => {
     expect(await readdir(folder)).toEqual([]);
   }, 120_000);
 
+  test('--check builds the base, and leaves every row undecided after one round', async () => {
+    const options = '--check --base HEAD --only calls,leader-calls,guest,idle --rounds 1 --json'.split(' ');
+    const argv = [...BENCH, ...options, '--keys', '200', '--duration', '100', '--data', folder];
+    const failure = await run(process.execPath, argv).catch((error: unknown) => error);
+    const { code, stdout } = failure as { code: number; stdout: string };
+    const { check } = JSON.parse(stdout) as { check: { verdict: string }[] };
+    expect(new Set(check.map(({ verdict }) => verdict))).toEqual(new Set(['undecided']));
+    expect(code).toBe(3);
+    expect(await readdir(folder)).toEqual([]);
+  }, 600_000);
+
   test('compares a secure cluster with one that has security off', async () => {
     const sizes = '--rounds 1 --writes 200 --latencies 20 --peers 3 --mesh 3'.split(' ');
     const { stdout } = await run(process.execPath, [...BENCH, 'security', ...sizes, '--data', folder]);

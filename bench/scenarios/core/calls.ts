@@ -1,0 +1,103 @@
+/** Measures the calls that applications make, embedded and through each kind of client. */
+import type { CreateBucketOptions } from '../../../src/index.js';
+import { BenchCluster } from '../../harness/bench-cluster.js';
+import type { ChildPeer } from '../../harness/child-peer.js';
+import { CALL_PREFIX } from '../../harness/repeat-call.js';
+import { isRival } from '../../systems/servers/rivals.js';
+import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS } from './call-rows.js';
+import { type BenchScenario, type BenchSizes, CLUSTER_SIZE, IN_FLIGHT, runInterleaved } from './scenario.js';
+
+const MAX_KEYS = 10_000;
+/** The length of each phase, as a share of `durationMs`. Of a rival, only the client has a JIT compiler. */
+const SHARES = { warmUp: 1, rivalWarmUp: 0.25, measured: 0.5 };
+const COUNTER_BUCKET = 'counters';
+const CONFIG = { buckets: { [COUNTER_BUCKET]: { policy: 'counter' } } } as const;
+const CREATED_BUCKETS: Partial<Record<CallRow['access'], { name: string; options: CreateBucketOptions }>> = {
+  '16 shards': { name: 'sharded', options: { shards: 16, replicas: CLUSTER_SIZE } },
+  'leader bucket': { name: 'strong', options: { policy: 'leader' } },
+};
+
+/** Measures rows on one cluster. It creates each client and bucket when the first row needs it. */
+class CallRunner {
+  readonly #cluster: BenchCluster;
+  readonly #count: number;
+  readonly #durationMs: number;
+  readonly #buckets = new Set<string>();
+  readonly #rivalRates = new Map<string, number>();
+  #singleClient: ChildPeer | undefined;
+  #clusterClient: ChildPeer | undefined;
+
+  constructor(cluster: BenchCluster, { records, durationMs }: BenchSizes) {
+    this.#cluster = cluster;
+    this.#count = Math.min(records, MAX_KEYS);
+    this.#durationMs = durationMs;
+  }
+
+  async loadKeys(): Promise<void> {
+    await this.#cluster.at(0).call('load', { prefix: CALL_PREFIX, from: 0, count: this.#count });
+    await this.#cluster.waitForKeys(this.#count);
+  }
+
+  async measure(row: CallRow): Promise<number> {
+    if (isRival(this.#cluster.variant)) return this.#measureRival(row);
+    const caller = await this.#findCaller(row);
+    const bucket = await this.#findBucket(row, caller);
+    return this.#time(caller, { ...row, bucket }, SHARES.warmUp);
+  }
+
+  /** A rival has one kind of access, so the rows that differ only in that share a measurement. */
+  async #measureRival(row: CallRow): Promise<number> {
+    const id = `${row.call} ${row.inFlight}`;
+    let rate = this.#rivalRates.get(id);
+    rate ??= await this.#time(this.#cluster.at(0), row, SHARES.rivalWarmUp);
+    this.#rivalRates.set(id, rate);
+    return rate;
+  }
+
+  async #time(caller: ChildPeer, row: CallRow & { bucket?: string }, warmUpShare: number): Promise<number> {
+    const load = { ...row, count: this.#count };
+    await caller.call('repeatCall', { ...load, durationMs: warmUpShare * this.#durationMs });
+    return caller.call('repeatCall', { ...load, durationMs: SHARES.measured * this.#durationMs });
+  }
+
+  async #findCaller({ access }: CallRow): Promise<ChildPeer> {
+    const cluster = this.#cluster;
+    if (access === 'embedded') return cluster.at(0);
+    if (access === 'one URL') {
+      this.#singleClient ??= await cluster.addClient(cluster.urls[0] ?? '');
+      return this.#singleClient;
+    }
+    this.#clusterClient ??= await cluster.addClient(cluster.urls);
+    return this.#clusterClient;
+  }
+
+  async #findBucket({ access, call }: CallRow, caller: ChildPeer): Promise<string> {
+    if (call === 'incr') return COUNTER_BUCKET;
+    const bucket = CREATED_BUCKETS[access];
+    if (!bucket) return 'default';
+    if (this.#buckets.has(bucket.name)) return bucket.name;
+    this.#buckets.add(bucket.name);
+    await this.#cluster.at(0).call('createBucket', { ...bucket, copies: CLUSTER_SIZE });
+    await caller.call('fillKeys', { bucket: bucket.name, count: this.#count, inFlight: IN_FLIGHT });
+    return bucket.name;
+  }
+}
+
+const defineScenario = (name: string, rows: readonly CallRow[]): BenchScenario =>
+  runInterleaved(name, (options, sizes, { figures, progress }) =>
+    BenchCluster.with({ ...options, config: CONFIG }, CLUSTER_SIZE, async (cluster) => {
+      const runner = new CallRunner(cluster, sizes);
+      await runner.loadKeys();
+      const rates: Record<string, number> = {};
+      for (const row of rows) {
+        const figure = formatCallRow(row);
+        if (!figures.includes(figure)) continue;
+        progress(figure);
+        rates[figure] = await runner.measure(row);
+      }
+      return rates;
+    }),
+  );
+
+export const calls = defineScenario('calls', CALL_ROWS);
+export const leaderCalls = defineScenario('leader-calls', LEADER_CALL_ROWS);

@@ -1,0 +1,31 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { BenchCluster } from '../../harness/bench-cluster.js';
+import { now } from '../../harness/test-data.js';
+import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
+
+const BUCKETS = 20;
+/** The length of each phase, as a multiple of `durationMs`. */
+const PHASES = { settle: 3, measured: 2 };
+
+/** Measures the CPU time that three peers spend on leader buckets that receive no calls. */
+export const idle = runInterleaved('idle', (options, { durationMs }) =>
+  BenchCluster.with(options, CLUSTER_SIZE, async (cluster) => {
+    const peer = cluster.at(0);
+    const create = async (name: string): Promise<void> => {
+      await peer.call('createBucket', {
+        name,
+        options: { policy: 'leader', forward: true },
+        copies: CLUSTER_SIZE,
+      });
+      // The write proves that the bucket has a leader.
+      await peer.call('fillKeys', { bucket: name, count: 1, inFlight: 1 });
+    };
+    await Promise.all(Array.from({ length: BUCKETS }, (_, i) => create(`idle${i}`)));
+    await wait(PHASES.settle * durationMs);
+    const before = await cluster.getUsage();
+    const begin = now();
+    await wait(PHASES.measured * durationMs);
+    const after = await cluster.getUsage();
+    return { cpu: (100 * (after.cpuMs - before.cpuMs)) / (now() - begin) };
+  }),
+);
