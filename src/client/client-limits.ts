@@ -12,17 +12,13 @@ export const REDIAL_INTERVAL_MS = 250;
 /** How long `close` waits for the replies to calls in flight, in milliseconds. */
 export const CLOSE_GRACE_MS = 1_000;
 
-/** The bytes reserved in each request for Socket.IO's packet header, the event name, `notAfter` and `requires`. */
-export const PACKET_OVERHEAD = 96;
+/** The bytes that a packet adds to a lone call. */
+export const PACKET_OVERHEAD = 16;
 /**
  * The maximum nesting depth of valid arguments and options. The most deeply nested case is the `tags` array
  * of one change within a batch.
  */
 export const MAX_INPUT_DEPTH = 4;
-/** The longest form of a UTF-16 code unit in JSON is an escape such as `\u001f`. */
-export const MAX_BYTES_PER_CHARACTER = 6;
-/** A number, a boolean or `null` counts as this many characters, which allows it 30 bytes. */
-export const SCALAR_CHARACTERS = 5;
 
 /** The maximum number of issues in an error message. A long array could produce one issue per item. */
 export const MAX_LISTED_ISSUES = 5;

@@ -4,10 +4,15 @@
  *
  * Call `open` before `call`, and again after a disconnect: the connection never reconnects or resends by
  * itself. Every failure is a `RumeurError`, and every call settles.
+ *
+ * If the peer supports pipelining, the calls of one tick share a packet. Call `flush` before you emit an event
+ * on `socket`, or the event overtakes those calls.
  */
 import type { ManagerOptions, Socket, SocketOptions, io } from 'socket.io-client';
-import { CLIENTS_PATH } from '../contract/client-handshake.js';
+import { CLIENTS_PATH, type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { Reply } from '../contract/operation.js';
+import { CALLS_EVENT, MAX_COMBINED_LENGTH, REPLIES_EVENT, type ReplyPacket } from '../contract/pipelining.js';
+import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError } from '../model/base/errors.js';
 import {
   type Hints,
@@ -16,6 +21,7 @@ import {
   toConnectError,
   createNoResponseError,
 } from './connection-errors.js';
+import { checkRequestSize } from './request-checks.js';
 import type { ClientPlatform } from './platform/client-platform.js';
 import type {
   Encoding,
@@ -41,14 +47,29 @@ export interface ConnectionOptions {
   readonly platform?: ClientPlatform | Promise<ClientPlatform>;
 }
 
+/** Receives the body of a reply, or nothing if the call has timed out or lost its connection. */
+type SettleCall = (reply?: unknown) => void;
+
 export class Connection {
   readonly url: string;
   /** The underlying socket. Use it to listen for events that the peer sends without a request. */
   readonly socket: Socket;
+  /** A peer sends these two to a library client whenever the connection opens. */
+  limits: LibraryLimits | undefined;
+  identity: ClusterIdentity | undefined;
   readonly #options: ConnectionOptions;
   #opening: Promise<void> | undefined;
   #settleOpen: ((error: RumeurError) => void) | undefined;
   #isClosed = false;
+  /**
+   * The calls that wait for a reply, by id. In V8, a long-lived `Map` would keep many settled calls in memory
+   * until the next full garbage collection.
+   */
+  readonly #pending: Record<number, SettleCall> = {};
+  #nextId = 0;
+  /** The calls of the next packet, as JSON. */
+  #queued: string[] = [];
+  #queuedLength = 0;
 
   /**
    * @param createSocket the `io` function of socket.io-client. It is a parameter so that the CLI can pass the
@@ -68,10 +89,23 @@ export class Connection {
     });
     // `open` has its own timer, which also covers the Socket.IO handshake.
     this.socket.io.timeout(false);
-    // Discard buffered events on disconnect. Otherwise Socket.IO would send them after a reconnect, and their
-    // callers would wait until then.
     this.socket.on('disconnect', () => {
+      // Socket.IO would otherwise send its buffered events after a reconnect.
       this.socket.sendBuffer = [];
+      this.#queued = [];
+      for (const settle of Object.values(this.#pending)) settle();
+    });
+    this.socket.on(LIMITS_EVENT, (limits: LibraryLimits, identity: ClusterIdentity) => {
+      this.limits = limits;
+      this.identity = identity;
+    });
+    this.socket.on(REPLIES_EVENT, (packet: ReplyPacket) => {
+      try {
+        for (const [id, reply] of packet.replies) this.#pending[id]?.(reply);
+      } catch {
+        // An exception in this listener would end the process. The pending calls fail instead.
+        this.socket.disconnect();
+      }
     });
   }
 
@@ -144,24 +178,52 @@ export class Connection {
     ...args: EventArgs<N>
   ): Promise<ReplyOf<N, E>> {
     if (!this.isOpen) throw this.#buildDisconnectError(event);
-    const reply: unknown = await this.socket
-      .timeout(Math.min(timeoutMs, MAX_TIMER_MS))
-      .emitWithAck<string>(event, ...args)
-      .catch((cause: unknown) => {
-        if (!this.isOpen) throw this.#buildDisconnectError(event, { sent: true });
-        throw new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
-          cause,
-          hint:
-            this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option of connect()',
-          details: { sent: true },
-        });
+    const id = this.#nextId++;
+    // Serializing the call now keeps its failure, or a later change of its arguments, out of the packet.
+    const text = this.limits ? JSON.stringify([id, event, ...args]) : '';
+    if (this.limits) checkRequestSize(this.limits, text, args);
+    const reply = await new Promise((resolve) => {
+      const settle: SettleCall = (body) => {
+        clearTimeout(timer);
+        // eslint-disable-next-line @typescript-eslint/no-dynamic-delete
+        delete this.#pending[id];
+        resolve(body);
+      };
+      const timer = setTimeout(settle, Math.min(timeoutMs, MAX_TIMER_MS));
+      this.#pending[id] = settle;
+      if (this.limits?.packetCalls) this.#enqueue(text);
+      else this.socket.emit<string>(event, ...args, settle);
+    });
+    if (reply === undefined) {
+      if (!this.socket.connected) throw this.#buildDisconnectError(event, { sent: true });
+      throw new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
+        hint: this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option of connect()',
+        details: { sent: true },
       });
+    }
     // The client trusts the peer to reply as `OperationMap` says.
     if (isSuccess(reply)) return reply as ReplyOf<N, E>;
     if (isRecord(reply) && reply['ok'] === false) throw this.parseError(reply['error']);
     throw new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
       hint: 'check that the server is a Rumeur peer of the same version',
     });
+  }
+
+  #enqueue(call: string): void {
+    if (this.#queuedLength + call.length > MAX_COMBINED_LENGTH) this.flush();
+    this.#queued.push(call);
+    this.#queuedLength += call.length;
+    if (this.#queued.length === 1) void Promise.resolve().then(() => this.flush());
+    if (this.#queued.length === this.limits?.packetCalls) this.flush();
+  }
+
+  /** Sends the queued calls now. */
+  flush(): void {
+    const calls = this.#queued.join();
+    this.#queued = [];
+    this.#queuedLength = 0;
+    // This is the encoded form of a Socket.IO event. `emit` would serialize the calls a second time.
+    if (calls) this.socket.io.engine.write(`2["${CALLS_EVENT}",[${calls}]]`);
   }
 
   /** Converts the `error` of a reply or of a `failed` event. */
@@ -178,6 +240,7 @@ export class Connection {
   close(): void {
     this.#isClosed = true;
     this.failOpen(this.#buildDisconnectError('the handshake'));
+    this.flush();
     this.socket.disconnect();
   }
 

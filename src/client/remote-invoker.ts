@@ -4,7 +4,7 @@
  * A call reconnects if the connection is down, and is sent at most once. If no reply arrives, a write fails
  * with `OUTCOME_UNKNOWN`, and a read fails with `PEER_UNREACHABLE` or `TIMEOUT`.
  */
-import { type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
+import type { LibraryLimits } from '../contract/client-handshake.js';
 import type { CallKind, Invoker, StreamSource } from '../contract/invoker.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
@@ -12,22 +12,20 @@ import { READ } from './call-guard.js';
 import { type Connection, isUnanswered } from './connection.js';
 import { isPeerNotReady, isRecord } from './connection-errors.js';
 import { RemoteStreams } from './remote-streams.js';
-import { checkRequestSize } from './request-size.js';
+import { checkInput } from './request-checks.js';
 import type { PlainSession } from './sessions/plain-session.js';
 import { waitAtMost, sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
 import { REDIAL_INTERVAL_MS, CLOSE_GRACE_MS } from './client-limits.js';
 
 export class RemoteInvoker implements Invoker {
-  /** The peer's limits on keys, values and messages. The peer sends them whenever the connection opens. */
-  limits!: LibraryLimits;
   readonly #connection: Connection;
   readonly #timeoutMs: number;
   readonly #session: PlainSession;
   readonly #streams: RemoteStreams;
-  readonly #inFlight = new Set<Promise<unknown>>();
   readonly #reconnectListeners = new Set<() => void>();
-  #identity!: ClusterIdentity;
+  #inFlight = 0;
+  #onIdle: (() => void) | undefined;
   #opening: Promise<void> | undefined;
   #dialledAt = -Infinity;
   #closing: Promise<void> | undefined;
@@ -40,11 +38,12 @@ export class RemoteInvoker implements Invoker {
     this.#streams = new RemoteStreams(connection, (name, args, options) =>
       this.call(name, args, options, READ),
     );
-    connection.socket.on(LIMITS_EVENT, (limits: LibraryLimits, identity: ClusterIdentity) => {
-      this.limits = limits;
-      this.#identity = identity;
-    });
     connection.socket.on('disconnect', () => void this.#reconnectForListeners());
+  }
+
+  /** The peer's limits on keys, values and messages. They are known once the connection has opened. */
+  get limits(): LibraryLimits {
+    return this.#connection.limits as LibraryLimits;
   }
 
   /** Connects. Concurrent callers share one attempt, and continue in the order of their calls. */
@@ -77,7 +76,11 @@ export class RemoteInvoker implements Invoker {
     await this.#connection.open(timeoutMs);
     try {
       const isOnlyChoice = true;
-      this.#session.cluster.admit(this.#connection.url, this.#identity, isOnlyChoice);
+      this.#session.cluster.admit(
+        this.#connection.url,
+        this.#connection.identity as ClusterIdentity,
+        isOnlyChoice,
+      );
     } catch (error) {
       this.#connection.socket.disconnect();
       throw error;
@@ -98,33 +101,20 @@ export class RemoteInvoker implements Invoker {
     }
   }
 
-  call<N extends OperationName>(
+  async call<N extends OperationName>(
     name: N,
     args: ArgsOf<N>,
     options: unknown = {},
-    kind: CallKind,
+    { isWrite, isLong }: CallKind,
     signal?: AbortSignal,
   ): Promise<ReplyOf<N, 'stored'>> {
-    const reply = this.#send(name, args, options, kind, signal);
-    const remove = (): void => void this.#inFlight.delete(reply);
-    this.#inFlight.add(reply);
-    reply.then(remove, remove);
-    return reply;
-  }
-
-  async #send<N extends OperationName>(
-    name: N,
-    args: ArgsOf<N>,
-    options: unknown,
-    { isWrite, isLong }: CallKind,
-    signal: AbortSignal | undefined,
-  ): Promise<ReplyOf<N, 'stored'>> {
-    checkRequestSize(this.limits, args, options);
-    if (this.#opening !== undefined || !this.#connection.isOpen) await this.open();
-    signal?.throwIfAborted();
+    checkInput([...args, options]);
     const waitMs = isRecord(options) && typeof options['timeoutMs'] === 'number' ? options['timeoutMs'] : 0;
     const timeoutMs = isLong ? Infinity : this.#timeoutMs + Math.max(0, waitMs);
+    this.#inFlight++;
     try {
+      if (this.#opening !== undefined || !this.#connection.isOpen) await this.open();
+      signal?.throwIfAborted();
       return await this.#session.call(this.#connection, timeoutMs, name, args, options);
     } catch (cause) {
       if (!isWrite || !isUnanswered(cause)) throw cause;
@@ -132,6 +122,9 @@ export class RemoteInvoker implements Invoker {
         hint: 'read the current state, or retry with the same idempotencyKey',
         cause,
       });
+    } finally {
+      this.#inFlight--;
+      if (this.#inFlight === 0) this.#onIdle?.();
     }
   }
 
@@ -139,10 +132,15 @@ export class RemoteInvoker implements Invoker {
     return this.#streams.open(name, args, options);
   }
 
+  #whenIdle(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#onIdle = resolve;
+      if (this.#inFlight === 0) resolve();
+    });
+  }
+
   close(): Promise<void> {
-    this.#closing ??= waitAtMost(Promise.allSettled(this.#inFlight), CLOSE_GRACE_MS).then(() =>
-      this.#connection.close(),
-    );
+    this.#closing ??= waitAtMost(this.#whenIdle(), CLOSE_GRACE_MS).then(() => this.#connection.close());
     return this.#closing;
   }
 }

@@ -15,12 +15,14 @@ export const LIMITS_EVENT = 'limits';
 export interface LibraryLimits extends ValueLimits {
   /** The maximum message size in bytes. The peer disconnects a client that exceeds it. */
   readonly messageBytes: number;
+  /** The maximum number of calls in one packet. Absent if the peer does not support pipelining. */
+  readonly packetCalls?: number;
 }
 
 /**
  * Carries a `SessionUpdate` to the peer, and has no reply. The client must have added its `timeoutMs` to the
  * handshake. The peer then treats all calls without the option `session` as one session, and reports the
- * changes of that session in the field `seen` of its replies.
+ * changes of that session in the field `seen` of its reply packets.
  */
 export const SESSION_EVENT = 'seen';
 

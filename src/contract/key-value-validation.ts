@@ -107,7 +107,7 @@ export function checkItem<T>(noun: string, index: number, check: () => T): T {
 }
 
 /** Returns the UTF-8 length of a string. Falls back to `TextEncoder` in browsers, which have no `Buffer`. */
-export const utf8Length = (text: string): number =>
+const utf8Length = (text: string): number =>
   typeof Buffer === 'function' ? Buffer.byteLength(text) : new TextEncoder().encode(text).length;
 
 /** @throws `ARGUMENT_INVALID` */
@@ -156,7 +156,7 @@ function checkSize(text: string, limits: ValueLimits): string {
  * Returns the UTF-8 size of a text, for comparison with `limit`. If the text is too short to exceed the
  * limit, the function skips measuring and returns `text.length`.
  */
-const measureUtf8 = (text: string, limit: number): number =>
+export const measureUtf8 = (text: string, limit: number): number =>
   MAX_UTF8_BYTES_PER_CODE_UNIT * text.length > limit ? utf8Length(text) : text.length;
 
 /**

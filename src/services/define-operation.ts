@@ -19,6 +19,7 @@ import {
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
+import type { CallerSession } from './sessions/session-request.js';
 import type { ServiceName, Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
 import type { WriteOp } from '../model/write-op.js';
@@ -144,6 +145,8 @@ export interface Caller<S extends ServiceName = never> extends ParseContext {
   readonly auth: AuthContext;
   /** Present only if the caller has a connection. */
   readonly watches?: Subscriptions;
+  /** Present only for the connection of a library client. */
+  readonly session?: CallerSession | undefined;
   /** Cancels the call. Only calls to the embedded library have a signal. */
   readonly signal?: AbortSignal | undefined;
   /** The maximum size of a page of entries, in bytes. Defaults to `MAX_PAGE_BYTES`. */

@@ -45,6 +45,7 @@ export { withReplayCondition } from './placement/replay-condition.js';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export { ConnectionSession } from './sessions/connection-session.js';
+export { CONNECTION_SESSION } from './sessions/session-request.js';
 export type { LocalOwner } from './ephemeral/local-owner.js';
 export type { Services } from './services.js';
 export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.js';

@@ -5,7 +5,7 @@
  * Call `send` and `openStream` only while `isUp` is true.
  */
 import { CircuitState, ConsecutiveBreaker, circuitBreaker, handleAll, type IBackoff } from 'cockatiel';
-import { type LibraryLimits, LIMITS_EVENT } from '../../contract/client-handshake.js';
+import type { LibraryLimits } from '../../contract/client-handshake.js';
 import { PROBE_EVENT, STOPPING_EVENT } from '../../contract/cluster-handshake.js';
 import type { StreamSource } from '../../contract/invoker.js';
 import type { PeerReport } from '../../contract/types/peer-report.js';
@@ -160,9 +160,6 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     const connection = this.#host.createConnection(this.url);
     this.#dialling = connection;
     const { socket } = connection;
-    socket.on(LIMITS_EVENT, (limits: LibraryLimits) => {
-      this.limits = limits;
-    });
     socket.on(STOPPING_EVENT, () => {
       this.stoppingAt = performance.now();
       if (connection === this.connection) this.drain(Infinity);
@@ -171,6 +168,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     socket.on('disconnect', () => this.#onDisconnect(connection));
     try {
       await connection.open();
+      this.limits = connection.limits;
       const listsPeers = true;
       const report = await this.#requestReport(connection, listsPeers, this.#host.timeoutMs);
       this.#host.admit(this, report);

@@ -8,7 +8,7 @@ import type { ReplayCondition } from '../../contract/cluster-handshake.js';
 import type { CallKind, CallSession, Invoker, StreamSource } from '../../contract/invoker.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../call-guard.js';
-import { checkRequestSize } from '../request-size.js';
+import { checkInput } from '../request-checks.js';
 import { type CallGroup, CallOrder } from './call-order.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
@@ -100,7 +100,7 @@ export class ClusterInvoker implements Invoker {
     signal?: AbortSignal,
     session?: CallSession,
   ): Promise<ReplyOf<N, 'stored'>> {
-    checkRequestSize(this.limits, args, options);
+    checkInput([...args, options]);
     const route = describeCall(name, args, options, kind);
     // `describeCall` keeps the options only if they are an object. Any other value is sent unchanged, and the
     // peer rejects it.
@@ -113,7 +113,8 @@ export class ClusterInvoker implements Invoker {
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
-      if (!hasValidOptions) return endpoint.send(name, args, options, timeoutMs);
+      const addsOptions = hasValidOptions && (kind.isWrite || session);
+      if (!addsOptions) return endpoint.send(name, args, options, timeoutMs);
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
       const sent: Record<string, unknown> = Object.assign({}, route.options, { notAfter, requires });
       if (session) sent['session'] = session.getToken();
@@ -270,7 +271,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   stream(name: StreamName, args: ArgsOf<StreamName>, userOptions: unknown = {}): StreamSource {
-    checkRequestSize(this.limits, args, userOptions);
+    checkInput([...args, userOptions]);
     return new ResumingStream(userOptions, (options) => {
       const route = describeCall(name, args, options, READ);
       const started = this.#run(route, undefined, async (endpoint): Promise<StartedStream> => {

@@ -41,6 +41,16 @@ interface Stall {
   readonly rows: readonly SessionRow[];
 }
 
+/** What the client knows about the session of one open connection. */
+interface PeerSession {
+  /** The rows that the peer remembers. */
+  readonly remembered: SessionState;
+  /** The client's rows that the peer may lack. It is empty while the client stays with this connection. */
+  unchecked: Set<SessionRow>;
+  /** The version of the client's state for which `unchecked` is complete. */
+  version: number;
+}
+
 /** Returns a text that is equal for two calls if they need the same writes from before the stall. */
 function describeWait(call: SessionCall, { rows }: Stall): string {
   const { bucket, consistency, prefix } = call.options;
@@ -52,8 +62,7 @@ export class PlainSession {
   readonly cluster = new KnownCluster();
   readonly onWarning: (error: RumeurError) => void;
   readonly #timeoutMs: number;
-  /** For each open connection, what its peer remembers. */
-  readonly #remembered = new Map<Connection, SessionState>();
+  readonly #peers = new Map<Connection, PeerSession>();
   #stall: Stall | undefined;
 
   constructor(timeoutMs: number, onWarning: (error: RumeurError) => void = console.warn) {
@@ -63,12 +72,14 @@ export class PlainSession {
 
   attach(connection: Connection): void {
     const { socket } = connection;
-    socket.on('connect', () => this.#remembered.set(connection, new SessionState()));
-    socket.on('disconnect', () => this.#remembered.delete(connection));
+    socket.on('connect', () =>
+      this.#peers.set(connection, { remembered: new SessionState(), unchecked: new Set(), version: 0 }),
+    );
+    socket.on('disconnect', () => this.#peers.delete(connection));
     // The peer reports each change once, so the reply to a call that has timed out counts too.
     socket.io.on('packet', ({ data }: { data?: { seen?: SessionUpdate }[] }) => {
-      // The data of an acknowledgement is its list of arguments, of which the first is the reply.
-      const update = data?.[0]?.seen;
+      // The last argument is a `ReplyPacket`, or the reply in an acknowledgement.
+      const update = data?.[data.length - 1]?.seen;
       if (update) this.#receive(connection, update);
     });
   }
@@ -77,10 +88,14 @@ export class PlainSession {
     try {
       const added = parseSession(update.added);
       const removed = parseSession(update.removed);
-      for (const state of [this.state, this.#remembered.get(connection)]) {
+      const peer = this.#peers.get(connection);
+      const wasComplete = peer?.version === this.state.version;
+      for (const state of [this.state, peer?.remembered]) {
         state?.add(added);
         state?.remove(removed.rows.values());
       }
+      // The peer has the rows that it has reported, so they need no check.
+      if (wasComplete && !update.removed) peer.version = this.state.version;
     } catch {
       // An exception in this listener would end the process. The pending calls fail instead.
       connection.socket.disconnect();
@@ -124,11 +139,17 @@ export class PlainSession {
 
   #sendRows(connection: Connection, call: SessionCall): void {
     const { state } = this;
-    const remembered = this.#remembered.get(connection);
-    if (!remembered) return;
-    const rows = listUnseen(remembered, selectRows(state.rows.values(), call));
+    const peer = this.#peers.get(connection);
+    if (!peer) return;
+    if (peer.version !== state.version) peer.unchecked = new Set(state.rows.values());
+    peer.version = state.version;
+    if (peer.unchecked.size === 0) return;
+    const needed = selectRows(peer.unchecked, call);
+    for (const row of needed) peer.unchecked.delete(row);
+    const rows = listUnseen(peer.remembered, needed);
     if (rows.length === 0) return;
-    remembered.add(state, rows);
+    peer.remembered.add(state, rows);
+    connection.flush();
     connection.socket.emit(SESSION_EVENT, { added: formatWithin(state, rows, MAX_WIRE_TOKEN_LENGTH) });
   }
 
@@ -157,10 +178,13 @@ export class PlainSession {
     this.state.remove(rows);
     // A pruned row may have grown since the failure, and still includes the older writes.
     this.state.remove([...this.state.rows.values()].filter(isPruned));
-    for (const [{ socket }, remembered] of this.#remembered) {
+    for (const [connection, { remembered }] of this.#peers) {
       const removed = [...remembered.rows.values()].filter((row) => !this.state.rows.has(toRowKey(row)));
       remembered.remove(removed);
-      socket.emit(SESSION_EVENT, { removed: formatWithin(remembered, removed, MAX_WIRE_TOKEN_LENGTH) });
+      connection.flush();
+      connection.socket.emit(SESSION_EVENT, {
+        removed: formatWithin(remembered, removed, MAX_WIRE_TOKEN_LENGTH),
+      });
     }
   }
 }

@@ -1,6 +1,6 @@
 /** The read set and the write buffer of one run of a `transaction` callback. */
 import { describeType } from '../../contract/json-validation.js';
-import { checkKey, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.js';
+import { checkString, decodeValue, encodeValue, parseList } from '../../contract/key-value-validation.js';
 import { MAX_LIST } from '../../contract/limits.js';
 import type { Transaction } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
@@ -87,9 +87,9 @@ export class TransactionRun {
         hint: 'use it only inside its callback, and await all of its reads there',
       });
     }
-    checkKey(key);
+    checkString(key, 'a key');
     const { bucket = DEFAULT_BUCKET } = checkOptionNames(options, ['bucket', ...otherOptions]);
-    // The peer validates the name.
+    // The peer validates the name and the key.
     return { bucket: bucket as string, key };
   }
 

@@ -71,7 +71,7 @@ export function attachSocketIo(
     connectionLimiter,
     outboxes,
     clusterClients: new ClusterClients(),
-    pending: new Set(),
+    requests: 0,
     bytes: 0,
     stopping: false,
   };
@@ -111,11 +111,18 @@ export function attachSocketIo(
       if (drained) await drained;
       shared.stopping = true;
       const deadline = Date.now() + graceMs;
-      await waitAtMost(Promise.allSettled(shared.pending), graceMs);
+      await waitAtMost(whenIdle(shared), graceMs);
       await connections.close(deadline - Date.now());
       io.engine.close();
     },
   };
+}
+
+function whenIdle(shared: ServerState): Promise<void> {
+  return new Promise((resolve) => {
+    if (shared.requests === 0) resolve();
+    else shared.onIdle = resolve;
+  });
 }
 
 function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMiddleware | undefined): void {

@@ -8,12 +8,15 @@ import {
   findOperation,
   type AuthContext,
   type LocalOwner,
+  CONNECTION_SESSION,
   ConnectionSession,
   ConnectionWatches,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import { pingOwner } from './owner-pings.js';
-import { parseCall } from './parse-call.js';
+import { createCallListError, isCallList, isPipelinedCall, parseCall } from './parse-call.js';
+import { ReplyQueue } from './reply-queue.js';
+import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
 import {
   LIBRARY_HANDSHAKE,
   type LibraryLimits,
@@ -39,8 +42,10 @@ export interface ServerState {
   readonly connectionLimiter: ConnectionLimiter;
   readonly outboxes: Outboxes;
   readonly clusterClients: ClusterClients;
-  /** The pending requests of all connections. */
-  readonly pending: Set<Promise<void>>;
+  /** The number of pending requests of all connections. */
+  requests: number;
+  /** Called whenever the last pending request ends. */
+  onIdle?: () => void;
   /** The total size of the pending writes. */
   bytes: number;
   stopping: boolean;
@@ -53,7 +58,10 @@ const MAX_EVENT_NAME_LENGTH = 64;
 
 type Ack = (body: object) => void;
 
-/** Handles the events of one client. It responds through the event's ack, or with a `failed` event. */
+/**
+ * Handles the events of one client. It responds through the event's ack, or with a `failed` event. Each call of
+ * a pipelined packet passes the same checks as an event of its own.
+ */
 export class ClientConnection implements FullCaller {
   readonly codec: ValueCodec;
   readonly services: Services;
@@ -63,13 +71,15 @@ export class ClientConnection implements FullCaller {
   readonly watches: ConnectionWatches;
   /** Whether the client connected with `CLUSTER_HANDSHAKE`. */
   readonly isClusterClient: boolean;
+  /** Present if the client has asked for it in its handshake. */
+  readonly session: ConnectionSession | undefined;
   readonly #shared: ServerState;
   readonly #socket: Socket;
   readonly #outbox: Outbox;
   readonly #refresher: TokenRefresher | undefined;
   readonly #disconnected = new AbortController();
-  /** Present if the client has asked for it in its handshake. */
-  readonly #session: ConnectionSession | undefined;
+  /** Present for a library client. */
+  readonly #replies: ReplyQueue | undefined;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
   #owner: LocalOwner | undefined;
@@ -102,7 +112,7 @@ export class ClientConnection implements FullCaller {
     });
     // A cluster client resumes its streams at another peer, which may accept its token.
     if (refresher && !this.isClusterClient) refresher.onEnd = (error) => this.#failStreams(error);
-    socket.onAny((...packet: unknown[]) => this.#receive(packet));
+    socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
       this.watches.stopAll();
       this.#disconnected.abort();
@@ -111,13 +121,20 @@ export class ClientConnection implements FullCaller {
     if (!isLibrary) return;
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
     if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
-      this.#session = new ConnectionSession(this.services.sessions, this, timeoutMs);
+      this.session = new ConnectionSession(this.services.sessions, this, timeoutMs);
     }
+    this.#replies = new ReplyQueue(socket, this.session);
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
       LIMITS_EVENT,
-      { keyBytes, valueBytes, valueDepth, messageBytes } satisfies LibraryLimits,
+      {
+        keyBytes,
+        valueBytes,
+        valueDepth,
+        messageBytes,
+        packetCalls: MAX_PACKET_CALLS,
+      } satisfies LibraryLimits,
       this.services.status.reporter.identity,
     );
   }
@@ -181,21 +198,43 @@ export class ClientConnection implements FullCaller {
     }
   }
 
-  #receive(packet: readonly unknown[]): void {
-    // Ignore packets that arrived in the same chunk as the client's disconnect.
-    if (!this.#socket.connected) return;
-    this.#shared.connectionLimiter.markActive(this.#socket.conn);
-    const last = packet.at(-1);
-    const ack = typeof last === 'function' ? (last as Ack) : undefined;
-    const event = packet[0];
-    const payload = ack ? packet.slice(1, -1) : packet.slice(1);
-    const name = typeof event === 'string' ? event.slice(0, MAX_EVENT_NAME_LENGTH) : String(event);
-    if (this.#refresher?.isSuspended()) {
-      this.#refresher.holdRequest((error) => (error ? this.#fail(error, name, ack) : this.#receive(packet)));
+  #receivePacket([event, ...payload]: readonly unknown[]): void {
+    if (this.#socket.connected) this.#shared.connectionLimiter.markActive(this.#socket.conn);
+    if (this.#replies && event === CALLS_EVENT && isCallList(payload)) {
+      this.#receiveCalls(payload[0], this.#replies);
       return;
     }
-    if (this.#session && event === SESSION_EVENT) {
-      this.#updateSession(this.#session, payload[0]);
+    const ack = typeof payload.at(-1) === 'function' ? (payload.pop() as Ack) : undefined;
+    const { session } = this;
+    if (ack && session) this.#receive(event, payload, (body) => ack({ ...body, seen: session.takeUpdate() }));
+    else this.#receive(event, payload, ack);
+  }
+
+  #receiveCalls(calls: readonly unknown[], replies: ReplyQueue): void {
+    for (const call of calls) {
+      if (isPipelinedCall(call)) {
+        const [id, event] = call;
+        this.#receive(event, call.slice(2), (body) => replies.add(id, body));
+      } else {
+        // No reply can name a call without an id, so it fails like a malformed packet.
+        this.#receive(CALLS_EVENT, [], undefined);
+      }
+    }
+    replies.flush();
+  }
+
+  #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined): void {
+    // Ignore packets that arrived in the same chunk as the client's disconnect.
+    if (!this.#socket.connected) return;
+    const name = describeEvent(event);
+    if (this.#refresher?.isSuspended()) {
+      this.#refresher.holdRequest((error) =>
+        error ? this.#fail(error, name, ack) : this.#receive(event, payload, ack),
+      );
+      return;
+    }
+    if (this.session && event === SESSION_EVENT && !ack) {
+      this.#updateSession(this.session, payload[0]);
       return;
     }
     try {
@@ -208,20 +247,22 @@ export class ClientConnection implements FullCaller {
         return;
       }
       this.#admit();
+      // A valid packet has been unpacked, so this one is malformed, too long or nested.
+      if (this.#replies && event === CALLS_EVENT) throw createCallListError();
       let operation = findOperation(event);
       const { args, options } = parseCall(operation, payload);
       if (this.isClusterClient) {
         consumeExpiry(options);
         operation = consumeReplayCondition(this.services.placement, operation, options);
       }
-      const session = usesSession(operation) ? this.#addSession(operation.name, args, options) : undefined;
+      const session = usesSession(operation) ? this.#addSession(options) : undefined;
       const respond = (body: Reply): void => {
         if (!ack) return;
         const sent = session?.recordReply(body) ?? body;
         ack({ ok: true, ...sent });
       };
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
-      if (reply instanceof Promise) this.#await(reply.then(respond), name, ack);
+      if (reply instanceof Promise) void this.#await(reply, respond, name, ack);
       else respond(reply);
     } catch (thrown) {
       this.#fail(thrown, name, ack);
@@ -241,14 +282,14 @@ export class ClientConnection implements FullCaller {
   }
 
   /** Sets the option `session` of a plain client's call, and then returns the session. */
-  #addSession(name: string, args: readonly unknown[], rawOptions: unknown): ConnectionSession | undefined {
-    if (!this.#session) return undefined;
+  #addSession(rawOptions: unknown): ConnectionSession | undefined {
+    if (!this.session) return undefined;
     if (typeof rawOptions !== 'object' || rawOptions === null) return undefined;
     // The call belongs to an explicit session.
     if ('session' in rawOptions) return undefined;
     const options = rawOptions as Record<string, unknown>;
-    options['session'] = this.#session.getToken({ name, args, options });
-    return this.#session;
+    options['session'] = CONNECTION_SESSION;
+    return this.session;
   }
 
   #probe(listsPeers: boolean, ack: Ack | undefined): void {
@@ -273,7 +314,7 @@ export class ClientConnection implements FullCaller {
         'read the responses before sending more requests',
       );
     }
-    const max = computeShare(requestsPerClient, pendingWrites, this.#shared.pending.size);
+    const max = computeShare(requestsPerClient, pendingWrites, this.#shared.requests);
     if (this.#requests >= max) {
       const message = `this client has ${this.#requests} pending requests, which is its current limit`;
       throw overloaded(message, 'wait for some acks before sending more');
@@ -286,15 +327,24 @@ export class ClientConnection implements FullCaller {
     }
   }
 
-  #await(reply: Promise<void>, name: string, ack: Ack | undefined): void {
+  async #await(
+    reply: Promise<Reply>,
+    respond: (body: Reply) => void,
+    name: string,
+    ack: Ack | undefined,
+  ): Promise<void> {
+    const shared = this.#shared;
     this.#requests++;
-    const done: Promise<void> = reply
-      .catch((thrown: unknown) => this.#fail(thrown, name, ack))
-      .finally(() => {
-        this.#requests--;
-        this.#shared.pending.delete(done);
-      });
-    this.#shared.pending.add(done);
+    shared.requests++;
+    try {
+      respond(await reply);
+    } catch (thrown) {
+      this.#fail(thrown, name, ack);
+    } finally {
+      this.#requests--;
+      shared.requests--;
+      if (shared.requests === 0) shared.onIdle?.();
+    }
   }
 
   #fail(thrown: unknown, event: string, ack: Ack | undefined): void {
@@ -308,6 +358,12 @@ export class ClientConnection implements FullCaller {
     if (error.code === 'INTERNAL') this.#shared.report(error, event);
     return this.auth.redactError(error).toBody();
   }
+}
+
+function describeEvent(event: unknown): string {
+  if (typeof event === 'string') return event.slice(0, MAX_EVENT_NAME_LENGTH);
+  // The name of a pipelined call can be any JSON value, and converting an object can throw.
+  return typeof event === 'number' ? String(event) : typeof event;
 }
 
 /**

@@ -1,5 +1,7 @@
 import { invalidValue } from '../../contract/json-validation.js';
 import { createUsageError, type Signature } from '../../contract/operation.js';
+import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
+import { RumeurError } from '../../model/base/errors.js';
 import { Attachments } from './codec.js';
 
 /** The payload of an event. The dispatcher validates both parts. */
@@ -21,6 +23,23 @@ export function parseCall(signature: Signature, payload: readonly unknown[]): Ev
   }
   return { args: payload.slice(0, count), options: payload[count] };
 }
+
+/** Whether the payload of `CALLS_EVENT` is one list of an allowed length. */
+export function isCallList(payload: readonly unknown[]): payload is [unknown[]] {
+  const [calls] = payload;
+  if (payload.length !== 1 || !Array.isArray(calls)) return false;
+  return calls.length > 0 && calls.length <= MAX_PACKET_CALLS;
+}
+
+export const isPipelinedCall = (call: unknown): call is [id: number, event: unknown, ...payload: unknown[]] =>
+  Array.isArray(call) && Number.isSafeInteger(call[0]);
+
+export const createCallListError = (): RumeurError =>
+  new RumeurError(
+    'ARGUMENT_INVALID',
+    `"${CALLS_EVENT}" takes one list of 1 to ${MAX_PACKET_CALLS} calls of the form [id, event, ...arguments]`,
+    { hint: 'use integers as ids, and send no nested list of calls, no binary data and no ack callback' },
+  );
 
 function countArguments({ args }: Signature, payload: readonly unknown[]): number {
   if (!args.at(-1)?.optional) return args.length;

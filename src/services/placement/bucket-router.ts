@@ -6,6 +6,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import type { Caller, Operation, RoutedCall, Router } from '../define-operation.js';
+import { toForwardedSession } from '../sessions/session-request.js';
 import type { Forwarder } from './forwarding/forwarder.js';
 import { createUnsafeReplayError, type RoutingOptions } from './replay-condition.js';
 import { routeByKey } from './route-call.js';
@@ -60,7 +61,7 @@ export class BucketRouter implements Router, EngineListener {
     return {
       isWrite: operation.access !== 'read',
       timeoutMs: options.timeoutMs,
-      measure: () => measureText(format()) + (options.session?.length ?? 0),
+      measure: () => measureText(format()) + (toForwardedSession(caller, options)?.length ?? 0),
       runLocal: () => operation.execute(caller, rawArgs, options),
       runRemote: (channel) => {
         if (options.staysLocal) return Promise.reject(createUnsafeReplayError());

@@ -1,6 +1,7 @@
 import type { SessionUpdate } from '../../contract/client-handshake.js';
 import type { Reply } from '../../contract/operation.js';
 import {
+  coversBucket,
   formatSession,
   formatWithin,
   isCoarse,
@@ -8,37 +9,39 @@ import {
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   type Session,
+  type SessionRow,
 } from '../../model/base/session-token.js';
-import {
-  listDifference,
-  selectRows,
-  type SessionCall,
-  SessionState,
-} from '../../model/base/sessions/session-state.js';
+import { listDifference, SessionState } from '../../model/base/sessions/session-state.js';
+import { type CallerSession, createRequest, formatRequest, type SessionRequest } from './session-request.js';
 import type { SessionCaller, SessionService } from './session-service.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
 /** With more rows, a connection forgets the writes that every member has. */
 const MAX_EXACT_ROWS = 32;
-/** With so few rows, one cached token for all calls is cheaper than selecting the rows of each. */
-const MAX_UNSELECTED_ROWS = 8;
+/** The cache of requests is cleared after their texts have reached this total length. */
+const MAX_CACHED_REQUEST_LENGTH = 65_536;
 const PRUNE_INTERVAL_MS = 1_000;
 /** A client must have time to ask this many peers, or it would get `TIMEOUT` instead of `SESSION_BEHIND`. */
 const WAITS_PER_TIMEOUT = 4;
 
 /**
- * What a plain client has seen, as far as one connection needs it. It supplies the tokens that the client
- * does not send, so that forwarded calls and moving shards keep the guarantees too. `PlainSession` is the
- * client's side.
+ * What a plain client has seen, as far as one connection needs it. A call at this peer uses the rows directly.
+ * A forwarded call carries them as a token, so that it keeps the guarantees too. `PlainSession` is the client's
+ * side.
+ *
+ * The connection must send the result of `takeUpdate` with each packet that has a reply.
  */
-export class ConnectionSession {
+export class ConnectionSession implements CallerSession {
   readonly #sessions: SessionService;
   readonly #caller: SessionCaller;
   readonly #waitMs: number;
   readonly #state = new SessionState();
   #pruneAt = 0;
-  /** The token of the last call, if it had all rows. */
-  #cached: { readonly version: number; readonly token: string } | undefined;
+  /** What the calls have made or read since the last reply packet. */
+  readonly #unreported = new SessionState();
+  /** A cache of the requests, by stored bucket. */
+  readonly #requests = new Map<string, SessionRequest>();
+  #cachedLength = 0;
   /** The total length of the tokens that were added since the size was last checked. */
   #addedLength = 0;
 
@@ -57,7 +60,7 @@ export class ConnectionSession {
       this.#forget(removed);
       return;
     }
-    this.#state.add(parseSession(added));
+    this.#invalidate(this.#state.add(parseSession(added)));
     this.#limitSize(added);
   }
 
@@ -69,41 +72,76 @@ export class ConnectionSession {
     if (rows.some((row) => isCoarse(row) && !isPruned(row))) state.rows.clear();
     const storedCoarseRows = [...state.rows.values()].filter(isCoarse);
     state.remove([...rows, ...storedCoarseRows]);
+    this.#requests.clear();
   }
 
-  /** Returns the option `session` for a call. */
-  getToken(call: SessionCall): string {
-    const { version, rows } = this.#state;
-    if (this.#cached?.version === version) return this.#cached.token;
+  getRequest(bucket: string): SessionRequest {
+    const cached = this.#requests.get(bucket);
+    if (cached) return cached;
+    const request = this.#buildRequest(bucket);
+    this.#cachedLength += request.text.length;
+    if (this.#cachedLength > MAX_CACHED_REQUEST_LENGTH) {
+      this.#requests.clear();
+      this.#cachedLength = 0;
+    }
+    this.#requests.set(bucket, request);
+    return request;
+  }
+
+  #buildRequest(bucket: string): SessionRequest {
+    const rows = new Map<string, SessionRow>();
+    for (const [key, row] of this.#state.rows) {
+      if (coversBucket(row, bucket)) rows.set(key, row);
+    }
     // The client has checked the identity of the cluster, so the token needs none.
-    const header = { cluster: '' };
-    const isSmall = rows.size <= MAX_UNSELECTED_ROWS;
-    const selected = isSmall ? [...rows.values()] : selectRows(rows.values(), call);
-    const token = this.#sessions.formatPlainRequest(header, selected, this.#waitMs);
-    if (isSmall) this.#cached = { version, token };
-    return token;
+    const session = { cluster: '', rows };
+    const token = formatWithin(session, [...rows.values()], MAX_WIRE_TOKEN_LENGTH);
+    return createRequest(formatRequest(token, this.#waitMs), session, this.#waitMs);
   }
 
-  /** Replaces the token in a reply with what is new for the client. Send the result at once, to keep the order. */
-  recordReply(reply: Reply): Reply & { readonly seen?: SessionUpdate } {
+  /** Discards the cached requests that lack the changed rows. */
+  #invalidate(changed: readonly SessionRow[]): void {
+    for (const row of changed) {
+      if (isCoarse(row)) this.#requests.clear();
+      else this.#requests.delete(row.bucket);
+    }
+  }
+
+  record(rows: Iterable<SessionRow>): void {
+    this.#unreported.add(this.#unreported, rows);
+  }
+
+  /** Records the token that a holder has returned, and removes it from the reply. */
+  recordReply(reply: Reply): Reply {
     if (reply.session === undefined) return reply;
     const { session: token, ...rest } = reply;
+    this.record(this.#sessions.parse(token).rows.values());
+    return rest;
+  }
+
+  /** Returns what is new for the client. Send the result at once, to keep the order. */
+  takeUpdate(): SessionUpdate | undefined {
+    if (this.#unreported.rows.size === 0) return undefined;
     const state = this.#state;
-    const addedRows = state.add(this.#sessions.parse(token));
+    const addedRows = state.add(this.#unreported);
+    state.cluster = this.#sessions.cluster;
+    this.#unreported.rows.clear();
+    this.#invalidate(addedRows);
     const remaining = this.#pruneIfDue();
     let removed: string | undefined;
     const wasPruned = remaining !== state;
     if (wasPruned) {
       const stable = listDifference(state, remaining);
+      this.#requests.clear();
       state.remove(stable);
       const replacementRows = state.add(remaining);
       addedRows.push(...replacementRows);
       removed = formatWithin(state, stable, MAX_WIRE_TOKEN_LENGTH);
     }
-    if (addedRows.length === 0 && removed === undefined) return rest;
+    if (addedRows.length === 0 && removed === undefined) return undefined;
     const added = formatSession(state, addedRows);
     this.#limitSize(added);
-    return Object.assign(rest, { seen: { added, removed } });
+    return { added, removed };
   }
 
   /** Returns the state itself if nothing is pruned. */
@@ -127,5 +165,6 @@ export class ConnectionSession {
     const limited = parseSession(token);
     state.rows.clear();
     state.add(limited);
+    this.#requests.clear();
   }
 }

@@ -1,4 +1,5 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
+import { getBucket, type Options } from '../../contract/shared-options.js';
 import { isId } from '../../model/base/ids.js';
 import {
   createInvalidSessionError,
@@ -16,7 +17,35 @@ const PLAIN_PREFIX = /^plain(\d{1,4}):/;
 const MAX_COARSE_INTERVALS = 256;
 const MAX_WITNESSES = 2_048;
 
+/** The option `session` of a call that belongs to `caller.session`. It is no token, and never leaves the peer. */
+export const CONNECTION_SESSION = 'connection';
+
+/** The session of a plain client's connection, as a call uses it. */
+export interface CallerSession {
+  /** Returns what a call in a stored bucket must wait for. @throws `SESSION_INVALID` */
+  getRequest(bucket: string): SessionRequest;
+  /** Adds the writes that a call has made or read. */
+  record(rows: Iterable<SessionRow>): void;
+}
+
+/** Returns the session of the caller's connection, if the call belongs to it. */
+export const findCallerSession = (
+  caller: { readonly session?: CallerSession | undefined },
+  options: Options,
+): CallerSession | undefined => (options.session === CONNECTION_SESSION ? caller.session : undefined);
+
+/** Returns the option `session` for a holder. `options.bucket` must be a stored name. */
+export function toForwardedSession(
+  caller: { readonly session?: CallerSession | undefined },
+  options: Options,
+): string | undefined {
+  const session = findCallerSession(caller, options);
+  return session ? session.getRequest(getBucket(options)).text : options.session;
+}
+
 export interface SessionRequest {
+  /** The request as an option. */
+  readonly text: string;
   readonly session: Session;
   readonly coarseRows: readonly SessionRow[];
   /** How long the call of a plain client may wait. `undefined` for an explicit session. */
@@ -30,6 +59,16 @@ export const formatRequest = (token: string, plainWaitMs: number | undefined): s
 export function parseRequest(text: string): SessionRequest {
   const [prefix = '', waitMs] = PLAIN_PREFIX.exec(text) ?? [];
   const session = parseSession(text.slice(prefix.length));
+  const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);
+  return createRequest(text, session, plainWaitMs);
+}
+
+/** Validates the untrusted rows of a session. @throws `SESSION_INVALID` */
+export function createRequest(
+  text: string,
+  session: Session,
+  plainWaitMs: number | undefined,
+): SessionRequest {
   const rows = [...session.rows.values()];
   if (!rows.every((row) => isCoarse(row) || isId(row.writerId))) {
     throw createInvalidSessionError('has an invalid writer id');
@@ -43,6 +82,5 @@ export function parseRequest(text: string): SessionRequest {
   if (intervalCount > MAX_COARSE_INTERVALS) {
     throw createInvalidSessionError('has too many coarse rows');
   }
-  const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);
-  return { session, coarseRows, plainWaitMs };
+  return { text, session, coarseRows, plainWaitMs };
 }

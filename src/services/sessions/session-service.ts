@@ -17,7 +17,6 @@ import {
   coversBucket,
   createCoarseRow,
   formatSession,
-  formatWithin,
   isCoarse,
   isPruned,
   listWitnesses,
@@ -26,7 +25,6 @@ import {
   pruneSession,
   type Session,
   type SessionRow,
-  toRowKey,
   toShortId,
   toToken,
 } from '../../model/base/session-token.js';
@@ -41,7 +39,14 @@ import type { StatusService } from '../status/status-service.js';
 import { type CompletedCall, findDependencies, listWrittenDots, NO_CAUSES } from './call-dependencies.js';
 import { CoarseBarriers } from './coarse-barriers.js';
 import { recordDeparture } from './departures.js';
-import { formatRequest, parseRequest, type SessionRequest } from './session-request.js';
+import {
+  type CallerSession,
+  CONNECTION_SESSION,
+  findCallerSession,
+  formatRequest,
+  parseRequest,
+  type SessionRequest,
+} from './session-request.js';
 import { StableWrites, type StableView } from './stable-writes.js';
 import { TokenScope } from './token-scope.js';
 import { ReadCauses } from './read-causes.js';
@@ -70,6 +75,7 @@ export interface SessionCaller {
     readonly callerId?: string | undefined;
     isAllowed(access: Access, bucket: string, keys: Keys): boolean;
   };
+  readonly session?: CallerSession | undefined;
   readonly signal?: AbortSignal | undefined;
   disconnectSignal?(): AbortSignal;
 }
@@ -86,7 +92,8 @@ export interface SessionDependencies {
 
 /**
  * Gives calls their session guarantees. A call runs once this peer has the session's writes in the call's
- * bucket, and its reply carries the extended token. The service keeps no state for a session.
+ * bucket, and its reply carries the extended token. A plain client's call extends the session of its connection
+ * instead. The service keeps no state for a session.
  *
  * A token is untrusted, and is only compared with the local version vector. It needs no timestamp, because a
  * new write always gets a later timestamp than the stored write that it replaces.
@@ -132,7 +139,8 @@ export class SessionService implements EngineListener {
     options: Options,
     handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<R>,
   ): MaybePromise<R> {
-    const request = this.#parse(options.session);
+    const callerSession = findCallerSession(caller, options);
+    const request = callerSession?.getRequest(getBucket(options)) ?? this.#parse(options.session);
     const { session } = request;
     const isRecognized = this.#scope.recognizes(session);
     const bucket = this.#engine.bucket(getBucket(options));
@@ -141,7 +149,13 @@ export class SessionService implements EngineListener {
     const recordsCauses = isWrite && !policy.usesConsensus && request.plainWaitMs === undefined;
     const extend = (reply: R): MaybePromise<R> => {
       const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
-      return this.#extendReply(reply, request, bucket, call, caller);
+      const added = this.#listNewRows(request, bucket, call);
+      if (added.length === 0) return reply;
+      return andThen(this.#whenDurable(name, added, call), () => {
+        if (!callerSession) return this.#addToken(reply, session, added, caller);
+        callerSession.record(added);
+        return reply;
+      });
     };
     const execute = (): MaybePromise<R> => {
       const call = (): MaybePromise<R> => handle(caller, args, options);
@@ -157,12 +171,11 @@ export class SessionService implements EngineListener {
     // A stale read gives up the guarantees, and a linearizable read has its own barrier.
     if (options.consistency !== undefined) return execute();
     const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
-    const tokenLength = options.session?.length ?? 0;
     const coarseWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
     const wait = {
       bucket: name,
       callerId: caller.auth.callerId,
-      weight: Math.ceil(tokenLength / MAX_TOKEN_LENGTH),
+      weight: Math.ceil(request.text.length / MAX_TOKEN_LENGTH),
       waitMs: request.plainWaitMs ?? coarseWaitMs,
       isReady: this.#createReadyCheck(request, name, coarseRows),
       onTimeout: () => this.#scope.rejectIfForeign(session),
@@ -173,7 +186,8 @@ export class SessionService implements EngineListener {
 
   /** Returns the options for one shard of a call, without the rows of other shards. Pass the replies to `merge`. */
   narrow(options: Options, bucket: string): Options {
-    if (options.session === undefined) return { ...options, bucket };
+    if (options.session === undefined || options.session === CONNECTION_SESSION)
+      return { ...options, bucket };
     const { session, plainWaitMs } = this.#parse(options.session);
     const rows = [...session.rows.values()].filter((row) => coversBucket(row, bucket));
     return { ...options, bucket, session: formatRequest(formatSession(session, rows), plainWaitMs) };
@@ -182,9 +196,14 @@ export class SessionService implements EngineListener {
   /** Merges the tokens that several holders have returned for the session in `options`. */
   merge(caller: SessionCaller, options: Options, tokens: readonly string[]): Pick<Reply, 'session'> {
     if (tokens.length === 0) return {};
-    const { session } = this.#parse(options.session);
     const received = tokens.map((token) => this.parse(token));
     const rows = received.flatMap((part) => [...part.rows.values()]);
+    const callerSession = findCallerSession(caller, options);
+    if (callerSession) {
+      callerSession.record(rows);
+      return {};
+    }
+    const { session } = this.#parse(options.session);
     const merged = addRows({ cluster: this.#scope.cluster, rows: session.rows }, rows);
     return { session: this.#format(merged, caller) };
   }
@@ -246,21 +265,9 @@ export class SessionService implements EngineListener {
     return this.#parse(token).session;
   }
 
-  /** Returns the option `session` for the call of a plain client, which then need not parse it. */
-  formatPlainRequest(
-    header: Omit<Session, 'rows'>,
-    rows: readonly SessionRow[],
-    plainWaitMs: number,
-  ): string {
-    const exact = formatRequest(formatSession(header, rows), plainWaitMs);
-    if (exact.length > MAX_WIRE_TOKEN_LENGTH) {
-      return formatRequest(formatWithin(header, rows, MAX_WIRE_TOKEN_LENGTH), plainWaitMs);
-    }
-    // Long tokens have their own cache, and only the parser limits the number of coarse rows.
-    if (exact.length > MAX_TOKEN_LENGTH || rows.some(isCoarse)) return exact;
-    const session = { ...header, rows: new Map(rows.map((row) => [toRowKey(row), row])) };
-    this.#parsed.set(exact, { session, coarseRows: [], plainWaitMs });
-    return exact;
+  /** The field `cluster` of the tokens that this peer issues. */
+  get cluster(): string {
+    return this.#scope.cluster;
   }
 
   #parse(text = ''): SessionRequest {
@@ -337,13 +344,12 @@ export class SessionService implements EngineListener {
     return view;
   }
 
-  #extendReply<R extends Reply>(
-    reply: R,
+  /** Lists the writes that a call has made or read, and that its session lacks. */
+  #listNewRows(
     { session, plainWaitMs }: SessionRequest,
     before: BucketState,
     call: CompletedCall,
-    caller: SessionCaller,
-  ): MaybePromise<R> {
+  ): SessionRow[] {
     const { name } = before;
     // The call has succeeded, so a handover since then must not make it throw.
     const isServing = findCopyError(this.#engine, name) === undefined;
@@ -354,11 +360,12 @@ export class SessionService implements EngineListener {
     const isPlain = plainWaitMs !== undefined;
     const isReadable = isServing || isLeavingLeaderBucket;
     const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
-    const added = listUnseen(session, this.#listRows(bucket, dots));
-    if (added.length === 0) return reply;
+    return listUnseen(session, this.#listRows(bucket, dots));
+  }
+
+  #addToken<R extends Reply>(reply: R, session: Session, added: SessionRow[], caller: SessionCaller): R {
     const next = addRows({ cluster: this.#scope.cluster, rows: session.rows }, added);
-    const extended = Object.assign({ session: this.#format(next, caller) }, reply);
-    return andThen(this.#whenDurable(name, added, call), () => extended);
+    return Object.assign({ session: this.#format(next, caller) }, reply);
   }
 
   #findDependencies(call: CompletedCall, bucket: BucketState, isPlain: boolean): VersionVector {
@@ -420,7 +427,8 @@ export class SessionService implements EngineListener {
       return toToken(this.prune(session, caller), maxLength);
     }
     // The token of an empty session names no cluster.
-    if (rows.length > 0) this.#parsed.set(token, { session, coarseRows: [], plainWaitMs: undefined });
+    if (rows.length > 0)
+      this.#parsed.set(token, { text: token, session, coarseRows: [], plainWaitMs: undefined });
     return token;
   }
 

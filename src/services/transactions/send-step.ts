@@ -25,9 +25,9 @@ export interface SentStep {
 
 /** Returns a caller whose steps continue if the client disconnects. */
 export function withoutConnection<S extends ServiceName>(caller: Caller<S | 'kv'>): Caller<S | 'kv'> {
-  const { services, router, auth, limits, codec } = caller;
+  const { services, router, auth, limits, codec, session } = caller;
   const write: Caller['write'] = (...args) => services.kv.write(...args);
-  return { services, router, auth, limits, codec, write, trackWrite: (_bytes, run) => run() };
+  return { services, router, auth, limits, codec, session, write, trackWrite: (_bytes, run) => run() };
 }
 
 /**

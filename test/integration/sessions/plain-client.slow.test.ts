@@ -1,9 +1,9 @@
 /** The contract of a remote client that has asked for no session. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { Socket } from 'socket.io-client';
 import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
 import { countRequests, waitForStates } from '../failover/helpers.js';
 import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { capturePackets } from '../../tools/capture-packets.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
@@ -25,10 +25,12 @@ const KEYS = Array.from({ length: 300 }, (_, i) => `key-${i}`);
 
 /** Returns the events that the clients of this process send during `action`, as JSON. */
 async function captureEvents(action: () => Promise<unknown>): Promise<string[]> {
-  const emit = jest.spyOn(Socket.prototype, 'emit');
-  await action();
-  const calls = emit.mock.calls.filter(([name]) => ['seen', 'get', 'set', 'keys'].includes(String(name)));
-  emit.mockRestore();
+  const { sent } = await capturePackets(action);
+  const events = sent.flatMap((packet) => {
+    if (packet[0] !== 'calls') return [packet];
+    return (packet[1] as unknown[][]).map((call) => call.slice(1));
+  });
+  const calls = events.filter(([name]) => ['seen', 'get', 'set', 'keys'].includes(String(name)));
   return calls.map((call) => JSON.stringify(call));
 }
 

@@ -2,6 +2,7 @@ import type { Reply } from '../../../contract/operation.js';
 import type { Options } from '../../../contract/shared-options.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Caller, Channel } from '../../define-operation.js';
+import { toForwardedSession } from '../../sessions/session-request.js';
 import { decodeMarked } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 
@@ -60,7 +61,7 @@ export class OriginChannel implements Channel {
       name,
       // An omitted argument would arrive as `null`.
       args: args.filter((argument) => argument !== undefined),
-      options: { ...options, signal: undefined },
+      options: { ...options, signal: undefined, session: toForwardedSession(caller, options) },
       callerId: caller.auth.callerId,
       owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,

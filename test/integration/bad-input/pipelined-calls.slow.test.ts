@@ -1,0 +1,138 @@
+/** A packet of calls passes no check that its calls would fail one by one. */
+import { expect, jest, test } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Socket } from 'socket.io-client';
+import { LIBRARY_HANDSHAKE } from '../../../src/contract/client-handshake.js';
+import {
+  CALLS_EVENT,
+  MAX_PACKET_CALLS,
+  REPLIES_EVENT,
+  type ReplyPacket,
+} from '../../../src/contract/pipelining.js';
+import type { ConfigInput } from '../../../src/index.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
+import { eventually } from '../../tools/eventually.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
+import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.js';
+
+jest.setTimeout(60_000);
+const track = closeAfterEach();
+
+async function start(config: Partial<ConfigInput> = {}) {
+  const peers = track(new SecurePeers());
+  const peer = await peers.open('a', config);
+  const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
+  const auth = { ...LIBRARY_HANDSHAKE, timeoutMs: 10_000, token };
+  const socket = await connect(`http://127.0.0.1:${peer.port}`, { transports: ['websocket'], auth });
+  const readAuditLog = (kind: string): unknown[] => {
+    const text = readFileSync(join(peers.folder, 'a', 'audit', `${kind}.ndjson`), 'utf8');
+    return text
+      .trim()
+      .split('\n')
+      .map((line): unknown => JSON.parse(line));
+  };
+  return { peer, socket, readAuditLog };
+}
+
+/** Sends one packet, in which the id of a call is its index. Returns the replies in their order of arrival. */
+async function sendCalls(socket: Socket, calls: readonly unknown[][]): Promise<Map<number, Ack>> {
+  const bodies = new Map<number, Ack>();
+  socket.on(REPLIES_EVENT, ({ replies }: ReplyPacket) => {
+    for (const [id, body] of replies) bodies.set(id, body as Ack);
+  });
+  socket.emit(
+    CALLS_EVENT,
+    calls.map((event, id) => [id, ...event]),
+  );
+  await eventually('each call has a reply', () => bodies.size === calls.length);
+  socket.off(REPLIES_EVENT);
+  return bodies;
+}
+
+async function sendForCodes(socket: Socket, calls: readonly unknown[][]): Promise<string[]> {
+  const bodies = await sendCalls(socket, calls);
+  return calls.map((_, id) => bodies.get(id)?.error?.code ?? 'OK');
+}
+
+const repeat = <T>(item: T, length = MAX_PACKET_CALLS): T[] => Array.from({ length }, () => item);
+
+test('a malformed, nested or forbidden call fails alone, and the audit log has each call', async () => {
+  const { peer, socket, readAuditLog } = await start({ audit: { level: 'reads' } });
+  const cases: [string, unknown[]][] = [
+    ['OK', ['set', 'web/1', '1']],
+    ['FORBIDDEN', ['set', 'secret', '1']],
+    ['ARGUMENT_INVALID', ['get']],
+    ['ARGUMENT_INVALID', ['get', ...repeat(0, 200_000)]],
+    ['VALUE_INVALID', ['set', 'web/2', '{']],
+    ['EVENT_UNKNOWN', []],
+    ['EVENT_UNKNOWN', [{ toString: 0 }]],
+    ['EVENT_UNKNOWN', ['seen', {}]],
+    ['ARGUMENT_INVALID', [CALLS_EVENT, [[99, 'set', 'web/nested', '1']]]],
+    ['OK', ['get', 'web/1']],
+    ['OK', ['set', 'web/3', '1']],
+  ];
+  const calls = cases.map(([, event]) => event);
+  expect(await sendForCodes(socket, calls)).toEqual(cases.map(([code]) => code));
+  expect(await peer.keys().toArray()).toEqual(['web/1', 'web/3']);
+  await peer.close();
+  expect(readAuditLog('writes')).toMatchObject(repeat({ act: 'set' }, 3));
+  expect(readAuditLog('reads')).toMatchObject([{ act: 'get' }]);
+  expect(readAuditLog('refusals')).toMatchObject([{ act: 'set' }]);
+});
+
+test('a malformed or oversized packet is refused, and none of its calls runs', async () => {
+  const { peer, socket } = await start();
+  const write = [1, 'set', 'web/1', '1'];
+  const binary = [2, 'set', 'web/2', Buffer.of(1)];
+  const tooMany = repeat(write, MAX_PACKET_CALLS + 1);
+  for (const list of [null, {}, [], [null], [[write]], [write.slice(1)], [write, binary], tooMany]) {
+    const failure = nextEvent(socket, 'failed');
+    socket.emit(CALLS_EVENT, list);
+    expect(await failure).toMatchObject({ event: CALLS_EVENT, error: { code: 'ARGUMENT_INVALID' } });
+  }
+  expect(await call(socket, CALLS_EVENT, [write])).toMatchObject({ error: { code: 'ARGUMENT_INVALID' } });
+  const closed = disconnected(socket);
+  socket.emit(CALLS_EVENT, repeat([1, 'set', 'web/1', '1'.repeat(1_000_000)], 6));
+  await closed;
+  expect(await peer.keys().toArray()).toEqual([]);
+});
+
+test('each call counts against the rate limit, and so does a refused packet', async () => {
+  const { socket } = await start({ limits: { token: { operationsPerSecond: 1 } } });
+  const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
+  expect(new Set(codes)).toEqual(new Set(['OK', 'RATE_LIMITED']));
+  const refusals = await Promise.all(repeat([]).map((list) => call(socket, CALLS_EVENT, list)));
+  expect(refusals.map(({ error }) => error?.code)).toContain('RATE_LIMITED');
+});
+
+test('each call counts against the limit on pending requests', async () => {
+  const { socket } = await start({ limits: { token: { pendingRequests: 2 } } });
+  expect(await sendForCodes(socket, repeat(['set', 'web/1', '1'], 3))).toEqual(['OK', 'OK', 'RATE_LIMITED']);
+});
+
+test('the replies to the first calls of a packet count against the bandwidth of the later ones', async () => {
+  const { peer, socket } = await start({ limits: { token: { bytesPerSecond: 20_000 } } });
+  await peer.set('web/1', 'x'.repeat(20_000));
+  const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
+  expect(new Set(codes)).toEqual(new Set(['OK', 'RATE_LIMITED']));
+});
+
+test('a packet cannot fill the backlog beyond its limit', async () => {
+  const { peer, socket } = await start({ limits: { token: { bytesPerSecond: 2 ** 40 } } });
+  await peer.set('web/1', 'x'.repeat(1_000_000));
+  const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
+  expect(new Set(codes)).toEqual(new Set(['OK', 'OVERLOADED']));
+});
+
+test('a call that waits for the disk does not delay the reply to a later one', async () => {
+  const { socket } = await start();
+  const firstPacket = nextEvent(socket, REPLIES_EVENT);
+  await sendCalls(socket, [['set', 'web/1', '1'], ['whoami']]);
+  expect(await firstPacket).toMatchObject({ replies: [[1, { ok: true }]] });
+});
+
+test('a library client that does not pipeline gets its session update in the acknowledgement', async () => {
+  const { peer, socket } = await start();
+  expect(await call(socket, 'set', 'web/1', '1', {})).toMatchObject({ seen: { added: peer.sessionToken() } });
+});

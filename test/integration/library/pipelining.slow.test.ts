@@ -1,0 +1,173 @@
+/** Pipelining as the library uses it. test/integration/bad-input/pipelined-calls.slow.test.ts sends raw packets. */
+import { describe, expect, jest, test } from '@jest/globals';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Server, type Socket } from 'socket.io';
+import { connect, type Database } from '../../../src/client/connect.js';
+import { CLIENTS_PATH, LIMITS_EVENT } from '../../../src/contract/client-handshake.js';
+import {
+  CALLS_EVENT,
+  MAX_PACKET_CALLS,
+  REPLIES_EVENT,
+  type ReplyPacket,
+} from '../../../src/contract/pipelining.js';
+import { openShared, Peer } from '../../../src/index.js';
+import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
+import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { capturePackets } from '../../tools/capture-packets.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
+import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { getOutcomeCode } from '../../tools/voters.js';
+
+jest.setTimeout(60_000);
+const track = closeAfterEach();
+const CONFIG = { port: 0, log: { level: 'silent' } } as const;
+const KEYS = Array.from({ length: 2 * MAX_PACKET_CALLS + 1 }, (_, i) => `k${i}`);
+
+const openPeer = async (): Promise<Peer> => track(await Peer.open({ ...CONFIG, storage: 'memory' }));
+
+/** Leaves out the probes of a cluster client. */
+const listContents = <T>(packets: unknown[][], event: string): T[] =>
+  packets
+    .filter((packet) => packet[0] === event && !/probe|clockMs/.test(JSON.stringify(packet)))
+    .map(([, content]) => content as T);
+
+describe.each<[string, () => Promise<Database>]>([
+  ['one URL', async () => connect((await openPeer()).url)],
+  ['a cluster client', async () => connect({ endpoints: [(await openPeer()).url] })],
+  ['openShared', () => openShared({ ...CONFIG, dataDir: track(new SecurePeers()).folder })],
+])('%s', (_, open) => {
+  test('combines the calls of one tick and their replies, and each call keeps its own outcome', async () => {
+    await using db = await open();
+    await Promise.all(KEYS.map((key) => db.set(key, key)));
+    const { sent, received } = await capturePackets(async () => {
+      expect(await Promise.all(KEYS.map((key) => db.get(key)))).toEqual(KEYS);
+    });
+    const sizes = [MAX_PACKET_CALLS, MAX_PACKET_CALLS, 1];
+    expect(listContents<unknown[]>(sent, CALLS_EVENT).map(({ length }) => length)).toEqual(sizes);
+    expect(listContents<ReplyPacket>(received, REPLIES_EVENT).map(({ replies }) => replies.length)).toEqual(
+      sizes,
+    );
+
+    const bytes = Uint8Array.of(0, 255);
+    const calls = [db.set('a', 1n as never), db.get(''), db.get(1n as never), db.set('bytes', bytes)];
+    const codes = await Promise.all(calls.map(getOutcomeCode));
+    expect(codes.slice(0, -1)).toEqual(['VALUE_INVALID', 'KEY_EMPTY', 'ARGUMENT_INVALID']);
+    expect(await db.get('bytes')).toEqual(bytes);
+  });
+});
+
+test('calls that together exceed the message limit get packets of their own, and so do their replies', async () => {
+  const db = track(await connect((await openPeer()).url, { timeoutMs: 50_000 }));
+  const keys = KEYS.slice(0, 6);
+  await Promise.all(keys.map((key) => db.set(key, 'x'.repeat(1_000_000))));
+  const { received } = await capturePackets(() => Promise.all(keys.map((key) => db.get(key))));
+  expect(received).toHaveLength(keys.length);
+});
+
+test('a reply packet has one session update, which covers all of its writes', async () => {
+  const peer = await openPeer();
+  const db = track(await connect(peer.url));
+  const { received } = await capturePackets(() => Promise.all([db.set('a', 1), db.set('b', 2)]));
+  expect(received).toHaveLength(1);
+  expect(JSON.stringify(received).match(/seen|session/g)).toEqual(['seen']);
+  expect(db.sessionToken()).toBe(peer.sessionToken());
+});
+
+test('a queued call keeps its arguments, and its order with streams and session events', async () => {
+  const db = await connect((await openPeer()).url);
+  const { sent } = await capturePackets(async () => {
+    const changes = db.watch();
+    const tags = ['before'];
+    const written = db.set('k', 1, { tags });
+    tags[0] = 'after';
+    db.resetSession();
+    await written;
+    expect((await changes.next()).value).toMatchObject({ key: 'k', tags: ['before'] });
+    await db.get('k');
+  });
+  expect(sent.map(([event]) => event)).toEqual([CALLS_EVENT, 'seen', CALLS_EVENT]);
+  await db.close();
+});
+
+test('when the connection drops, every call settles, and none is sent again', async () => {
+  const peer = await openPeer();
+  const proxy = track(await Proxy.to(peer.port));
+  const db = track(await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 600_000 }));
+  proxy.hold('both');
+  const calls = KEYS.flatMap((key) => [db.get(key), db.set(key, 1)]).map(getOutcomeCode);
+  proxy.partition();
+  expect(await Promise.all(calls)).toEqual(KEYS.flatMap(() => ['PEER_UNREACHABLE', 'OUTCOME_UNKNOWN']));
+  proxy.heal();
+  await eventually('the client has reconnected', () => db.status());
+  expect(await db.keys().toArray()).toEqual([]);
+});
+
+test('forwarded calls share one message to the holder, and so do their replies', async () => {
+  const cluster = track(new TestCluster());
+  const front = await cluster.open('front');
+  await waitUntilLinked(front, await cluster.open('holder', [front], { labels: { tier: 'data' } }));
+  await front.createBucket('orders', { on: ['tier=data'] });
+  await waitForHolders(front, 'orders', 1);
+  await using db = await connect(front.url);
+  const orders = db.bucket('orders');
+  await orders.set('k', 1);
+  const receive = jest.spyOn(RelayStream.prototype, 'receive');
+  const { received } = await capturePackets(() =>
+    Promise.all(Array.from({ length: MAX_PACKET_CALLS }, () => orders.get('k'))),
+  );
+  const messages = receive.mock.calls.length;
+  receive.mockRestore();
+  expect(messages).toBe(2);
+  expect(received).toHaveLength(1);
+});
+
+async function connectToFake(
+  packetCalls: number | undefined,
+  serve: (socket: Socket) => void,
+): Promise<Database> {
+  const server = createServer().listen(0, '127.0.0.1');
+  const io = track(new Server(server, { path: CLIENTS_PATH }));
+  io.on('connection', (socket) => {
+    serve(socket);
+    socket.emit(LIMITS_EVENT, { messageBytes: 1e6, packetCalls }, { name: 'c', peerIds: ['a'] });
+  });
+  await once(server, 'listening');
+  return track(await connect(`127.0.0.1:${(server.address() as AddressInfo).port}`, { timeoutMs: 3000 }));
+}
+
+const FOUND = { ok: true, found: true, value: '1' };
+
+test('each call of a packet has its own deadline', async () => {
+  let replyToSecond = (): unknown => undefined;
+  const db = await connectToFake(MAX_PACKET_CALLS, (socket) => {
+    socket.on(CALLS_EVENT, (calls: [number][]) => {
+      replyToSecond = () => socket.emit(REPLIES_EVENT, { replies: [[calls[1]?.[0], FOUND]] });
+    });
+  });
+  const first = db.get('a');
+  const second = db.incr('b', 1, { timeoutMs: 50_000 });
+  expect(await getOutcomeCode(first)).toBe('TIMEOUT');
+  replyToSecond();
+  expect(await second).toBe(1);
+});
+
+test('a peer that announces no pipelining gets one event for each call', async () => {
+  const db = await connectToFake(undefined, (socket) => {
+    socket.on('get', (_key, _options, ack: (reply: object) => void) => ack(FOUND));
+  });
+  expect(await Promise.all([db.get('a'), db.get('b')])).toEqual([1, 1]);
+});
+
+test.each([null, { replies: [7] }])(
+  'the reply packet %j fails the calls, not the process',
+  async (packet) => {
+    const db = await connectToFake(MAX_PACKET_CALLS, (socket) => {
+      socket.on(CALLS_EVENT, () => socket.emit(REPLIES_EVENT, packet));
+    });
+    expect(await getOutcomeCode(db.get('a'))).toBe('PEER_UNREACHABLE');
+  },
+);

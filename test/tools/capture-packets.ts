@@ -1,0 +1,27 @@
+import { jest } from '@jest/globals';
+import { ClientDecoder, ClientEncoder } from '../../src/server/socketio/codec.js';
+
+/** Each event is its name, followed by its arguments. */
+interface CapturedPackets {
+  readonly sent: unknown[][];
+  readonly received: unknown[][];
+}
+
+/** Returns the events that clients send to the peers of this process during `action`, and receive from them. */
+export async function capturePackets(action: () => Promise<unknown>): Promise<CapturedPackets> {
+  const decode = jest.spyOn(ClientDecoder.prototype, 'add');
+  const encode = jest.spyOn(ClientEncoder.prototype, 'encode');
+  try {
+    await action();
+    const encoded = encode.mock.results.flatMap(({ value }) => value);
+    return { sent: parseEvents(decode.mock.calls.flat()), received: parseEvents(encoded) };
+  } finally {
+    decode.mockRestore();
+    encode.mockRestore();
+  }
+}
+
+function parseEvents(frames: readonly unknown[]): unknown[][] {
+  const events = frames.map(String).filter((frame) => frame.startsWith('2'));
+  return events.map((frame) => JSON.parse(frame.slice(frame.indexOf('['))) as unknown[]);
+}
