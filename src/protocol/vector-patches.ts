@@ -77,17 +77,19 @@ export function mapVectors(
  * Replaces each vector with a patch, if the patch is shorter.
  * @param receiverHas returns whether the receiver has a bucket. Patches are used only for those buckets,
  *   because the receiver keeps no base vector for others.
+ * @param firstReceived the fallback for a large vector that has outgrown its base
  */
 export function compress(
   message: VectorMessage,
   bases: PatchBases,
   receiverHas: (bucket: BucketName) => boolean,
+  firstReceived?: PatchBases,
 ): VectorMessage {
   const patches: PatchRef[] = [];
   let removedCount = 0;
   const compressed = mapVectors(message, (bucket, vector, index) => {
     if (!usesBase(message, vector) || !receiverHas(bucket)) return vector;
-    const base = bases.get(bucket);
+    const base = chooseBase(vector, bases.get(bucket), firstReceived?.get(bucket));
     bases.set(bucket, vector.clone());
     if (!base) return vector;
     const { rows, removed } = vector.diff(base);
@@ -102,21 +104,39 @@ export function compress(
   return patches.length === 0 ? message : { ...compressed, patches };
 }
 
+function chooseBase(
+  vector: VersionVector,
+  previous: VersionVector | undefined,
+  fallback: VersionVector | undefined,
+): VersionVector | undefined {
+  if (!fallback || !vector.isLarge) return previous;
+  if (!previous) return fallback;
+  // The previous vector was sent during a first sync, which has now ended.
+  const hasCaughtUp = previous.size < fallback.size && fallback.size <= vector.size;
+  return hasCaughtUp ? fallback : previous;
+}
+
 /**
  * The inverse of `compress`.
  * @param has returns whether this peer has a bucket
+ * @param firstSent the sender's `firstReceived`
  * @throws MalformedMessage if the base of a patch is unknown, or the expanded vectors are too large
  */
 export function expand(
   message: VectorMessage,
   bases: PatchBases,
   has: (bucket: BucketName) => boolean,
+  firstSent?: PatchBases,
 ): VectorMessage {
   const patches = new Map(message.patches?.map((patch) => [patch.index, patch]));
+  const findBase = (bucket: BucketName, patch: PatchRef): VersionVector | undefined => {
+    const base = bases.get(bucket);
+    return base && equalBytes(base.hash(), patch.base) ? base : firstSent?.get(bucket);
+  };
   let intervals = 0;
   return mapVectors(message, (bucket, rows, index) => {
     const patch = patches.get(index);
-    const vector = patch ? applyPatch(bases.get(bucket), patch, rows) : rows;
+    const vector = patch ? applyPatch(findBase(bucket, patch), patch, rows) : rows;
     intervals += vector.intervalCount();
     if (intervals > MAX_EXPANDED_INTERVALS) {
       throw new MalformedMessage('patches expand to too many intervals');
@@ -183,6 +203,13 @@ function applyPatch(base: VersionVector | undefined, patch: PatchRef, rows: Vers
   return base.patched({ rows, removed: patch.removed });
 }
 
+/** Copies the large vectors that a compressed `vectors` message carries whole. */
+function copyWholeVectors({ buckets, patches = [] }: Vectors): Vectors['buckets'] {
+  const patched = new Set(patches.map(({ index }) => index));
+  const whole = buckets.filter((row, index) => isLarge(row) && !patched.has(index));
+  return whole.map(([bucket, vector]) => [bucket, vector.clone()]);
+}
+
 /** The patch state of a link. */
 export class LinkPatches {
   readonly sent: PatchBases = new Map();
@@ -198,4 +225,25 @@ export class LinkPatches {
    */
   queue: (VectorMessage | Uint8Array)[] | undefined;
   queuedBytes = 0;
+  /**
+   * The whole large vectors of the first `vectors` message in each direction. They never change, so they can be
+   * bases for the opposite direction. A new peer would otherwise send back every row that it has received.
+   */
+  #firstSent: PatchBases | undefined;
+  #firstReceived: PatchBases | undefined;
+
+  compress(message: VectorMessage, receiverHas: (bucket: BucketName) => boolean): VectorMessage {
+    const compressed = compress(message, this.sent, receiverHas, this.#firstReceived);
+    if (compressed.type === 'vectors') this.#firstSent ??= new Map(copyWholeVectors(compressed));
+    return compressed;
+  }
+
+  /** @throws MalformedMessage */
+  expand(message: VectorMessage, has: (bucket: BucketName) => boolean): VectorMessage {
+    if (message.type === 'vectors' && !this.#firstReceived) {
+      const held = copyWholeVectors(message).filter(([bucket]) => has(bucket));
+      this.#firstReceived = new Map(held);
+    }
+    return expand(message, this.received, has, this.#firstSent);
+  }
 }

@@ -14,6 +14,18 @@ export const highest = (set: Intervals): number => set[set.length - 1] ?? 0;
 /** The greatest n such that 1 to n are all in the set. */
 export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as number) : 0);
 
+/** Whether the set consists of the numbers from 1 to some n. */
+export const isPrefix = (set: Intervals): boolean => set.length === 2 && set[0] === 1;
+
+/**
+ * Makes V8 store a decoded integer as a small integer. One list of doubles would make the optimised code convert
+ * every other list that it reads.
+ */
+export const toSmallInteger = (integer: number): number => Math.trunc(integer);
+
+/** Returns the set of the numbers from 1 to `n`. */
+export const upTo = (n: number): Intervals => [1, toSmallInteger(n)];
+
 export function equal(a: Intervals, b: Intervals): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
@@ -145,7 +157,7 @@ export const atLeast = (set: Intervals, from: number): Intervals => subtract(set
 
 /** The part of the set at or below `to`. */
 export const atMost = (set: Intervals, to: number): Intervals =>
-  subtract(set, [to + 1, Number.MAX_SAFE_INTEGER]);
+  to >= highest(set) ? set : subtract(set, [to + 1, highest(set)]);
 
 /** Whether untrusted input is a valid `Intervals` list. */
 export function isIntervals(list: unknown): list is Intervals {

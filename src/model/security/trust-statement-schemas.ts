@@ -25,6 +25,10 @@ export type ClusterRoot = z.output<typeof clusterRoot>;
 export const failFastList = <T>(item: z.ZodType<T>): z.ZodType<T[]> =>
   z.custom<T[]>((list) => Array.isArray(list) && list.every((value) => item.safeParse(value).success));
 
+const isDigest = (value: unknown): boolean => typeof value === 'string' && DIGEST.test(value);
+/** A new peer parses thousands of digests, so this list does not run a schema for each. */
+const digests = z.custom<string[]>((list) => Array.isArray(list) && list.every(isDigest));
+
 /** When a key joined its cluster, and the digest of that cluster's root key. */
 export const keyOrigin = z.object({ cluster: digest, at: epochMs });
 export type KeyOrigin = z.output<typeof keyOrigin>;
@@ -80,8 +84,8 @@ const statement = z.discriminatedUnion('kind', [
   z.object({
     kind: z.literal('evict'),
     subject: digest,
-    kept: failFastList(digest),
-    records: failFastList(digest).optional(),
+    kept: digests,
+    records: digests.optional(),
     at: epochMs.optional(),
   }),
   /** Declares that the signer has the peer id `subject`. */
@@ -128,7 +132,7 @@ const statement = z.discriminatedUnion('kind', [
     /** The records that `lateAt` accounts for. Until its first sweep, a peer has both from its inviter. */
     oldRecords: oldRecords.optional(),
     /** The evicted keys that the signer's `security.trustedPeers` still lists. */
-    listed: failFastList(digest).optional(),
+    listed: digests.optional(),
   }),
   /** Replaces the admissions up to the time `cutoff`. `subject` is a digest of the other fields. */
   z.object({
@@ -136,14 +140,14 @@ const statement = z.discriminatedUnion('kind', [
     ...checkpointRef.shape,
     root: clusterRoot,
     /** The digests of the root keys of this cluster, and of the clusters that have merged with it. */
-    clusters: failFastList(digest),
+    clusters: digests,
     keys: failFastList(settledKey),
     /** The ids of the records that stay valid although their signers are forgotten. */
-    records: failFastList(digest),
+    records: digests,
     /** The forgotten keys that `cutoff` alone does not keep out, each until the cutoff reaches `until`. */
     banned: failFastList(z.object({ key: digest, until: epochMs })),
     /** The earlier checkpoints that membership proofs still need. */
-    previous: failFastList(digest),
+    previous: digests,
   }),
   z.object({ kind: z.literal('catalog'), subject: catalogStatement }),
 ]);

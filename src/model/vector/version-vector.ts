@@ -197,16 +197,23 @@ export class VersionVector {
     if (other.isLarge && this.#rows instanceof Map) {
       // Share the shards of the large vector, and add the few rows of this one.
       const ownRows = this.#rows;
-      this.#rows = other.clone().#rows;
-      this.#boundCount = other.#boundCount;
-      this.#hash = other.#hash;
-      this.#revision++;
+      this.#copyFrom(other);
       for (const [writerId, set] of ownRows) this.addAll(writerId, set);
       return;
     }
+    // Sharing the shards saves updating them now, and comparing and hashing them later.
+    const isSuperset = other.isLarge && this.within(other);
+    if (isSuperset) return this.#copyFrom(other);
     other.#forEachDifference(this, (writerId, set, former) => {
       this.#set(writerId, intervals.union(former, set), former);
     });
+  }
+
+  #copyFrom(other: VersionVector): void {
+    this.#rows = other.clone().#rows;
+    this.#boundCount = other.#boundCount;
+    this.#hash = other.#hash;
+    this.#revision++;
   }
 
   /** @param former the current row, if the caller already has it */
@@ -363,6 +370,12 @@ export class RecentWriters {
       const newest = [...this.#writers].slice(-MAX_WRITERS);
       this.#writers = new Set(newest);
     }
+  }
+
+  addAll(dots: VersionVector): void {
+    // The rows have no order, so an arbitrary part of them would displace all truly recent writers.
+    if (dots.size > MAX_WRITERS) return;
+    dots.forEach((_, writer) => this.add(writer));
   }
 
   /** Up to `count` writers, newest first. */

@@ -9,7 +9,15 @@ import {
   type PeerSessionId,
   MAX_KEY_BYTES,
 } from '../../model/base/ids.js';
-import { type Intervals, isIntervals, trim } from '../../model/base/intervals.js';
+import {
+  type Intervals,
+  highest,
+  isIntervals,
+  isPrefix,
+  toSmallInteger,
+  trim,
+  upTo,
+} from '../../model/base/intervals.js';
 import { COPY_STATES, type CopyState } from '../../model/placement/copy-state.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
@@ -336,25 +344,30 @@ const encodeIntervals = (set: Intervals): number[] =>
   set.map((bound, i) => (i === 0 ? bound : bound - (set[i - 1] as number)));
 
 function decodeIntervals(steps: unknown): Intervals {
+  if (typeof steps === 'number' && steps > 0) return upTo(steps);
   if (!Array.isArray(steps)) throw new MalformedMessage('expected a list');
   let bound = 0;
   // `map` would return another kind of array, which makes V8 discard the optimised code of every vector method.
   const set: number[] = [];
   for (const step of steps) {
     bound += parseUint(step);
-    set.push(bound);
+    set.push(toSmallInteger(bound));
   }
   if (!isIntervals(set)) throw new MalformedMessage('invalid list of intervals');
   return trim(set);
 }
 
-/** A version vector, encoded as `[writer id, intervals, writer id, intervals, ...]`. */
+/**
+ * A version vector, encoded as `[writer id, intervals, writer id, intervals, ...]`. A large vector abbreviates
+ * the set from 1 to n as n, because the nested lists would take most of the time.
+ */
 export const vectorField = (idField: Field<WriterId>): Field<VersionVector> =>
   inList({
     write(value, to) {
       value.forEach((set, id) => {
         idField.write(id, to);
-        to.push(encodeIntervals(set));
+        const isAbbreviated = value.isLarge && isPrefix(set) && highest(set) <= MAX_UINT32;
+        to.push(isAbbreviated ? highest(set) : encodeIntervals(set));
       });
     },
     read(from) {
@@ -413,7 +426,7 @@ export const withWriterIds = <T>(
     to.push(table.slice(first.length), ...rest);
   },
   read(from) {
-    const table = [...first, ...WRITER_IDS.read(from)];
+    const table = [...first, ...WRITER_IDS.read(from).map(internId)];
     checkUnique(table, 'a writer id');
     const field = createField(writerIdIndex(table));
     return field.read(from);

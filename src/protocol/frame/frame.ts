@@ -2,7 +2,6 @@ import { Buffer, isAscii } from 'node:buffer';
 import { lowerBound } from '../../model/base/collections.js';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
-import { internId } from '../../model/base/intern-id.js';
 import { computeChecksum } from '../../model/entry-checksum.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
@@ -33,16 +32,17 @@ import {
   ROW_BYTES,
   ROW_CHECKSUM_OFFSET,
   VALUES_AT_OFFSET,
-  WRITER_ID_OFFSET,
 } from './layout.js';
 import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.js';
 import { unpackMetas } from './entry-metadata-codec.js';
-import { findContexts, findKeys, findRows, findRowsEnd } from './header-sections.js';
+import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.js';
 
 /** Reads the bytes of a frame that is no longer in memory. */
 export interface FrameSource {
   /** @throws if the bytes cannot be read */
   read(at: number, length: number): Buffer;
+  /** Like `read`, for a caller that may read the adjacent bytes next. */
+  scan?(at: number, length: number): Buffer;
   /** Reports that the bytes read differ from the bytes written. Always throws. */
   reportCorruption(location: string): never;
 }
@@ -93,7 +93,7 @@ export class Frame {
   #asciiValues: string | undefined;
 
   /** @param bytes at least the whole header, already verified */
-  private constructor(bytes: Buffer) {
+  private constructor(bytes: Buffer, bucket = readBucket(bytes), writerId = readWriterId(bytes)) {
     this.#bytes = bytes;
     this.length = bytes.readUInt32LE(FRAME_LENGTH_OFFSET);
     this.#valuesAt = bytes.readUInt32LE(VALUES_AT_OFFSET);
@@ -103,8 +103,8 @@ export class Frame {
     this.count = bytes.readUInt32LE(COUNT_OFFSET);
     this.first = readFirstSeq(bytes);
     this.#stamp = bytes.readBigUInt64LE(FIRST_STAMP_OFFSET) as Stamp;
-    this.writerId = internId(bytes.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId);
-    this.bucket = internId(bytes.toString('latin1', FIXED_HEADER_BYTES, findRows(bytes)) as BucketName);
+    this.writerId = writerId;
+    this.bucket = bucket;
     if ((this.#flags & LISTED) === 0) return;
     // The listed rows follow the last ordinary row.
     const listedRowsAt = this.#getRowOffset(this.count);
@@ -229,12 +229,12 @@ export class Frame {
    */
   load(): Frame {
     if (this.#bytes !== undefined || this.length > MAX_LOADED_BYTES) return this;
-    const bytes = this.bytes;
     const source = this.#source as FrameSource;
+    const bytes = source.scan?.(this.#at, this.length) ?? this.bytes;
     if (!isHeaderValid(bytes, this.#valuesAt)) {
       source.reportCorruption(`the header of the frame at byte ${this.#at}`);
     }
-    const frame = new Frame(bytes);
+    const frame = new Frame(bytes, this.bucket, this.writerId);
     if (!frame.verifyChecksums()) source.reportCorruption(`a value of the frame at byte ${this.#at}`);
     return frame;
   }

@@ -1,5 +1,7 @@
-/* Locates the sections of a frame's header that have no fixed offset. */
+/* Locates the sections of a frame's header that have no fixed offset, and reads its names. */
 import type { Buffer } from 'node:buffer';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
+import { internId } from '../../model/base/intern-id.js';
 import { measureBatchTable } from './batch-table.js';
 import {
   BUCKET_LENGTH_OFFSET,
@@ -13,13 +15,19 @@ import {
   LISTED_ROW_BYTES,
   META_PREFIX,
   ROW_BYTES,
+  WRITER_ID_OFFSET,
 } from './layout.js';
 
 const hasFlag = (header: Buffer, flag: number): boolean => ((header[FLAGS_OFFSET] as number) & flag) !== 0;
 
 /** Returns the offset of the rows, after the bucket name. */
-export const findRows = (header: Buffer): number =>
-  FIXED_HEADER_BYTES + (header[BUCKET_LENGTH_OFFSET] as number);
+const findRows = (header: Buffer): number => FIXED_HEADER_BYTES + (header[BUCKET_LENGTH_OFFSET] as number);
+
+export const readBucket = (header: Buffer): BucketName =>
+  internId(header.toString('latin1', FIXED_HEADER_BYTES, findRows(header)) as BucketName);
+
+export const readWriterId = (header: Buffer): WriterId =>
+  internId(header.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId);
 
 export function findRowsEnd(header: Buffer): number {
   const rowBytes = hasFlag(header, LISTED) ? ROW_BYTES + LISTED_ROW_BYTES : ROW_BYTES;

@@ -1,5 +1,6 @@
 import type { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
+import { toSmallInteger } from '../../model/base/intervals.js';
 import { MalformedMessage } from '../codec/fields.js';
 
 /* The byte layout of a frame. docs/internals/protocol.md has the full table. */
@@ -64,8 +65,7 @@ export function readHeaderSize(bytes: Buffer): number | undefined {
 
 export function readFirstSeq(header: Buffer): number {
   const seq = header.readDoubleLE(FIRST_SEQ_OFFSET);
-  // V8 stores the result of `trunc` as a small integer. A double would slow down every vector that it enters.
-  return Number.isInteger(seq) ? Math.trunc(seq) : seq;
+  return Number.isInteger(seq) ? toSmallInteger(seq) : seq;
 }
 
 export const computeHeaderChecksum = (bytes: Buffer, valuesAt: number): number =>

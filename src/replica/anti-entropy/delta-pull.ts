@@ -35,6 +35,8 @@ interface Pull extends ActiveSync {
   readonly wanted: VersionVector;
   /** Whether this request repeats one that the source answered with `repairRequired`. */
   readonly isRetry: boolean;
+  /** The counter `vectorRollbacks` when the delta was requested. */
+  readonly rollbacks: number;
   nextChunk: number;
   /**
    * Set once an entry has been skipped. From then on, only the entries that are actually applied are added to
@@ -91,6 +93,7 @@ export class DeltaPull {
       link,
       wanted: findMissingDots(link, bucket),
       isRetry,
+      rollbacks: this.#core.counters.vectorRollbacks,
       nextChunk: 0,
       hasSkipped: false,
       deferredUntil: Infinity,
@@ -135,13 +138,8 @@ export class DeltaPull {
     const { bucket } = pull;
     if (chunk.n !== pull.nextChunk) throw new MalformedMessage('delta chunk out of order');
     pull.nextChunk++;
-    if (chunk.frames.length > 0 && isReplicationPaused(this.#core, bucket)) {
-      return this.#cancel(turn, pull, 'out of memory');
-    }
-    // This peer may have learned of a current peer since it sent the request.
-    if (isOutdatedNeighbour(this.#core, link, bucket)) {
-      return this.#cancel(turn, pull, 'the source is outdated');
-    }
+    const cancelReason = this.#findCancelReason(pull, chunk);
+    if (cancelReason) return this.#cancel(turn, pull, cancelReason);
     checkBucket(chunk.frames, bucket.name);
     const frameDots = collectDots(chunk.frames);
     const incoming = frameDots.clone();
@@ -184,6 +182,15 @@ export class DeltaPull {
     }
   }
 
+  #findCancelReason({ bucket, link, rollbacks }: Pull, { frames, n }: Chunk): string | undefined {
+    if (frames.length > 0 && isReplicationPaused(this.#core, bucket)) return 'out of memory';
+    // This peer may have learned of a current peer since it sent the request.
+    if (isOutdatedNeighbour(this.#core, link, bucket)) return 'the source is outdated';
+    // The final claim may repeat a write that this peer ignored as a duplicate, and no longer covers.
+    if (n > 0 && rollbacks !== this.#core.counters.vectorRollbacks) return 'the request is outdated';
+    return undefined;
+  }
+
   /** Whether the frames of a chunk can be applied whole, without a check of each entry. */
   #acceptsAll(
     turn: Turn,
@@ -209,7 +216,10 @@ export class DeltaPull {
     if (!clock.isBeyondHorizon(chunk.seenUpTo, turn.wall)) clock.observe(chunk.seenUpTo);
     const claims = overLimit.size === 0 ? chunk.claims : chunk.claims.minus(overLimit);
     if (chunk.history) {
-      turn.editRemovals(bucket).adopt(chunk.history, claims.minus(bucket.vector), turn.wall);
+      const removed = VersionVector.fromDots(chunk.history.removals);
+      removed.merge(chunk.history.forgotten.dots);
+      const newlyRemoved = removed.intersect(claims).minus(bucket.vector);
+      turn.editRemovals(bucket).adopt(chunk.history, newlyRemoved, turn.wall);
     }
     turn.coverAll(bucket, claims);
   }

@@ -162,12 +162,11 @@ export class DeltaSource {
     const sent = collectDots(frames);
     // Claims need not repeat the sent versions. The final claim does, so that it is a short patch of the vector.
     if (!exhausted) cover(serving, sent);
-    const claims = serving.hasSkipped
-      ? new VersionVector()
-      : buildClaims(bucket, covered, entries, exhausted);
+    const known = exhausted && bucket.vector.isLarge ? request.vector : covered;
+    const claims = serving.hasSkipped ? new VersionVector() : buildClaims(bucket, known, entries, exhausted);
+    const history = bucket.removals.select(claims, covered);
     if (exhausted) recordEnd(serving, sent);
     else cover(serving, claims);
-    const history = bucket.removals.select(claims);
     return {
       type: 'chunk',
       request: request.request,

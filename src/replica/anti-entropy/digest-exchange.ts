@@ -90,8 +90,12 @@ export class DigestExchange {
     const common = this.#listSharedBuckets(link, names);
     if (!this.#chargeComparison(turn, link, common)) return this.#sendVectors(turn, link, [], 'digestReply');
     const different = this.#compare(turn, link, message.buckets, message);
-    if (different.length === 0) turn.send(link, { type: 'same', round: message.round });
-    else this.#sendVectors(turn, link, different, 'digestReply');
+    if (different.length === 0) return turn.send(link, { type: 'same', round: message.round });
+    const needed = different.filter((bucket) => !isOnlyCatchingUp(link, bucket));
+    if (needed.length === different.length) return this.#sendVectors(turn, link, needed, 'digestReply');
+    if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');
+    // Only an empty reply does not imply that the omitted buckets are equal.
+    this.#sendVectors(turn, link, [], 'digestReply');
   }
 
   /**

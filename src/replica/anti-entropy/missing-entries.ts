@@ -1,6 +1,6 @@
 import TinyQueue from 'tinyqueue';
 import type { WriterId } from '../../model/base/ids.js';
-import { type Intervals, subtract } from '../../model/base/intervals.js';
+import { atMost, highest, type Intervals, subtract } from '../../model/base/intervals.js';
 import { compareWrites, type Entry } from '../../model/entry.js';
 import type { Policy } from '../../model/policies/policy.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -19,6 +19,16 @@ interface WaitingWriter {
   readonly writerId: WriterId;
   readonly bound: Stamp;
 }
+
+// All scans share these functions, so that V8 can keep its optimised code for the heaps.
+const COMPARE_WAITING: Record<DotOrder, (a: WaitingWriter, b: WaitingWriter) => number> = {
+  falling: (a, b) => (a.bound > b.bound ? -1 : 1),
+  rising: (a, b) => (a.bound < b.bound ? -1 : 1),
+};
+const COMPARE_CURSORS: Record<DotOrder, (a: WriterCursor, b: WriterCursor) => number> = {
+  falling: (a, b) => compareWrites(b.row, a.row),
+  rising: (a, b) => compareWrites(a.row, b.row),
+};
 
 type Scanned = Pick<BucketState, 'name' | 'vector'> & { readonly policy: Pick<Policy, 'superseder'> };
 
@@ -39,10 +49,8 @@ export class MissingEntries {
   readonly #covered: VersionVector;
   readonly #beyond: ReadonlyMap<WriterId, number> | undefined;
   readonly #order: DotOrder;
-  readonly #waiting = new TinyQueue<WaitingWriter>([], (a, b) => (this.#precedes(a.bound, b.bound) ? -1 : 1));
-  readonly #cursors = new TinyQueue<WriterCursor>([], (a, b) =>
-    this.#order === 'falling' ? compareWrites(b.row, a.row) : compareWrites(a.row, b.row),
-  );
+  readonly #waiting: TinyQueue<WaitingWriter>;
+  readonly #cursors: TinyQueue<WriterCursor>;
   /** The writers that the current scan has opened. A writer with new entries may be waiting twice. */
   readonly #opened = new Set<WriterId>();
   /** The writers whose cursors were open when the previous scan stopped. */
@@ -61,6 +69,8 @@ export class MissingEntries {
     this.#covered = covered;
     this.#beyond = beyond;
     this.#order = bucket.policy.superseder === 'newer' ? 'falling' : 'rising';
+    this.#waiting = new TinyQueue([], COMPARE_WAITING[this.#order]);
+    this.#cursors = new TinyQueue([], COMPARE_CURSORS[this.#order]);
   }
 
   /**
@@ -118,7 +128,12 @@ export class MissingEntries {
     this.#opened.add(writerId);
     const missing = subtract(this.#bucket.vector.get(writerId), this.#covered.get(writerId));
     const gaps = takeBelow(missing, this.#beyond?.get(writerId));
-    this.#advance(readRows(this.#view, this.#bucket, writerId, gaps, this.#order));
+    // Most writers have one gap, which needs no generator.
+    const rows =
+      gaps.length === 2
+        ? this.#view.dots(this.#bucket.name, writerId, gaps[0] as number, highest(gaps), this.#order)
+        : readRows(this.#view, this.#bucket, writerId, gaps, this.#order);
+    this.#advance(rows[Symbol.iterator]());
   }
 
   #advance(rest: Iterator<Entry>): void {
@@ -140,7 +155,7 @@ export class MissingEntries {
 }
 
 const takeBelow = (set: Intervals, limit: number | undefined): Intervals =>
-  limit === undefined ? set : subtract(set, [limit, Number.MAX_SAFE_INTEGER]);
+  limit === undefined ? set : atMost(set, limit - 1);
 
 function* readRows(
   view: StoreView,
@@ -148,7 +163,7 @@ function* readRows(
   writerId: WriterId,
   gaps: Intervals,
   order: DotOrder,
-): Iterator<Entry> {
+): Iterable<Entry> {
   // `gaps` is a flat list of inclusive bounds: lo, hi, lo, hi and so on.
   for (let i = 0; i < gaps.length; i += 2) {
     const at = order === 'rising' ? i : gaps.length - 2 - i;

@@ -1,7 +1,16 @@
 /** Converts the changed state of buckets to the rows of a `StoreBatch`. */
+import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { DroppedRow, RemovalChange, SyncTargetRow, VectorRow } from '../state/store-interface.js';
 import type { BucketState } from './bucket-state.js';
+
+export function markChanged(
+  changed: Map<BucketState, Set<WriterId>>,
+  bucket: BucketState,
+  writerId: WriterId,
+): void {
+  getOrCreate(changed, bucket, () => new Set()).add(writerId);
+}
 
 export function buildVectorRows(
   changed: ReadonlyMap<BucketState, ReadonlySet<WriterId>>,

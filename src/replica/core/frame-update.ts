@@ -74,3 +74,11 @@ export const isChange = (checksum: number, before: Cell): boolean =>
 /** Expands each list into its single changes. */
 export const listChanges = (updates: Effects['changes']): CellUpdate[] =>
   updates.flatMap((update) => ('changes' in update ? update.changes : update));
+
+export function isUpdateOfSameKey(
+  update: CellUpdate | FrameUpdate | undefined,
+  { bucket, entry }: CellUpdate,
+): update is CellUpdate {
+  if (!update || update instanceof FrameUpdate) return false;
+  return update.bucket === bucket && update.entry.key === entry.key;
+}

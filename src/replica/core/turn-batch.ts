@@ -11,6 +11,7 @@ const NONE: readonly never[] = [];
 export class TurnBatch implements StoreBatch {
   frames: StoreBatch['frames'];
   areNew = false;
+  merges: StoreBatch['merges'];
   vectors: StoreBatch['vectors'] = NONE;
   gcWatermarks: StoreBatch['gcWatermarks'] = NONE;
   dropped: StoreBatch['dropped'] = NONE;

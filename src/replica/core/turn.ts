@@ -1,5 +1,4 @@
 import { withoutShadowed } from '../../model/renewals-and-invalidations.js';
-import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, LinkId, WriterId, PeerId } from '../../model/base/ids.js';
 import { type Cell, hasLive, findByDot, LARGE_CELL_ENTRIES, without } from '../../model/cell.js';
 import { compareEntries, type Entry, isSameWrite } from '../../model/entry.js';
@@ -14,7 +13,7 @@ import { PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { PeerMessage } from '../../protocol/messages.js';
-import { compress, isPatchable, mapVectors, type VectorMessage } from '../../protocol/vector-patches.js';
+import { isPatchable, mapVectors, type VectorMessage } from '../../protocol/vector-patches.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
 import type { Stamp } from '../../model/timestamp.js';
 import {
@@ -22,13 +21,14 @@ import {
   type StoreBatch,
   type StoreView,
   type SyncTarget,
+  type VectorMerge,
   wipesBucket,
 } from '../state/store-interface.js';
 import type { RemovalHistory } from '../state/removal-history.js';
 import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
 import { hasValue } from '../../model/ttl.js';
-import { FrameUpdate, isChange } from './frame-update.js';
+import { FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.js';
 import { TurnBatch } from './turn-batch.js';
 import { UncommittedCells } from './uncommitted-cells.js';
 import type { ReplicaCounters } from './replica-core.js';
@@ -44,7 +44,13 @@ import type {
   WriteOutcome,
 } from './inputs-and-effects.js';
 import type { RaftLogChange } from './raft-hard-state.js';
-import { buildVectorRows, takeRemovalChange, toDroppedRow, toSyncTargetRow } from './batch-rows.js';
+import {
+  buildVectorRows,
+  markChanged,
+  takeRemovalChange,
+  toDroppedRow,
+  toSyncTargetRow,
+} from './batch-rows.js';
 import { splitVectors } from '../../protocol/vector-parts.js';
 
 /**
@@ -75,6 +81,7 @@ export class Turn {
   #puts: Map<BucketName, UncommittedCells> | undefined;
   #vectors: Map<BucketState, Set<WriterId>> | undefined;
   #gcWatermarks: Map<BucketState, Set<WriterId>> | undefined;
+  #merges: VectorMerge[] | undefined;
   /** Buckets whose `droppedUpTo` has changed. */
   #dropped: Set<BucketState> | undefined;
   /** Buckets whose removal history has changed. */
@@ -321,7 +328,14 @@ export class Turn {
 
   coverAll(bucket: BucketState, dots: VersionVector): void {
     bucket.vector.merge(dots);
-    dots.forEach((_, writerId) => this.#vectorChanged(bucket, writerId));
+    if (!dots.isLarge) return dots.forEach((_, writerId) => this.#vectorChanged(bucket, writerId));
+    bucket.recentWriters.addAll(dots);
+    this.#recordMerge(bucket, 'vector', dots);
+  }
+
+  #recordMerge({ name }: BucketState, into: VectorMerge['into'], dots: VersionVector): void {
+    this.#merges ??= [];
+    this.#merges.push({ bucket: name, into, dots: dots.clone() });
   }
 
   /**
@@ -347,6 +361,7 @@ export class Turn {
   raiseGcWatermark(bucket: BucketState, dots: VersionVector): void {
     const added = dots.minus(bucket.gcWatermark);
     bucket.gcWatermark.merge(added);
+    if (added.isLarge) return this.#recordMerge(bucket, 'gcWatermark', added);
     added.forEach((_, writerId) => {
       this.#gcWatermarks ??= new Map();
       markChanged(this.#gcWatermarks, bucket, writerId);
@@ -403,6 +418,7 @@ export class Turn {
         if (bucket.name === row.bucket) changed.delete(bucket);
       }
     }
+    this.#merges = this.#merges?.filter(({ bucket }) => bucket !== row.bucket);
     this.#raftLogChanges = this.#raftLogChanges?.filter(({ bucket }) => bucket !== row.bucket);
   }
 
@@ -467,14 +483,14 @@ export class Turn {
   releaseQueue(link: Link): void {
     const { patches, remoteBuckets } = link;
     if (!patches.queue) return;
-    const { queue, pending, queuedBytes, sent } = patches;
+    const { queue, pending, queuedBytes } = patches;
     const isFull = queue.length >= MAX_QUEUED || queuedBytes >= PUSH_WINDOW_BYTES;
     if (pending.size > 0 && !isFull) return;
     patches.queue = undefined;
     patches.queuedBytes = 0;
     const receiverHas = (name: BucketName): boolean => remoteBuckets.has(name);
     const encode = (message: VectorMessage): Uint8Array[] =>
-      splitVectors(compress(message, sent, receiverHas)).map(encodeMessage);
+      splitVectors(patches.compress(message, receiverHas)).map(encodeMessage);
     for (const item of queue) {
       const parts = item instanceof Uint8Array ? [item] : encode(item);
       for (const bytes of parts) this.#transmit(link, bytes);
@@ -533,6 +549,7 @@ export class Turn {
       this.#puts ??
       this.#vectors ??
       this.#gcWatermarks ??
+      this.#merges ??
       this.#dropped ??
       this.#removals ??
       this.#syncTargets ??
@@ -560,6 +577,7 @@ export class Turn {
       batch.members = changes.flatMap(([, record]) => record ?? []);
       batch.removedMembers = changes.filter(([, record]) => !record).map(([peer]) => peer);
     }
+    batch.merges = this.#merges;
     batch.clock = more.clock;
     batch.writerId = more.writerId;
     batch.writerHistory = more.writerHistory;
@@ -569,20 +587,4 @@ export class Turn {
     batch.copies = this.#copies;
     return batch;
   }
-}
-
-function markChanged(
-  changed: Map<BucketState, Set<WriterId>>,
-  bucket: BucketState,
-  writerId: WriterId,
-): void {
-  getOrCreate(changed, bucket, () => new Set()).add(writerId);
-}
-
-function isUpdateOfSameKey(
-  update: CellUpdate | FrameUpdate | undefined,
-  { bucket, entry }: CellUpdate,
-): update is CellUpdate {
-  if (!update || update instanceof FrameUpdate) return false;
-  return update.bucket === bucket && update.entry.key === entry.key;
 }

@@ -87,10 +87,13 @@ export class RemovalHistory {
     this.#forgotten = { dots: all, expiredUpTo: Math.max(expiredUpTo, this.#forgotten.expiredUpTo) };
   }
 
-  /** Returns the part of the history that belongs to the claims of a delta chunk, unless it is empty. */
-  select(claims: VersionVector): RemovalList | undefined {
+  /**
+   * Returns the part of the history that belongs to the claims of a delta chunk, unless it is empty.
+   * @param known the versions whose removals the receiver does not need
+   */
+  select(claims: VersionVector, known?: VersionVector): RemovalList | undefined {
     if (!claims.overlaps(this.#gcWatermark)) return undefined;
-    const removals = this.#list.filter((removal) => claims.covers(removal));
+    const removals = this.#list.filter((removal) => claims.covers(removal) && !known?.covers(removal));
     // Keep the newest removals that fit, and report the older ones as forgotten.
     const omitted = removals.splice(0, countExcess(removals));
     const { dots, expiredUpTo } = this.#summarize(omitted);

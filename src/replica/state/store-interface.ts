@@ -86,8 +86,10 @@ export interface StoreBatch {
    * is set.
    */
   readonly areNew?: boolean;
+  /** The additions that are too large to list row by row. They apply before `vectors` and `gcWatermarks`. */
+  readonly merges?: readonly VectorMerge[] | undefined;
   /**
-   * The version vector rows that changed. Each row holds the new sequence number intervals of one writer. A
+   * Other changed version vector rows. Each row holds the new sequence number intervals of one writer. A
    * row with no intervals removes that writer from the vector.
    */
   readonly vectors: readonly VectorRow[];
@@ -130,6 +132,13 @@ export interface StoreBatch {
    * batch.
    */
   readonly copies?: readonly CopyRow[] | undefined;
+}
+
+/** Versions to add to the version vector or the GC watermark of a bucket. */
+export interface VectorMerge {
+  readonly bucket: BucketName;
+  readonly into: 'vector' | 'gcWatermark';
+  readonly dots: VersionVector;
 }
 
 /** What a peer knows about the source of an unfinished sync (rule "sync target"). It is immutable. */

@@ -3,7 +3,7 @@ import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { PeerMessage } from '../../protocol/messages.js';
-import { expand, expandResponse, isPatchable } from '../../protocol/vector-patches.js';
+import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { type ComponentHost, reportFailure } from '../core/component.js';
 import { chargeMessageQuota } from '../core/rate-limits.js';
@@ -61,7 +61,7 @@ export class MessageReceiver {
     if (message.type === 'chunk' || message.type === 'differ') return expandResponse(message, received);
     if (!isPatchable(message)) return message;
     // The remote peer may send patches for a closed bucket until it acknowledges the close.
-    return expand(message, received, (bucket) => link.announced.has(bucket) || link.withdrawn.has(bucket));
+    return link.patches.expand(message, (bucket) => link.announced.has(bucket) || link.withdrawn.has(bucket));
   }
 
   #dispatch(turn: Turn, link: Link, message: PeerMessage, size: number): void {

@@ -17,7 +17,9 @@ interface PurgedCopy {
 export class PurgeRecord {
   readonly responder: LinkId;
   readonly #copy: PurgedCopy;
-  /** The responder's writes that this peer lacked. The purge did not check them, so some may be deleted. */
+  /** The responder's writes that this peer lacked. The responder may claim them. */
+  readonly #lacked: VersionVector;
+  /** Those that no current source has sent. The purge did not check them, so some may be deleted. */
   readonly #unchecked: VersionVector;
   /** The dots that other sources may claim. None if the responder was behind its own watermark. */
   readonly #transferable: VersionVector;
@@ -27,7 +29,8 @@ export class PurgeRecord {
   constructor(copy: PurgedCopy, responder: Link, { vector, gcWatermark }: RepairStart) {
     this.responder = responder.id;
     this.#copy = copy;
-    this.#unchecked = vector.minus(copy.vector);
+    this.#lacked = vector.minus(copy.vector);
+    this.#unchecked = this.#lacked.clone();
     this.#freshRevision = copy.vector.revision;
     this.#transferable = gcWatermark.within(vector) ? gcWatermark : new VersionVector();
   }
@@ -47,7 +50,7 @@ export class PurgeRecord {
    */
   permits(source: Link, claims: VersionVector): boolean {
     if (!this.isFresh) return false;
-    const claimable = source.id === this.responder ? this.#unchecked : this.#transferable;
+    const claimable = source.id === this.responder ? this.#lacked : this.#transferable;
     return claims.within(claimable);
   }
 

@@ -47,6 +47,12 @@ export class BucketIndex {
     return stored && toWriterFrames(stored);
   }
 
+  /** Returns the frame of a writer that has exactly one. That saves building the list of `getFrames`. */
+  getOnlyFrame(writerId: WriterId): FrameLocation | undefined {
+    const stored = this.#writerIds.get(writerId);
+    return stored instanceof WriterFrames ? undefined : stored;
+  }
+
   /** Returns the current frames of each writer id. Later changes of the index do not affect the lists. */
   copyFrames(): FrameLocation[][] {
     return Array.from(this.#writerIds.values(), (stored) => toWriterFrames(stored).copy());

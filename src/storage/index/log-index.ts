@@ -135,7 +135,7 @@ export class LogIndex implements StoreView {
       }
       this.#saveKey(frame.bucket, key);
       if (mode === 'replace') this.#replace(bucket, key, slot);
-      else this.#addSibling(bucket, key, slot);
+      else this.#addSibling(bucket, key, slot, location);
     }
     return location;
   }
@@ -157,9 +157,10 @@ export class LogIndex implements StoreView {
   }
 
   /** Adds the write in `slot` to the current writes of its key, replacing any write with the same version. */
-  #addSibling(bucket: BucketIndex, key: string, slot: number): void {
-    // Supersede the earlier copy of this write, if there is one.
-    this.#removeVersion(bucket, key, this.#getDot(slot));
+  #addSibling(bucket: BucketIndex, key: string, slot: number, location: FrameLocation): void {
+    // Supersede the earlier copy of this write. Only another frame of its writer can hold one.
+    const hasOtherFrames = !bucket.getOnlyFrame(location.frame.writerId);
+    if (hasOtherFrames) this.#removeVersion(bucket, key, this.#getDot(slot));
     const others = toSlotList(bucket.slots.get(key));
     const [first] = others;
     if (first === undefined) {
@@ -169,10 +170,9 @@ export class LogIndex implements StoreView {
     const slots = this.#appendSlot(others, slot);
     bucket.slots.set(key, slots);
     this.#updateCachedCell(others, slots, (cell) => insertEntry(cell, this.#getEntry(key, slot)));
-    const location = this.#find(slot);
     location.hasSiblings = true;
     // The other writes were marked when they were added.
-    this.#find(first).hasSiblings = true;
+    if (slots.length === 2) this.#find(first).hasSiblings = true;
     this.observer?.onSiblings(location.frame.bucket, key);
   }
 
@@ -348,7 +348,10 @@ export class LogIndex implements StoreView {
   }
 
   getStampRange(name: BucketName, writerId: WriterId): StampRange | undefined {
-    return this.#buckets.get(name)?.getFrames(writerId);
+    const bucket = this.#buckets.get(name);
+    const frame = bucket?.getOnlyFrame(writerId)?.frame;
+    if (!frame) return bucket?.getFrames(writerId);
+    return { oldest: frame.stamp(0), newest: frame.stamp(frame.count - 1) };
   }
 
   get position(): number {
@@ -370,9 +373,15 @@ export class LogIndex implements StoreView {
 
   #scanDots(filter: 'all' | 'tombstones', ...range: Parameters<StoreView['dots']>): Iterable<Entry> {
     const [name, writerId, lo, hi, order] = range;
-    const frames = this.#buckets.get(name)?.getFrames(writerId);
-    if (!frames) return [];
+    const bucket = this.#buckets.get(name);
     const tombstonesOnly = filter === 'tombstones';
+    const onlyFrame = bucket?.getOnlyFrame(writerId);
+    if (onlyFrame) {
+      const entries = this.#listLiveEntries(onlyFrame, lo, hi, tombstonesOnly);
+      return order === 'rising' ? entries : entries.reverse();
+    }
+    const frames = bucket?.getFrames(writerId);
+    if (!frames) return [];
     return frames.entries(lo, hi, order, (location) =>
       this.#listLiveEntries(location, lo, hi, tombstonesOnly),
     );

@@ -13,6 +13,22 @@ export function parseSegmentNumber(name: string): number | undefined {
   return found ? Number(found[1]) : undefined;
 }
 
+/** How much a scan of small frames reads at once. */
+const READ_AHEAD_BYTES = 2 ** 14;
+/** A scan reads ahead after this many adjacent frames, so that random reads stay short. */
+const MIN_ADJACENT_READS = 4;
+
+interface Scan {
+  readonly source: SegmentFrameSource;
+  start: number;
+  end: number;
+  adjacentReads: number;
+  buffer: { readonly at: number; readonly bytes: Buffer } | undefined;
+}
+
+/** The position of the latest scan in each store. One for each source would take too much memory. */
+const lastScans = new WeakMap<FileSystem, Scan>();
+
 /** Reads the bytes of frames from one segment. A read error makes the store fail. */
 export class SegmentFrameSource implements FrameSource {
   readonly #fs: FileSystem;
@@ -26,21 +42,50 @@ export class SegmentFrameSource implements FrameSource {
   }
 
   read(at: number, length: number): Buffer {
-    let bytes: Buffer;
+    const bytes = this.#readAvailable(at, length);
+    if (bytes.length !== length) this.reportCorruption(`byte ${at + bytes.length}, which is missing`);
+    return bytes;
+  }
+
+  /** Each past writer has its own small frames, and a system call for each would dominate a delta. */
+  scan(at: number, length: number): Buffer {
+    const end = at + length;
+    const scan = lastScans.get(this.#fs);
+    const isRising = scan?.end === at;
+    const isAdjacent = isRising || scan?.start === end;
+    if (scan?.source !== this || !isAdjacent || length > READ_AHEAD_BYTES / 2) {
+      lastScans.set(this.#fs, { source: this, start: at, end, adjacentReads: 0, buffer: undefined });
+      return this.read(at, length);
+    }
+    scan.start = at;
+    scan.end = end;
+    scan.adjacentReads++;
+    if (scan.adjacentReads < MIN_ADJACENT_READS) return this.read(at, length);
+    const buffered = readBuffered(scan);
+    if (buffered) return buffered;
+    const bufferAt = isRising ? at : Math.max(0, end - READ_AHEAD_BYTES);
+    scan.buffer = { at: bufferAt, bytes: this.#readAvailable(bufferAt, READ_AHEAD_BYTES) };
+    return readBuffered(scan) ?? this.read(at, length);
+  }
+
+  #readAvailable(at: number, length: number): Buffer {
     try {
-      bytes = this.#fs.read(this.#name, at, length);
+      return this.#fs.read(this.#name, at, length);
     } catch (error) {
       // A removed file is not corruption. Compaction deleted it, and the caller is reading an outdated entry.
       if (error instanceof FileRemovedError) throw error;
       return this.#corruptionHandler.raise(error);
     }
-    if (bytes.length !== length) this.reportCorruption(`byte ${at + bytes.length}, which is missing`);
-    return bytes;
   }
 
   reportCorruption(what: string): never {
     return this.#corruptionHandler.raise(new CorruptionError(`${this.#name} is corrupt: ${what}`));
   }
+}
+
+function readBuffered({ start, end, buffer }: Scan): Buffer | undefined {
+  if (!buffer || start < buffer.at || end > buffer.at + buffer.bytes.length) return undefined;
+  return buffer.bytes.subarray(start - buffer.at, end - buffer.at);
 }
 
 /** Frees the in-memory bytes of a decoded record's frames. Later reads go to the segment file. */

@@ -1,6 +1,6 @@
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import { internId } from '../../model/base/intern-id.js';
-import type { Intervals } from '../../model/base/intervals.js';
+import { highest, type Intervals, isPrefix, upTo } from '../../model/base/intervals.js';
 import { type Stamp, stampFromText, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { AddressRecord } from '../../protocol/address-book.js';
@@ -12,6 +12,7 @@ import type {
   StoredCopy,
   StoredWriterHistory,
   SyncTarget,
+  VectorMerge,
 } from '../../replica/state/store-interface.js';
 
 /*
@@ -35,7 +36,14 @@ interface EncodedVectorPatch {
   readonly removed: readonly WriterId[];
 }
 
-export type EncodedVector = VectorRows | EncodedVectorPatch;
+/** A large vector. Flat lists are faster to write and to parse than rows. */
+interface VectorColumns {
+  readonly writerIds: readonly WriterId[];
+  /** A number n stands for the set from 1 to n. */
+  readonly sets: readonly (number | Intervals)[];
+}
+
+export type EncodedVector = VectorRows | VectorColumns | EncodedVectorPatch;
 type BucketRow = readonly [bucket: BucketName, writerId: WriterId, seqs: Intervals];
 
 /** The JSON part of a change record. An absent field means no change of that kind. */
@@ -51,6 +59,8 @@ export interface ChangeMetadata {
   removed?: (readonly [bucket: BucketName, key: string, writerId: WriterId, seq: number])[];
   /** Marks the frames as copies made by compaction. Such frames add nothing to the version vector. */
   copies?: true;
+  /** They apply before `covers`, `vectors` and `gcWatermarks`. */
+  merges?: EncodedMerge[];
   /** Versions to add to the version vector, in addition to those of the frames. */
   covers?: BucketRow[];
   /**
@@ -78,6 +88,13 @@ export interface ChangeMetadata {
   raftLogChanges?: readonly RaftLogChange[];
   /** Marks that all readable writes have been recovered from the quarantined segments. */
   restored?: true;
+}
+
+/** The base of a patch is the bucket's GC watermark for a merge into its vector, and the reverse. */
+export interface EncodedMerge {
+  readonly bucket: BucketName;
+  readonly into: VectorMerge['into'];
+  readonly dots: EncodedVector;
 }
 
 /** The base of these patches is the bucket's GC watermark, including the changes in the same record. */
@@ -110,7 +127,7 @@ export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 
 
 export interface EncodedBucket {
   readonly name: BucketName;
-  readonly vector: VectorRows;
+  readonly vector: EncodedVector;
   readonly gcWatermark: EncodedVector;
   readonly syncTarget?: EncodedSyncTarget | undefined;
   /**
@@ -164,18 +181,43 @@ function fromVectorRows(rows: VectorRows): VersionVector {
   return vector;
 }
 
+function toVectorColumns(vector: VersionVector): VectorColumns {
+  const writerIds: WriterId[] = [];
+  const sets: (number | Intervals)[] = [];
+  vector.forEach((set, writerId) => {
+    writerIds.push(writerId);
+    sets.push(isPrefix(set) ? highest(set) : set);
+  });
+  return { writerIds, sets };
+}
+
+function fromVectorColumns({ writerIds, sets }: VectorColumns): VersionVector {
+  const vector = new VersionVector();
+  sets.forEach((set, i) => {
+    const writerId = internId(writerIds[i] as WriterId);
+    vector.addAll(writerId, typeof set === 'number' ? upTo(set) : set);
+  });
+  return vector;
+}
+
 /** Returns the base for the patches of a bucket, if there is one. */
 export type BaseVectors = (bucket: BucketName) => VersionVector | undefined;
 
-export function encodeVector(vector: VersionVector, base: VersionVector | undefined): EncodedVector {
+export function encodeVector(vector: VersionVector, base?: VersionVector): EncodedVector {
   const patch = base && vector.compactDiff(base);
-  if (!patch) return toVectorRows(vector);
+  if (!patch) return vector.isLarge ? toVectorColumns(vector) : toVectorRows(vector);
   return { base: base.count(), rows: toVectorRows(patch.rows), removed: patch.removed };
 }
 
 const isPatch = (encoded: EncodedVector): encoded is EncodedVectorPatch => 'base' in encoded;
+const isColumns = (encoded: EncodedVector): encoded is VectorColumns => 'sets' in encoded;
+
+/** Whether corruption of earlier records has changed the base of a patch. */
+export const hasLostBase = (encoded: EncodedVector, base: VersionVector | undefined): boolean =>
+  isPatch(encoded) && encoded.base !== base?.count();
 
 export function decodeVector(encoded: EncodedVector, base = new VersionVector()): VersionVector {
+  if (isColumns(encoded)) return fromVectorColumns(encoded);
   if (!isPatch(encoded)) return fromVectorRows(encoded);
   return base.patched({ ...encoded, rows: fromVectorRows(encoded.rows) });
 }
@@ -239,8 +281,7 @@ export function decodeMember(
   const decoded: [BucketName, VersionVector][] = [];
   for (const [bucket, encoded] of vectors) {
     const base = getBase(bucket);
-    const hasLostBase = isPatch(encoded) && encoded.base !== base?.count();
-    if (hasLostBase) return withoutVectors(record);
+    if (hasLostBase(encoded, base)) return withoutVectors(record);
     decoded.push([bucket, decodeVector(encoded, base)]);
   }
   return { ...record, vectors: decoded };
@@ -256,7 +297,8 @@ export const withoutVectors = (record: MemberRecord): MemberRecord => ({
 export function countEncodedRows({ vectors }: EncodedMember): number {
   let total = 0;
   for (const [, vector] of vectors) {
-    total += isPatch(vector) ? vector.rows.length + vector.removed.length : vector.length;
+    if (isPatch(vector)) total += vector.rows.length + vector.removed.length;
+    else total += isColumns(vector) ? vector.sets.length : vector.length;
   }
   return total;
 }

@@ -12,6 +12,7 @@ import {
   type StoredWriterHistory,
   type SyncTarget,
   type SyncTargetRow,
+  type VectorMerge,
   wipesBucket,
 } from '../../replica/state/store-interface.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -28,7 +29,7 @@ import {
   encodeMember,
   decodeSyncTarget,
   encodeSyncTarget,
-  toVectorRows,
+  hasLostBase,
   parseStamp,
   decodeVector,
   encodeVector,
@@ -128,13 +129,41 @@ export class StoreMetadata {
    *   the frames
    */
   applyBatch(batch: StoreBatch): ChangeMetadata {
-    const metadata = this.#diff(batch);
+    const metadata: ChangeMetadata = {};
+    // Member records are patches of the vectors before the merges.
+    if (batch.members.length > 0) {
+      metadata.members = batch.members.map((record) =>
+        encodeMember(record, this.#getChangeBases(record.peer)),
+      );
+    }
+    for (const merge of batch.merges ?? []) this.#commitMerge(merge, metadata);
+    this.#diff(batch, metadata);
     // The member records of the batch share their rows with the replica. Decoded copies would not.
     for (const record of batch.members) this.members.set(record.peer, record);
-    if (!isEmpty(metadata)) this.#applyExceptMemberRecords(metadata);
+    if (!isEmpty(metadata)) this.#applyRemainingChanges(metadata);
     // A sync target is a patch of the updated GC watermark.
     if (batch.syncTargets) metadata.syncTargets = batch.syncTargets.map((row) => this.#putSyncTarget(row));
     return metadata;
+  }
+
+  #commitMerge(merge: VectorMerge, metadata: ChangeMetadata): void {
+    const { bucket, into, dots } = merge;
+    // The frames of the batch already contain these versions.
+    if (dots.within(this.bucket(bucket)[into])) return;
+    metadata.merges ??= [];
+    metadata.merges.push({ bucket, into, dots: encodeVector(dots, this.#getMergeBase(merge)) });
+    this.#applyMerge(merge);
+  }
+
+  #getMergeBase({ bucket, into }: Omit<VectorMerge, 'dots'>): VersionVector {
+    const { vector, gcWatermark } = this.bucket(bucket);
+    return into === 'vector' ? gcWatermark : vector;
+  }
+
+  #applyMerge({ bucket, into, dots }: VectorMerge): void {
+    const stored = this.bucket(bucket);
+    stored[into].merge(dots);
+    if (into === 'vector') stored.recentWriters.addAll(dots);
   }
 
   #putSyncTarget({ bucket, target }: SyncTargetRow): { bucket: BucketName; target?: EncodedSyncTarget } {
@@ -143,9 +172,9 @@ export class StoreMetadata {
     return target ? { bucket, target: encodeSyncTarget(target, stored.gcWatermark) } : { bucket };
   }
 
-  #diff(batch: StoreBatch): ChangeMetadata {
-    const { vectors, gcWatermarks, dropped, clock, writerId, addresses, members, removedMembers } = batch;
-    const metadata: ChangeMetadata = {};
+  /** Adds the remaining changes of a batch to `metadata`. */
+  #diff(batch: StoreBatch, metadata: ChangeMetadata): void {
+    const { vectors, gcWatermarks, dropped, clock, writerId, addresses, removedMembers } = batch;
     for (const { bucket, writerId: writer, intervals } of vectors) {
       const stored = this.bucket(bucket).vector.get(writer);
       if (equal(stored, intervals)) continue;
@@ -172,12 +201,8 @@ export class StoreMetadata {
     if (batch.writerHistory) metadata.writerHistory = batch.writerHistory;
     if (batch.generation) metadata.generation = batch.generation;
     if (addresses !== undefined) metadata.addresses = addresses;
-    if (members.length > 0) {
-      metadata.members = members.map((record) => encodeMember(record, this.#getChangeBases(record.peer)));
-    }
     if (removedMembers !== undefined) metadata.removedMembers = removedMembers;
     if (batch.raftLogChanges !== undefined) metadata.raftLogChanges = batch.raftLogChanges;
-    return metadata;
   }
 
   /** @param announced the bases for the buckets that this store lacks */
@@ -214,10 +239,16 @@ export class StoreMetadata {
     for (const member of metadata.members ?? []) {
       this.members.set(member.peer, decodeMember(member, this.#getChangeBases(member.peer)));
     }
-    this.#applyExceptMemberRecords(metadata);
+    for (const merge of metadata.merges ?? []) {
+      const base = this.#getMergeBase(merge);
+      // With another base, the result could cover a write that this store lacks.
+      if (hasLostBase(merge.dots, base)) continue;
+      this.#applyMerge({ ...merge, dots: decodeVector(merge.dots, base) });
+    }
+    this.#applyRemainingChanges(metadata);
   }
 
-  #applyExceptMemberRecords(metadata: ChangeMetadata): void {
+  #applyRemainingChanges(metadata: ChangeMetadata): void {
     for (const [bucket, writerId, seqs] of metadata.covers ?? []) this.#addDots(bucket, writerId, seqs);
     for (const [bucket, writerId, seqs] of metadata.vectors ?? []) {
       const { vector } = this.bucket(bucket);
@@ -299,7 +330,7 @@ function encodeBucket(name: BucketName, bucket: BucketMetadata): EncodedBucket {
   const { vector, syncTarget } = bucket;
   return {
     name,
-    vector: toVectorRows(vector),
+    vector: encodeVector(vector),
     gcWatermark: encodeVector(bucket.gcWatermark, vector),
     syncTarget: syncTarget && encodeSyncTarget(syncTarget, bucket.gcWatermark),
     recentWriters: vector.isLarge ? bucket.recentWriters.newest(MAX_STORED_WRITERS) : undefined,

@@ -7,6 +7,7 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import type { BucketLog, OpLog } from './op-log.js';
 import { findAffectedKeys } from './acknowledged-writes.js';
+import { listChangedRows } from './changed-rows.js';
 
 /**
  * Checks that each peer's version vector includes either all writes of an atomic batch or none of them.
@@ -56,7 +57,7 @@ export class BatchChecker {
       const earlier = this.#batches.get(log) ?? [];
       if (entries.length > 1) this.#batches.set(log, [...earlier, entries]);
     }
-    const changedBuckets = new Set(persist?.vectors.map(({ bucket }) => bucket));
+    const changedBuckets = new Set(listChangedRows(peer, persist, 'vector').map(({ bucket }) => bucket));
     for (const name of changedBuckets) this.check(peer, name);
   }
 

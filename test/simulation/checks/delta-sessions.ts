@@ -3,6 +3,7 @@ import type { ReplicaInput, Effects } from '../../../src/replica/core/inputs-and
 import { getMessageType } from '../../../simulator/sim-network.js';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
+import { listChangedRows } from './changed-rows.js';
 
 /**
  * Checks that a peer process accepts a delta chunk only if it requested the delta, and only on the link that
@@ -14,7 +15,7 @@ export class DeltaRequestChecker {
   handled(peer: SimPeer, input: ReplicaInput, step: Effects): void {
     if (input.kind === 'received') {
       const unrequested = input.messages.filter(({ link, bytes }) => this.#isUnrequested(peer, link, bytes));
-      const vectors = step.persist?.vectors.length ?? 0;
+      const vectors = listChangedRows(peer, step.persist, 'vector').length;
       const areAllUnrequested = unrequested.length > 0 && unrequested.length === input.messages.length;
       if (areAllUnrequested && vectors > 0) {
         throw new Violation('session', `${peer.url} accepts a chunk that it never requested`);

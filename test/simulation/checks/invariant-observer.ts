@@ -34,6 +34,7 @@ import {
   listRemoved,
 } from './tombstones.js';
 import { checkRevived, checkSameWrite, checkContext } from './writes.js';
+import { listChangedRows } from './changed-rows.js';
 
 /** A peer's version vectors after it processed its last event, by bucket and writer id. */
 type Covered = Map<string, Intervals>;
@@ -187,7 +188,7 @@ export class InvariantObserver implements SimObserver {
       this.#checkRevived(peer, input, step);
       for (const put of batch?.puts ?? []) this.#checkAmendments(peer, put);
     }
-    const changed = this.#changed(peer, batch?.vectors ?? []);
+    const changed = this.#changed(peer, listChangedRows(peer, batch, 'vector'));
     if (this.#world.tainted) return;
     for (const put of batch?.puts ?? []) {
       this.#checkPut(peer, put, input.kind === 'wake');

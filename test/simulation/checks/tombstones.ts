@@ -10,6 +10,7 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { Violation } from '../violation.js';
 import { type BucketLog, isSameDot } from './op-log.js';
 import { getMessageType } from '../../../simulator/sim-network.js';
+import { listChangedRows } from './changed-rows.js';
 
 /** Returns the entries that a change removed from a key, except those that a remaining entry supersedes. */
 export function listRemoved({ before, after }: CellChange, log: BucketLog): Entry[] {
@@ -87,7 +88,7 @@ export class WatermarkChecker {
     const hasAnswer =
       input.kind === 'received' && input.messages.some(({ bytes }) => getMessageType(bytes) === 'answer');
     const isRepair = hasAnswer || step.logEvents.some(({ event }) => event === 'reconciled');
-    for (const { bucket: name, writerId, intervals } of step.persist?.gcWatermarks ?? []) {
+    for (const { bucket: name, writerId, intervals } of listChangedRows(peer, step.persist, 'gcWatermark')) {
       const id = `${peer.url} ${name} ${writerId}`;
       const added = subtract(intervals, this.#watermarks.get(id) ?? []);
       this.#watermarks.set(id, intervals);

@@ -6,6 +6,7 @@ import { highest } from '../../../src/model/base/intervals.js';
 import type { Effects } from '../../../src/replica/core/inputs-and-effects.js';
 import { Violation } from '../violation.js';
 import { getRaftGroup, type LeaderCluster } from './cluster.js';
+import { listChangedRows } from '../checks/changed-rows.js';
 
 export const KEYS = ['a', 'b', 'c'];
 export const COUNTER = 'n';
@@ -85,7 +86,7 @@ export class CommitHistory {
       }
     }
 
-    if (!persist || persist.vectors.length === 0) return;
+    if (listChangedRows(peer, persist, 'vector').length === 0) return;
     if (getRaftGroup(peer).context.log.isConsistent) this.read(peer);
   }
 

@@ -35,8 +35,16 @@ function forwardsEverything(replica: Replica): void {
   });
 }
 
-const withoutFirstPut = ({ puts, vectors, gcWatermarks, dropped, members }: StoreBatch): StoreBatch => ({
+const withoutFirstPut = ({
+  puts,
+  merges,
+  vectors,
+  gcWatermarks,
+  dropped,
+  members,
+}: StoreBatch): StoreBatch => ({
   puts: puts.slice(1),
+  merges,
   vectors,
   gcWatermarks,
   dropped,

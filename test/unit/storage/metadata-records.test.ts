@@ -4,6 +4,7 @@ import { createStamp } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
 import { StoreMetadata } from '../../../src/storage/metadata/store-metadata.js';
 import {
+  type ChangeMetadata,
   type Checkpoint,
   decodeMember,
   encodeMember,
@@ -42,6 +43,35 @@ describe('the large vector of a member in the log', () => {
     const read = decodeMember(metadata, () => writers(0, 990));
     expect(read.vectors).toEqual([]);
     expect(read.number).toBeLessThan(record.number);
+  });
+});
+
+describe('a merge of a large vector', () => {
+  const emptyBatch = { puts: [], vectors: [], gcWatermarks: [], dropped: [], members: [] };
+  const collected = writers(0, 300);
+  collected.add('x'.repeat(21) as WriterId, 5, 7);
+  const claimed = writers(1, 302);
+  const state = new StoreMetadata();
+  const commit = (into: 'vector' | 'gcWatermark', dots: VersionVector): string =>
+    JSON.stringify(state.applyBatch({ ...emptyBatch, merges: [{ bucket: BUCKET, into, dots }] }));
+  const watermarkRecord = commit('gcWatermark', collected);
+  const claimRecord = commit('vector', claimed);
+
+  function replay(...records: string[]): StoreMetadata {
+    const replayed = new StoreMetadata();
+    for (const record of records) replayed.replay(JSON.parse(record) as ChangeMetadata);
+    return replayed;
+  }
+
+  test('is stored as a patch of the GC watermark', () => {
+    expect(claimRecord.length).toBeLessThan(500);
+    const { vector, gcWatermark } = replay(watermarkRecord, claimRecord).bucket(BUCKET);
+    expect(vector.toText()).toBe(claimed.toText());
+    expect(gcWatermark.toText()).toBe(collected.toText());
+  });
+
+  test('covers nothing if corruption has changed its base', () => {
+    expect(replay(claimRecord).bucket(BUCKET).vector.size).toBe(0);
   });
 });
 

@@ -77,6 +77,15 @@ describe('pulling a delta', () => {
     expect(subject.sent('credit')).toEqual([{ type: 'credit', request, chunks: 1 }]);
   });
 
+  test('ignores the final claim if the local vector has lost versions since the request', () => {
+    const { subject, link, request } = startPull('a:1-3');
+    subject.receive(link, chunk({ request, entries: [op('a', 3, 9, 'x')] }));
+    subject.replica.core.counters.vectorRollbacks++;
+    subject.receive(link, chunk({ request, n: 1, claims: vector('a:1-3'), last: true }));
+    expect(subject.covered).toBe('a:3-3');
+    expect(subject.sent('cancel')).toMatchObject([{ request }]);
+  });
+
   test('keeps the chunks of an interrupted delta and resumes from another neighbour', () => {
     const { subject, link, request } = startPull('a:1-3');
     const b = subject.connect('B');

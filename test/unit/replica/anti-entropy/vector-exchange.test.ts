@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
-import type { BucketName, LinkId } from '../../../../src/model/base/ids.js';
+import type { BucketName, LinkId, WriterId } from '../../../../src/model/base/ids.js';
 import type { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { decodeMessage, encodeMessage } from '../../../../src/protocol/codec.js';
 import type { PeerMessage, Vectors } from '../../../../src/protocol/messages.js';
@@ -39,6 +39,19 @@ function createExchange(covered: string): {
 }
 
 describe('vector patches', () => {
+  test('spare a new peer from sending back a large vector, even if the original has changed since', () => {
+    const seed = new LinkPatches();
+    const joiner = new LinkPatches();
+    const has = (): boolean => true;
+    const first = vector('a:1-3,7-9');
+    for (let n = 1; n <= 300; n++) first.add(String(n).padStart(21, 'w') as WriterId, 1, n);
+    joiner.expand(onWire(seed.compress(buildVectors(first), has)), has);
+    seed.compress(buildVectors(vector('b:1-1')), has);
+    const echo = onWire(joiner.compress(buildVectors(first), has));
+    expect(formatRows(echo)).toBe('');
+    expect(formatRows(seed.expand(echo, has) as Vectors)).toBe(formatVector(first));
+  });
+
   test('send the full vector first, then only the rows that grew or shrank', () => {
     const { own, send, receive } = createExchange('a:1-3 b:1-5 c:1-1');
     const full = send();
