@@ -116,8 +116,6 @@ describe('hostile bytes', () => {
   });
 
   test('rejects oversized length headers, single or nested, without allocating for them', () => {
-    const before = process.memoryUsage().heapUsed;
-    const started = performance.now();
     // MessagePack headers: 0x90 to 0x9f, 0xdc and 0xdd begin a list, 0xdb a string, and 0xc6 binary data.
     const huge = [0xdd, 0xff, 0xff, 0xff, 0xff];
     const attacks = [
@@ -129,9 +127,11 @@ describe('hostile bytes', () => {
       [0x92, 0x02, 0xc6, 0xff, 0xff, 0xff, 0xff],
       new Array<number>(1_000_000).fill(0x91),
       new Array<number>(1_000_000).fill(0x90),
-    ];
+    ].map((bytes) => new Uint8Array(bytes));
+    const before = process.memoryUsage().heapUsed;
+    const started = performance.now();
     for (const attack of attacks) {
-      expect(() => decodeMessage(new Uint8Array(attack))).toThrow(MalformedMessage);
+      expect(() => decodeMessage(attack)).toThrow(MalformedMessage);
     }
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(64 * 2 ** 20);
     expect(performance.now() - started).toBeLessThan(5000);
