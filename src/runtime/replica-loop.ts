@@ -22,6 +22,7 @@ import type { Transport } from '../net/transport.js';
 import { DiskBacklog } from './disk-backlog.js';
 import { buildSlowDiskEvent, stalledError } from './disk-failure-messages.js';
 import { Inbox } from './inbox.js';
+import { LinkOutbox } from './link-outbox.js';
 import { PendingRequests, type ReplicaRequest, type ReplyTo } from './pending-requests.js';
 import type { MemoryMonitor } from './memory-monitor.js';
 
@@ -79,6 +80,7 @@ export class ReplicaLoop {
   readonly #requests: PendingRequests;
   readonly #backlog: DiskBacklog;
   #transport: Transport | undefined;
+  #outbox: LinkOutbox | undefined;
   readonly #inbox = new Inbox({
     pause: (link) => this.#transport?.pause(link),
     resume: (link) => this.#transport?.resume(link),
@@ -138,6 +140,8 @@ export class ReplicaLoop {
   /** Starts dialling and running timers. */
   start(transport: Transport): void {
     this.#transport = transport;
+    const mayHold = this.#replica.core.options.durable && this.#options.durability === 'fsync';
+    this.#outbox = new LinkOutbox(transport, { mayHold });
     this.enqueue({ kind: 'wake' });
   }
 
@@ -294,10 +298,11 @@ export class ReplicaLoop {
     }, delay);
   }
 
-  #perform(effects: Effects, { wall }: Now): void {
+  #perform(effects: Effects, { mono, wall }: Now): void {
     if (effects.persist) this.#backlog.commit(effects.persist);
     if (effects.flushMark !== undefined) this.#notifyWhenFlushed(effects.flushMark);
-    for (const { link, bytes } of effects.sends) this.#transport?.send(link, bytes);
+    this.#outbox?.send(effects, mono);
+    if (effects.closes.length > 0) this.#outbox?.flush();
     for (const { link, reason } of effects.closes) this.#transport?.close(link, reason);
     for (const url of effects.dials) this.#transport?.dial(url);
     if (effects.writeOutcomes) this.#acknowledge(effects.writeOutcomes);
@@ -373,6 +378,7 @@ export class ReplicaLoop {
 
   #stop(): void {
     this.#backlog.end();
+    this.#outbox?.clear();
     clearTimeout(this.#timer);
     this.#wakeAt = Infinity;
   }

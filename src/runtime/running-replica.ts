@@ -1,5 +1,6 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_MESSAGE_BYTES } from '../protocol/limits.js';
+import { splitBundle } from '../protocol/push-bundles.js';
 import type { Replica } from '../replica/replica.js';
 import type { StoreView } from '../replica/state/store-interface.js';
 import type { Store, StoreSizes } from '../storage/store-types.js';
@@ -138,7 +139,9 @@ function openTransport(
   const events: TransportEvents = {
     opened: (link, direction, remote, url, identity) =>
       loop.enqueue({ kind: 'linkOpened', link, direction, remote, url, identity }),
-    received: (link, bytes) => loop.received({ link, bytes }),
+    received: (link, received) => {
+      for (const bytes of splitBundle(received)) loop.received({ link, bytes });
+    },
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),
   };

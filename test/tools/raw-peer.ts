@@ -5,6 +5,7 @@ import { nanoid } from 'nanoid';
 import { WebSocket } from 'ws';
 import type { BucketName, PeerId, PeerSessionId } from '../../src/model/base/ids.js';
 import { decodeMessage, encodeMessage } from '../../src/protocol/codec.js';
+import { splitBundle } from '../../src/protocol/push-bundles.js';
 import { PROTOCOL_MAX, PROTOCOL_MIN } from '../../src/protocol/limits.js';
 import type { Hello, PeerMessage } from '../../src/protocol/messages.js';
 import { eventually } from './eventually.js';
@@ -27,7 +28,7 @@ export class RawPeer {
     ws.on('error', () => undefined);
     ws.on('close', () => (this.closed = true));
     ws.on('message', (data: Buffer, isBinary) => {
-      if (isBinary) this.received.push(decodeMessage(data));
+      if (isBinary) this.received.push(...splitBundle(data).map((bytes) => decodeMessage(bytes)));
       // Answer an Engine.IO ping with a pong.
       else if (data.toString() === '2') ws.send('3');
     });

@@ -1,0 +1,79 @@
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { Buffer } from 'node:buffer';
+import type { LinkId } from '../../../src/model/base/ids.js';
+import { decodeMessage, encodeMessage } from '../../../src/protocol/codec.js';
+import { MalformedMessage } from '../../../src/protocol/codec/fields.js';
+import { bundlePushes, MAX_BUNDLE_BYTES, splitBundle } from '../../../src/protocol/push-bundles.js';
+import { LinkOutbox } from '../../../src/runtime/link-outbox.js';
+import { buildFrame, op } from '../replica/builders.js';
+
+const A = buildFrame(op('a', 1, 1, 'a')).bytes;
+const B = buildFrame(op('a', 2, 2, 'b')).bytes;
+const LARGE = buildFrame(op('a', 3, 3, 'c', 'v'.repeat(MAX_BUNDLE_BYTES))).bytes;
+const PING = encodeMessage({ type: 'ping', id: 1, clock: 0 });
+
+beforeEach(() => {
+  jest.useFakeTimers();
+});
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+function createOutbox({ mayHold } = { mayHold: true }) {
+  const sent: Uint8Array[][] = [];
+  const outbox = new LinkOutbox({ send: (_link, bytes) => sent.push(splitBundle(bytes)) }, { mayHold });
+  const runTurn = (writes: number, ...messages: Uint8Array[]): void => {
+    const sends = messages.map((bytes) => ({ link: 1 as LinkId, bytes }));
+    outbox.send({ sends, writeOutcomes: Array.from({ length: writes }, () => []) }, Date.now());
+  };
+  return { sent, runTurn };
+}
+
+test('only consecutive pushes share a socket write', () => {
+  const { sent, runTurn } = createOutbox();
+  runTurn(3, A, B, PING, PING, A);
+  expect(sent).toEqual([[A, B], [PING], [PING], [A]]);
+});
+
+test('under load, pushes wait for the timer or for another message', () => {
+  const { sent, runTurn } = createOutbox();
+  for (const push of [A, B, A]) runTurn(32, push);
+  expect(sent.splice(0)).toEqual([[A]]);
+  jest.runAllTimers();
+  expect(sent.splice(0)).toEqual([[B, A]]);
+  runTurn(32, B);
+  runTurn(0, PING);
+  expect(sent).toEqual([[B], [PING]]);
+});
+
+test.each([
+  ['lone writes', 1, A, true],
+  ['large writes', 32, LARGE, true],
+  ['writes that a crash would lose', 32, A, false],
+])('%s never wait', (_name, writes, push, mayHold) => {
+  const { sent, runTurn } = createOutbox({ mayHold });
+  for (let i = 0; i < 3; i++) runTurn(writes, push);
+  expect(sent).toHaveLength(3);
+});
+
+function wrap(part: Uint8Array): Buffer {
+  const header = Buffer.from([2, 0, 0, 0, 0]);
+  header.writeUInt32LE(part.length, 1);
+  return Buffer.concat([header, part]);
+}
+
+test('a bundle has the documented layout', () => {
+  expect(bundlePushes([A, B])).toEqual([Buffer.concat([wrap(A), wrap(B).subarray(1)])]);
+});
+
+test.each([
+  ['is empty', Buffer.from([2])],
+  ['is truncated', wrap(A).subarray(0, -1)],
+  ['has a trailing byte', Buffer.concat([wrap(A), Buffer.alloc(1)])],
+  ['is nested', wrap(wrap(A))],
+  ['has another message', wrap(PING)],
+  ['is too large', wrap(LARGE)],
+])('a bundle that %s is malformed', (_name, bytes) => {
+  expect(splitBundle(bytes)[0]).toBe(bytes);
+  expect(() => decodeMessage(bytes)).toThrow(MalformedMessage);
+});
