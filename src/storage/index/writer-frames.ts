@@ -49,6 +49,12 @@ export class WriterFrames implements StampRange {
     const oldest = frame.stamp(0);
     if (oldest < this.oldest) this.oldest = oldest;
     this.newest = maxStamp(this.newest, frame.stamp(frame.count - 1));
+    // A new write follows all earlier ones, which needs no search.
+    if (frame.first > (this.#maxSeqs.at(-1) ?? 0)) {
+      this.#frames.push(location);
+      this.#maxSeqs.push(frame.last);
+      return;
+    }
     const at = this.#firstAbove(frame.first);
     this.#frames.splice(at, 0, location);
     this.#maxSeqs.splice(at, 0, NOT_COMPUTED);
