@@ -27,6 +27,7 @@ export interface Explanation {
   /**
    * The last few writes that were replaced since this peer started, newest first. Empty if `explain` was
    * called on a whole set.
+   * Above 1,000 overwrites per second in the bucket, the list is only a sample.
    */
   readonly replaced: readonly ReplacedWrite[];
   /** The causal context, in a `siblings` bucket. Pass it to a write to replace exactly these values. */

@@ -2,12 +2,14 @@ import { Buffer } from 'node:buffer';
 import { StringDecoder } from 'node:string_decoder';
 import QuickLRU from 'quick-lru';
 import { copyString } from '../../model/base/bytes.js';
+import { getOrCreate } from '../../model/base/collections.js';
+import { type Rate, TokenBucket } from '../../model/base/token-bucket.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { type Cell, isLive, without } from '../../model/cell.js';
 import type { Dot } from '../../model/vector/dot.js';
 import type { Entry } from '../../model/entry.js';
 import { isValueChecksum } from '../../model/entry-checksum.js';
-import { isConnectorsBucket } from '../../model/placement/stored-names.js';
+import { isConnectorsBucket, toUserName } from '../../model/placement/stored-names.js';
 import { hasValue } from '../../model/ttl.js';
 import type { Stamp } from '../../model/timestamp.js';
 import { FrameEntry } from '../../protocol/frame/frame.js';
@@ -26,6 +28,11 @@ const MIN_RUNS = 5_000;
 const MIN_KEYS = 5_000;
 /** The number of replaced writes kept per key. The newest are kept. */
 const MAX_REPLACED = 5;
+/**
+ * How many replacements the log records for one bucket, with all its shards. At a higher rate, the records cost
+ * a tenth of the peer's time, and most are evicted within seconds.
+ */
+const RECORDING_RATE: Rate = { burst: 2 * MIN_KEYS, perMs: 1 };
 /** A preview shows only this many leading bytes of a value. */
 const PREVIEW_BYTES = 200;
 const MAX_PINNED_FRAME_BYTES = 4096;
@@ -91,6 +98,9 @@ const holdsOnlyValues = (cell: Cell): boolean => cell.length > 0 && cell.every(i
 export class ProvenanceLog {
   #runs: Run[] = [];
   readonly #replaced = new Map<string, QuickLRU<string, readonly StoredEntry[]>>();
+  /** By the user's name of the bucket. */
+  readonly #rateLimiters = new Map<string, TokenBucket>();
+  #lastReplacedAt = 0;
 
   registerTables(tables: TableRegistry): void {
     tables.register('history_arrivals', 2 * MIN_RUNS, () => this.#runs.length);
@@ -129,6 +139,7 @@ export class ProvenanceLog {
 
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
+    if (!this.#mayRecord(bucket, at)) return;
     let byKey = this.#replaced.get(bucket);
     if (!byKey) {
       byKey = new QuickLRU({ maxSize: MIN_KEYS });
@@ -140,9 +151,24 @@ export class ProvenanceLog {
     byKey.set(key, newest);
   }
 
+  #mayRecord(bucket: BucketName, at: number): boolean {
+    // A rate limiter would not refill until a clock that was set back has caught up.
+    if (at < this.#lastReplacedAt) this.#rateLimiters.clear();
+    this.#lastReplacedAt = at;
+    const limiter = getOrCreate(
+      this.#rateLimiters,
+      toUserName(bucket),
+      () => new TokenBucket(at, RECORDING_RATE),
+    );
+    if (limiter.readyAt(at) > at) return false;
+    limiter.spend(at, 1);
+    return true;
+  }
+
   /** Removes the records of a dropped copy, including the previews of its values. */
   forget(bucket: BucketName): void {
     this.#replaced.delete(bucket);
+    this.#rateLimiters.delete(toUserName(bucket));
     this.#runs = this.#runs.filter((run) => run.bucket !== bucket);
   }
 

@@ -196,6 +196,19 @@ describe('ProvenanceLog', () => {
     expect(log.findArrival(BUCKET, write(15_002))).toEqual({ at: 7, from: undefined });
   });
 
+  test.each([8, 6])(
+    'samples a flood at time 7, still erases previews, and records again at time %i',
+    (at) => {
+      const log = new ProvenanceLog();
+      const change = createUpdateBuilder();
+      for (let seq = 1; seq < 10_010; seq++) log.add(change(write(seq)), 7);
+      log.add(change(write(10_010, null)), 7);
+      expect(log.listReplaced(BUCKET, 'k')[0]).toMatchObject({ seq: 10_000, preview: undefined });
+      log.add(change(write(10_011)), at);
+      expect(log.listReplaced(BUCKET, 'k')[0]).toMatchObject({ seq: 10_010 });
+    },
+  );
+
   test('evicts the replaced writes of a key after many other keys were overwritten', () => {
     const log = new ProvenanceLog();
     const change = createUpdateBuilder();
