@@ -130,8 +130,9 @@ export function parseOptions(argv: readonly string[]): BenchOptions {
   if (values.duration !== undefined) {
     sizes = { ...sizes, durationMs: parsePositive('--duration', values.duration) };
   }
-  if (values.base !== undefined && values.before !== undefined)
+  if (values.base !== undefined && values.before !== undefined) {
     throw new Error('pass either --base or --before');
+  }
   const hasBase = values.check || values.base !== undefined || values.before !== undefined;
   return {
     help: values.help,
