@@ -270,7 +270,7 @@ const limits = section(
     deltaChunkBytes: integerField(
       1024,
       1_048_576,
-      'The size of the chunks that are sent to a peer that is catching up, in bytes. A chunk exceeds this size if a single entry is larger.',
+      'The size of the chunks that are sent to a peer that is catching up, in bytes. A chunk exceeds this size if a single entry is larger, and ends earlier at about 1,024 writes.',
     ).default(131_072),
   },
   'Resource limits. At a limit, the peer returns an error or applies back-pressure.',

@@ -14,6 +14,8 @@ import type { Transport } from '../net/transport.js';
  */
 const MAX_TURN_BYTES = 512 * 2 ** 10;
 const MAX_TURN_WRITES = 2000;
+/** Received messages are background work for the application, so their turns hold at most one full delta chunk. */
+const MAX_RECEIVED_TURN_BYTES = 64 * 2 ** 10;
 /**
  * A fixed overhead that is added to each message's size, because even a short message uses memory and time.
  */
@@ -148,7 +150,7 @@ export class Inbox {
     const bytes = estimateCost(message);
     waiting.queued += bytes;
     const last = this.#inputs[this.#inputs.length - 1];
-    if (last?.kind === 'received' && this.#turnBytes < MAX_TURN_BYTES) {
+    if (last?.kind === 'received' && this.#turnBytes < MAX_RECEIVED_TURN_BYTES) {
       (last.messages as ReceivedMessage[]).push(message);
       this.#turnBytes += bytes;
     } else {

@@ -33,7 +33,7 @@ export const closedError = (): RumeurError =>
 /** Once the replica's timer tick (`wake`) is due, other queued events may delay it for at most this long. */
 const OVERDUE_MS = 50;
 /** How long the loop runs before it yields to timers and sockets. */
-const SLICE_MS = 8;
+const SLICE_MS = 2;
 /** The longest delay that `setTimeout` accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
 /** How long background work may block the event loop. */
-const SLICE_MS = 8;
+const SLICE_MS = 4;
 
 /**
  * Runs a generator to completion, and yields to the event loop every few milliseconds.

@@ -34,6 +34,7 @@ import {
   VALUES_AT_OFFSET,
 } from './layout.js';
 import { type ListedStamps, readSeqOffsets, readStamps, type SeqOffsets } from './listed-rows.js';
+import { parseKeys } from './parse-keys.js';
 import { unpackMetas } from './entry-metadata-codec.js';
 import { findContexts, findKeys, findRowsEnd, readBucket, readWriterId } from './header-sections.js';
 
@@ -365,7 +366,7 @@ export class Frame {
   keys(): readonly string[] {
     if (this.#keys !== undefined) return this.#keys;
     const header = this.#readHeader();
-    const keys = JSON.parse(header.toString('utf8', findKeys(header), this.#keysEnd)) as string[];
+    const keys = parseKeys(header.toString('utf8', findKeys(header), this.#keysEnd));
     if (this.#bytes !== undefined) this.#keys = keys;
     return keys;
   }

@@ -22,6 +22,12 @@ import { compressResponse } from '../../protocol/vector-patches.js';
 /** The approximate size of an entry without its key and value, in bytes. */
 const ENTRY_OVERHEAD = 20;
 
+/** The requester applies a chunk in one turn, whose duration depends more on the writes than on the bytes. */
+const TARGET_CHUNK_WRITES = 1024;
+
+/** A turn sends no further chunk after this many bytes, so that many buckets do not block the event loop. */
+const TARGET_TURN_BYTES = 64 * 2 ** 10;
+
 interface OutgoingDelta {
   readonly link: Link;
   readonly bucket: BucketState;
@@ -113,18 +119,25 @@ export class DeltaSource {
   }
 
   /**
-   * Sends one chunk of each delta that has flow-control credit. Do not call this after a write in the same
-   * `Replica.handle` call, because the store does not include that write yet.
+   * Sends one chunk of each delta that has flow-control credit, until the turn is full. Do not call this after a
+   * write in the same `Replica.handle` call, because the store does not include that write yet.
    */
   serve(turn: Turn): void {
     if (this.#serving.length === 0) return;
+    const { counters } = this.#core;
+    const fullAt = counters.deltaBytesSent + TARGET_TURN_BYTES;
     const unfinished: OutgoingDelta[] = [];
+    const postponed: OutgoingDelta[] = [];
     for (const serving of this.#serving) {
       if (serving.link.closing) continue;
+      if (counters.deltaBytesSent >= fullAt) {
+        postponed.push(serving);
+        continue;
+      }
       const hasMore = serving.credit > 0 ? this.#serveOne(turn, serving) : true;
       if (hasMore) unfinished.push(serving);
     }
-    this.#serving = unfinished;
+    this.#serving = [...postponed, ...unfinished];
   }
 
   /** Sends the next chunk of a delta, and returns whether more chunks follow. */
@@ -228,12 +241,13 @@ const matchesRequest = (serving: OutgoingDelta, link: Link, request: number): bo
   serving.link === link && serving.request.request === request;
 
 /**
- * Tracks how many bytes are left in a chunk. A stored frame that fits in one chunk is never split across
+ * Tracks how many bytes and writes are left in a chunk. A stored frame that fits in one chunk is never split across
  * chunks, so that it can be sent without re-encoding.
  */
 class ChunkBudget {
   readonly #size: number;
   #left: number;
+  #writes = 0;
   #frame: Frame | undefined;
 
   constructor(bytes: number) {
@@ -243,13 +257,25 @@ class ChunkBudget {
 
   has(entry: Entry): boolean {
     const frame = entry instanceof FrameEntry ? entry.frame : undefined;
+    const continuesFrame = frame !== undefined && frame === this.#frame;
+    if (!continuesFrame && !this.#hasRoomForWrites(entry, frame)) return false;
     if (!frame || frame.length > this.#size) return this.#left > 0;
     // The first entry of a frame has paid for the whole frame.
-    if (frame === this.#frame) return true;
+    if (continuesFrame) return true;
     return frame.length <= this.#left;
   }
 
+  /** Whether the whole frame and atomic batch of an entry fit. */
+  #hasRoomForWrites(entry: Entry, frame: Frame | undefined): boolean {
+    // Most of their writes may be superseded, so the estimate must not end a chunk that is still small.
+    if (this.#writes < TARGET_CHUNK_WRITES / 2) return true;
+    const { batch } = entry;
+    const batchWrites = batch ? batch.last - batch.first + 1 : 1;
+    return this.#writes + Math.max(batchWrites, frame?.count ?? 1) <= TARGET_CHUNK_WRITES;
+  }
+
   take(entry: Entry): void {
+    this.#writes++;
     const frame = entry instanceof FrameEntry ? entry.frame : undefined;
     if (!frame || frame.length > this.#size) this.#left -= estimateSize(entry);
     else if (frame !== this.#frame) this.#left -= frame.length;

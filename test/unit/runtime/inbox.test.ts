@@ -39,9 +39,9 @@ describe('Inbox', () => {
     expect(inbox.length).toBe(0);
   });
 
-  test('limits a turn to about 512 KiB of messages', () => {
+  test('limits a turn to about 64 KiB of messages', () => {
     const inbox = new Inbox(NO_BACKPRESSURE);
-    for (let i = 0; i < 20; i++) inbox.received({ link: FIRST, bytes: new Uint8Array(MB / 10) });
+    for (let i = 0; i < 20; i++) inbox.received({ link: FIRST, bytes: new Uint8Array(MB / 80) });
     const turns = drain(inbox).map((input) => (input.kind === 'received' ? input.messages.length : 0));
     expect(turns).toEqual([5, 5, 5, 5]);
   });

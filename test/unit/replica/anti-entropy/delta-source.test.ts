@@ -368,3 +368,32 @@ describe('flow control and hostile requests', () => {
     expect(source.replica.core.counters.deltaEntriesSent).toBe(0);
   });
 });
+
+describe('the length of a turn', () => {
+  function requestTwice(): { source: TestReplica; links: LinkId[] } {
+    const source = new TestReplica({ deltaChunkBytes: 2 ** 20 });
+    const writes = Array.from({ length: 1100 }, (_, i) => op('a', i + 1, 5 + i, String(i).padEnd(40, 'k')));
+    const other = source.connect('O');
+    for (let i = 0; i < writes.length; i += 100) source.receiveWrites(other, ...writes.slice(i, i + 100));
+    const links = [source.connect('A'), source.connect('B')];
+    for (const link of links) source.receive(link, request({}));
+    return { source, links };
+  }
+
+  test('is limited by the writes in a chunk, even if more bytes would fit', () => {
+    const { source } = requestTwice();
+    source.handle({ kind: 'wake' });
+    expect(source.sent('chunk')[0]?.last).toBe(false);
+  });
+
+  test('is limited to one large chunk, and the requesters take turns', () => {
+    const { source, links } = requestTwice();
+    const countNextChunks = (): number[] => {
+      source.clear();
+      source.handle({ kind: 'wake' });
+      return links.map((link) => source.sent('chunk', link).length);
+    };
+    expect(countNextChunks()).toEqual([1, 0]);
+    expect(countNextChunks()).toEqual([0, 1]);
+  });
+});

@@ -1,0 +1,17 @@
+import { expect, test } from '@jest/globals';
+import fc from '../../../tools/properties.js';
+import { parseKeys } from '../../../../src/protocol/frame/parse-keys.js';
+
+test('parses keys that resemble the syntax of their list', () => {
+  const key = fc.constantFrom('a', ',', ',,', '[', ']', '"', '","', '\\', 'é', '\n', '', 'a'.repeat(13));
+  fc.assert(
+    fc.property(fc.array(key, { maxLength: 4 }), (keys) => {
+      expect(parseKeys(JSON.stringify(keys))).toEqual(keys);
+    }),
+    { examples: [[[',', ',', ',']], [['a', ',', 'b']]] },
+  );
+});
+
+test.each(['["a""b"]', '["a",]', '["a\n"]', '["a\\"]', '["a"]x'])('rejects %j', (json) => {
+  expect(() => parseKeys(json)).toThrow();
+});
