@@ -189,6 +189,8 @@ const graftDots = checked(vectors, (buckets) => {
 
 const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq), reservedFor: orNull(text) });
 
+const groupHeartbeat = record({ bucket, term: uint, round: uint, commitIndex: uint });
+
 const traced = record({ bucket, writerId, seq });
 /** The buckets whose whole version vectors one peer must report. */
 const vectorSelection = inList(record({ peer, buckets: listOf(bucket, MAX_BUCKETS) }));
@@ -386,6 +388,8 @@ export const MESSAGE_TABLE = {
   writerOffer: [53, record({ count: orNull(uint) })],
   writerRequest: [54, record({})],
   writerTransfer: [55, record({ isReply: flag, writer: orNull(inList(idleWriter)) })],
+  heartbeats: [56, record({ groups: eachBucket(groupHeartbeat), wantsAck: flag })],
+  heartbeatAcks: [57, record({ groups: eachBucket(record({ bucket, term: uint })) })],
   vectorPart: [
     63,
     record({ vectors: withWriterIds((idField) => listOf(vectorField(idField), MAX_BUCKETS)) }),
@@ -462,6 +466,9 @@ export type RequestVote = MessageOfType<'requestVote'>;
 export type Vote = MessageOfType<'vote'>;
 export type Append = MessageOfType<'append'>;
 export type AppendAck = MessageOfType<'appendAck'>;
+export type GroupHeartbeat = FieldValue<typeof groupHeartbeat>;
+export type Heartbeats = MessageOfType<'heartbeats'>;
+export type HeartbeatAcks = MessageOfType<'heartbeatAcks'>;
 export type Forward = MessageOfType<'forward'>;
 export type ForwardResult = MessageOfType<'forwardResult'>;
 export type TracedWrite = FieldValue<typeof traced>;

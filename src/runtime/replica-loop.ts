@@ -292,10 +292,12 @@ export class ReplicaLoop {
     const now = performance.now();
     const delay = Math.min(Math.max(1, this.#wakeAt - now), MAX_TIMER_MS);
     this.#timerDueAt = now + delay;
+    // Node.js rounds the delay down. The timer would then fire too early, and wake the process twice.
+    const wholeMs = Math.ceil(delay);
     this.#timer = setTimeout(() => {
       this.#timerDueAt = Infinity;
       this.#schedule();
-    }, delay);
+    }, wholeMs);
   }
 
   #perform(effects: Effects, { mono, wall }: Now): void {

@@ -67,6 +67,8 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   vote: 36,
   append: 37,
   appendAck: 38,
+  heartbeats: 56,
+  heartbeatAcks: 57,
   forward: 39,
   forwardResult: 40,
   statusRequest: 41,

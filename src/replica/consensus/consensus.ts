@@ -5,8 +5,9 @@ import type { StoredState } from '../state/store-interface.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { Turn } from '../core/turn.js';
-import type { BootstrapQuery } from '../../protocol/messages.js';
+import type { BootstrapQuery, GroupHeartbeat, HeartbeatAcks, Heartbeats } from '../../protocol/messages.js';
 import { BootstrapEcho } from './bootstrap-echo.js';
+import { HeartbeatOutbox } from './heartbeat-outbox.js';
 import { RaftGroup } from './raft-group.js';
 import { GroupPeers, type GroupContext, type ConsensusOptions } from './group-context.js';
 import { RaftLog } from './raft-log.js';
@@ -36,6 +37,7 @@ export class Consensus implements Component {
   readonly #getOptions: (bucket: BucketName) => ConsensusOptions;
   readonly #queries: MembershipQueries;
   readonly #echo: BootstrapEcho;
+  readonly #outbox = new HeartbeatOutbox();
   /** The stored Raft state of the buckets that have not been opened yet. */
   readonly #storedLogs = new Map<BucketName, StoredRaftLog>();
   #hasTables = false;
@@ -50,6 +52,8 @@ export class Consensus implements Component {
     vote: (turn, link, vote) => this.#findBootstrappedGroup(link, vote)?.onVote(turn, link, vote),
     append: (turn, link, append) => this.#findBootstrappedGroup(link, append)?.onAppend(turn, link, append),
     appendAck: (turn, link, ack) => this.#findBootstrappedGroup(link, ack)?.onAppendAck(turn, link, ack),
+    heartbeats: (turn, link, heartbeats) => this.#onHeartbeats(turn, link, heartbeats),
+    heartbeatAcks: (turn, link, acks) => this.#onHeartbeatAcks(turn, link, acks),
     forward: (turn, link, forward) =>
       this.#findBootstrappedGroup(link, forward)?.onForward(turn, link, forward),
     forwardResult: (turn, link, result) =>
@@ -129,9 +133,31 @@ export class Consensus implements Component {
         onResult(result);
         this.#markDirty(name);
       });
-    this.groups.set(name, new RaftGroup({ core, log, options, peers, startPoll, ...this.#queries }));
+    const outbox = this.#outbox;
+    this.groups.set(name, new RaftGroup({ core, log, options, peers, outbox, startPoll, ...this.#queries }));
     if (!this.#hasTables) this.#registerTables(core);
     return this.groups.get(name);
+  }
+
+  #onHeartbeats(turn: Turn, link: Link, { groups, wantsAck }: Heartbeats): void {
+    const accepted: GroupHeartbeat[] = [];
+    for (const heartbeat of groups) {
+      const group = this.#peekBootstrappedGroup(link, heartbeat.bucket);
+      if (!group) continue;
+      if (group.tryAcceptHeartbeat(turn, link, heartbeat, wantsAck)) {
+        accepted.push(heartbeat);
+        continue;
+      }
+      group.isDirty = true;
+      group.onAppend(turn, link, { type: 'append', ...heartbeat, base: heartbeat.commitIndex, frames: [] });
+    }
+    if (wantsAck && accepted.length > 0) turn.send(link, { type: 'heartbeatAcks', groups: accepted });
+  }
+
+  #onHeartbeatAcks(turn: Turn, link: Link, { groups }: HeartbeatAcks): void {
+    for (const { bucket, term } of groups) {
+      this.#peekBootstrappedGroup(link, bucket)?.onHeartbeatAck(turn, link, term);
+    }
   }
 
   #answerPoll(turn: Turn, { bucket, candidate }: BootstrapQuery): string | undefined {
@@ -184,10 +210,18 @@ export class Consensus implements Component {
    * known to equal the local one, because a conflicting config would have stopped replication of the bucket
    * on this link.
    */
-  #findBootstrappedGroup(link: Link, message: { readonly bucket: BucketName }): RaftGroup | undefined {
-    const group = this.#findSharedGroup(link, message);
+  #peekBootstrappedGroup(link: Link, bucket: BucketName): RaftGroup | undefined {
+    if (!link.shared.has(bucket)) return undefined;
+    const group = this.groups.get(bucket);
     const hello = group?.context.peers.getHello(link);
     return hello?.bootstrapConfig ? group : undefined;
+  }
+
+  /** Like `#peekBootstrappedGroup`, but makes the group advance at the end of this turn. */
+  #findBootstrappedGroup(link: Link, { bucket }: { readonly bucket: BucketName }): RaftGroup | undefined {
+    const group = this.#peekBootstrappedGroup(link, bucket);
+    if (group) group.isDirty = true;
+    return group;
   }
 
   #findRequestedGroup(
@@ -204,7 +238,23 @@ export class Consensus implements Component {
   }
 
   end(turn: Turn): void {
-    for (const group of this.groups.values()) group.advance(turn);
+    // All idle leaders send with the first one that is due. From then on, they are due at the same time.
+    if (this.#isHeartbeatDue(turn)) {
+      for (const group of this.groups.values()) group.requestHeartbeat(turn);
+    }
+    try {
+      for (const group of this.groups.values()) group.advance(turn);
+    } finally {
+      // A bug in one group must not delay the heartbeats of the others.
+      this.#outbox.send(turn);
+    }
+  }
+
+  #isHeartbeatDue(turn: Turn): boolean {
+    for (const group of this.groups.values()) {
+      if (group.isHeartbeatDue(turn)) return true;
+    }
+    return false;
   }
 
   nextWakeAt(): number {

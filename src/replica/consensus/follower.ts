@@ -3,11 +3,11 @@ import { checkBucket } from '../../protocol/frame/validate.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { Append } from '../../protocol/messages.js';
+import type { Append, GroupHeartbeat } from '../../protocol/messages.js';
 import { mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import type { Turn } from '../core/turn.js';
-import { MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
+import { ACK_INTERVAL_TIMEOUTS, MAX_TRANSACTION_BYTES, weighFrames } from './limits.js';
 import type { GroupContext } from './group-context.js';
 import type { LeaderRecord } from './system-keys.js';
 
@@ -21,7 +21,7 @@ const MAX_BUFFERED_BYTES = 4 * MAX_TRANSACTION_BYTES;
  */
 export class Follower {
   readonly leaderRecord: LeaderRecord;
-  /** When the last append arrived. It is `-Infinity` while the leader is presumed dead. */
+  /** When the last append or heartbeat arrived. It is `-Infinity` while the leader is presumed dead. */
   heardAt = -Infinity;
   readonly #context: GroupContext;
   #received: readonly Frame[] = [];
@@ -44,7 +44,7 @@ export class Follower {
     return this.#accepted > 0;
   }
 
-  /** Treats the leader as dead until its next append arrives. */
+  /** Treats the leader as dead until its next append or heartbeat arrives. */
   presumeLeaderDead(): void {
     this.heardAt = -Infinity;
   }
@@ -68,9 +68,26 @@ export class Follower {
     log.whenDurable(turn, (later) => this.#sendAck(later, link, round, last));
     // If the flush is slow, repeat the previous ack. Otherwise the leader would mistake a slow disk for a
     // network partition (rule "check quorum" in docs/internals/consensus.md).
-    if (turn.now - this.#ackedAt > options.electionTimeoutMs / 2) {
+    if (turn.now - this.#ackedAt > ACK_INTERVAL_TIMEOUTS * options.electionTimeoutMs) {
       this.#sendAck(turn, link, round, this.#acked);
     }
+  }
+
+  /** Accepts a heartbeat that shows only that the leader is alive. Returns `false` for any other heartbeat. */
+  tryAcceptHeartbeat({ now }: Turn, link: Link, heartbeat: GroupHeartbeat, wantsAck: boolean): boolean {
+    const { term, round, commitIndex } = heartbeat;
+    const isFromLeader = term === this.leaderRecord.term && link.hello?.peer === this.leaderRecord.peer;
+    if (!isFromLeader) return false;
+    // The message was delayed on an older link.
+    if (round <= this.#round) return false;
+    // This voter still has entries to commit or to fetch.
+    if (this.#received.length > 0 || this.#context.log.commitIndex < commitIndex) return false;
+    // This voter has caught up since its last ack, or its flush is still running.
+    if (this.#acked !== commitIndex) return false;
+    this.#round = round;
+    this.heardAt = now;
+    if (wantsAck) this.#ackedAt = now;
+    return true;
   }
 
   #sendAck(turn: Turn, link: Link, round: number, last: number): void {

@@ -3,6 +3,7 @@ import type { PeerId } from '../../model/base/ids.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
+import type { HeartbeatOutbox } from './heartbeat-outbox.js';
 import type { RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -51,6 +52,8 @@ export interface GroupContext {
   readonly options: ConsensusOptions;
   readonly log: RaftLog;
   readonly peers: GroupPeers;
+  /** All groups of this peer share it. */
+  readonly outbox: HeartbeatOutbox;
   /** Starts a bootstrap poll. The group advances in the turn in which `onResult` runs. */
   readonly startPoll: (turn: Turn, onResult: (result: BootstrapPollResult) => void) => void;
   /** Returns whether a peer has stopped responding. It never affects elections or commits. */

@@ -4,7 +4,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
-import { weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
+import { ACK_INTERVAL_TIMEOUTS, weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
 import { PendingState } from './proposals/pending-state.js';
 import type { GroupContext } from './group-context.js';
 import { type VoterSets, getQuorumValue, listVoters } from './raft-log.js';
@@ -12,7 +12,7 @@ import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';
 
 /**
  * After a commit, the leader waits this long for the next append, which would carry the new commit index to
- * the voters. If no append is sent in that time, the leader sends a heartbeat instead.
+ * the voters. If no append is sent in that time, the leader sends an empty one.
  */
 const COMMIT_NOTICE_MS = 2;
 /**
@@ -38,8 +38,9 @@ interface Progress {
   sentIndex: number;
   /** The last index that the voter has flushed to disk. */
   matchIndex: number;
-  /** The last round that the voter acknowledged, and the time of that ack. */
+  /** The last round that the voter acknowledged with an `appendAck`. */
   round: number;
+  /** The time of the voter's last ack of any kind. */
   heardAt: number;
 }
 
@@ -67,6 +68,8 @@ export class Leader {
   #isRoundLazy = false;
   /** The time of the next round of appends. */
   dueAt = 0;
+  /** The time of the next round if no request or commit starts one earlier. */
+  #heartbeatAt = Infinity;
   readonly #confirmations: Confirmation[] = [];
 
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
@@ -184,6 +187,28 @@ export class Leader {
     }
   }
 
+  /** Notes that a voter still follows this leader. The ack commits no write and confirms no read. */
+  onHeartbeatAck({ now }: Turn, link: Link): void {
+    const hello = this.#context.peers.getHello(link);
+    const progress = hello && this.#progress.get(hello.voterId);
+    if (progress) progress.heardAt = now;
+  }
+
+  /** Whether all writes are committed, and no request waits for a round. */
+  get isIdle(): boolean {
+    return this.pending.lastIndex === this.#commitIndex && this.#confirmations.length === 0;
+  }
+
+  isHeartbeatDue(now: number): boolean {
+    return now >= this.#heartbeatAt && this.isIdle;
+  }
+
+  /** Makes the next heartbeat due in this turn. An early heartbeat is always safe. */
+  requestHeartbeat({ now }: Turn): void {
+    this.#heartbeatAt = now;
+    this.dueAt = now;
+  }
+
   /**
    * Starts a round if one is due. The round sends the new writes to the voters as one batch, while the local
    * flush runs in parallel.
@@ -199,6 +224,10 @@ export class Leader {
       this.dueAt = Math.min(this.dueAt, turn.now + delayMs);
     }
     if (turn.now < this.dueAt) return;
+    if (this.isHeartbeatDue(turn.now)) {
+      this.#broadcastHeartbeat(turn);
+      return;
+    }
     const frames = this.pending.takeFrames();
     if (frames.length > 0) {
       const own = this.#progress.get(log.voterId);
@@ -219,10 +248,32 @@ export class Leader {
     return this.#isRoundLazy ? LAZY_ROUND_DELAY_MS : 0;
   }
 
-  /** Starts a round: sends each voter its unsent entries, or an empty append as a heartbeat. */
+  /** Returns the number of the new round, and schedules the next one. */
+  #startRound({ now }: Turn): number {
+    this.#heartbeatAt = now + this.#context.options.heartbeatMs;
+    this.dueAt = this.#heartbeatAt;
+    this.#isRoundLazy = false;
+    return ++this.#round;
+  }
+
+  /** Starts a round that shares its messages with the other idle leaders of this peer. */
+  #broadcastHeartbeat(turn: Turn): void {
+    const { log, peers, options, outbox } = this.#context;
+    const round = this.#startRound(turn);
+    const { term } = this.leaderRecord;
+    const heartbeat = { bucket: log.bucket.name, term, round, commitIndex: this.#commitIndex };
+    for (const { voter, heardAt } of this.#progress.values()) {
+      const link = peers.findVoterLink(voter);
+      if (!link || !canPush(link)) continue;
+      const wantsAck = turn.now - heardAt > ACK_INTERVAL_TIMEOUTS * options.electionTimeoutMs;
+      outbox.add(link, heartbeat, wantsAck);
+    }
+  }
+
+  /** Starts a round: sends each voter its unsent entries, or an empty append. */
   broadcastAppend(turn: Turn): void {
-    const { log, peers, options } = this.#context;
-    const round = ++this.#round;
+    const { log, peers } = this.#context;
+    const round = this.#startRound(turn);
     const commitIndex = this.#commitIndex;
     const header = {
       type: 'append',
@@ -232,8 +283,6 @@ export class Leader {
       round,
     } as const;
     let encoded: { readonly base: number; readonly bytes: Uint8Array } | undefined;
-    this.dueAt = turn.now + options.heartbeatMs;
-    this.#isRoundLazy = false;
     for (const progress of this.#progress.values()) {
       if (peers.isSelf(progress.voter)) progress.round = round;
       const link = peers.findVoterLink(progress.voter);

@@ -29,6 +29,12 @@ export const MAX_LOCK_WAITERS = 1_000;
 export const MAX_PENDING_TRANSACTIONS = 1_000;
 export const MAX_PREPARED_BYTES = 32 * 2 ** 20;
 
+/**
+ * How often a voter with no progress to report still sends an ack, in election timeouts. Its leader waits four
+ * times as long (rule "check quorum" in docs/internals/consensus.md).
+ */
+export const ACK_INTERVAL_TIMEOUTS = 1 / 2;
+
 const DEADLINE_STEP_MS = 20;
 
 /** Rounds a deadline up, so that nearby deadlines share one timer wake-up. */

@@ -12,6 +12,8 @@ const PIN_MS = 60_000;
  * requests.
  */
 export class PinnedLinks {
+  /** The time at which the next pin expires, as of the last `publish`. */
+  dueAt = Infinity;
   readonly #context: GroupContext;
   readonly #recent = new Map<PeerId, { readonly target: Voter; until: number }>();
   #published: readonly VoterCandidate[] = [];
@@ -36,9 +38,14 @@ export class PinnedLinks {
     if (isVoter) {
       for (const list of voterSets) pinned.push(...list);
     }
+    this.dueAt = Infinity;
     for (const [peer, { target, until }] of this.#recent) {
-      if (until > turn.now) pinned.push(target);
-      else this.#recent.delete(peer);
+      if (until <= turn.now) {
+        this.#recent.delete(peer);
+        continue;
+      }
+      pinned.push(target);
+      this.dueAt = Math.min(this.dueAt, until);
     }
     const isUnchanged =
       pinned.length === this.#published.length && pinned.every((voter, i) => voter === this.#published[i]);

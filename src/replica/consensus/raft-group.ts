@@ -4,7 +4,14 @@ import type { Intervals } from '../../model/base/intervals.js';
 import { describeEvenVoters, type Leadership, type Role } from '../../model/consensus/leadership.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
-import type { AppendAck, RequestVote, Forward, Append, Vote } from '../../protocol/messages.js';
+import type {
+  AppendAck,
+  RequestVote,
+  Forward,
+  Append,
+  GroupHeartbeat,
+  Vote,
+} from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
 import { ProposalQueue } from './proposals/proposal-queue.js';
 import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.js';
@@ -226,6 +233,37 @@ export class RaftGroup {
     else if (this.#isVoterLink(link)) this.#observeTerm(turn, ack.term);
   }
 
+  /** Whether this peer is an idle leader, and its heartbeat timer makes the group advance in this turn. */
+  isHeartbeatDue({ now }: Turn): boolean {
+    // A dirty group may have missed its turn because another group threw. It must not make that one run again.
+    if (now < this.dueAt || this.isDirty) return false;
+    return this.#leader?.isHeartbeatDue(now) ?? false;
+  }
+
+  /** If this peer is an idle leader, makes it send its next heartbeat in this turn. */
+  requestHeartbeat(turn: Turn): void {
+    if (!this.#leader?.isIdle) return;
+    this.#leader.requestHeartbeat(turn);
+    this.isDirty = true;
+  }
+
+  /**
+   * Accepts a heartbeat that only restarts the election timer, so the group need not advance. If it returns
+   * `false`, the caller must handle the heartbeat as an empty append.
+   */
+  tryAcceptHeartbeat(turn: Turn, link: Link, heartbeat: GroupHeartbeat, wantsAck: boolean): boolean {
+    // A voter that presumes its leader dead may have entered a newer term, as a candidate.
+    const follower = this.#activeFollower;
+    if (!follower?.tryAcceptHeartbeat(turn, link, heartbeat, wantsAck)) return false;
+    this.#election.resetTimer(turn);
+    this.#schedule(turn);
+    return true;
+  }
+
+  onHeartbeatAck(turn: Turn, link: Link, term: number): void {
+    if (term === this.#leader?.leaderRecord.term) this.#leader.onHeartbeatAck(turn, link);
+  }
+
   #isVoterLink(link: Link): boolean {
     const { log, peers } = this.context;
     return listVoters(log.voterSets).some((voter) => peers.isVoterLink(link, voter));
@@ -346,11 +384,16 @@ export class RaftGroup {
     this.#pinnedLinks.publish(turn);
     this.bootstrapper.announceRole(turn, this.#leader !== undefined);
     this.readBarrier.advance(turn);
+    this.#schedule(turn);
+  }
+
+  #schedule(turn: Turn): void {
     this.dueAt = Math.min(
       this.#getRoleDueAt(turn),
       this.bootstrapper.poll.dueAt,
       this.queue.dueAt,
       this.readBarrier.dueAt,
+      this.#pinnedLinks.dueAt,
       this.#quorumRecovery?.dueAt ?? Infinity,
     );
   }

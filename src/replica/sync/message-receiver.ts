@@ -20,6 +20,8 @@ const HANDLER_ERROR_WEIGHT = 10;
 const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> = {
   push: 'push',
   append: 'push',
+  // A heartbeat may commit the writes of an earlier append.
+  heartbeats: 'push',
   chunk: 'delta',
   answer: 'repair',
 };

@@ -188,6 +188,7 @@ export class LeaderFaults {
       { type: 'vote', bucket: BUCKET, term: term + 1, preVote: true, granted: true },
       { type: 'vote', bucket: BUCKET, term, preVote: false, granted: true },
       { type: 'appendAck', bucket: BUCKET, term, round: 1e9, last: 1e9 },
+      { type: 'heartbeatAcks', groups: [{ bucket: BUCKET, term }] },
     ]);
     const link = [...forger.replica.core.links.values()].find(({ hello }) => hello?.url === to.url);
     if (link && forger.running) {

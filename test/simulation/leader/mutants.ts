@@ -155,6 +155,11 @@ export const MUTANTS: readonly LeaderMutant[] = [
     'now - heardAt < 2 * options.electionTimeoutMs',
     'true',
   ]),
+  mutant('check quorum: an idle leader asks for no acks', /healthy leader lost/, [
+    'heartbeat-outbox',
+    'if (wantsAck) message.wantsAck = true;',
+    '',
+  ]),
   mutant('randomized timeouts: uses equal timeouts', /no progress|not replaced/, [
     'election',
     'core.random.float() / 2',

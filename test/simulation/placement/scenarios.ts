@@ -175,7 +175,7 @@ function waitForEveryHolder(actors: Actors): void {
 }
 
 /** The messages from which a peer can learn that it has become a voter. */
-const LOG_MESSAGES: ReadonlySet<string> = new Set(['append', 'push', 'have', 'digest']);
+const LOG_MESSAGES: ReadonlySet<string> = new Set(['append', 'heartbeats', 'push', 'have', 'digest']);
 
 /** Starts moving a leader bucket from its only voter `x` to `y`. Returns when `y` opens its copy. */
 function startVoterChange({ cluster: { world }, model, members, operator, clients }: Actors): Pair {

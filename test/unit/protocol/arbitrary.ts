@@ -346,6 +346,15 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   vote: messageOf('vote', { bucket, term: count, preVote: fc.boolean(), granted: fc.boolean() }),
   append: messageOf('append', { bucket, term: count, round: count, commitIndex: count, base: count, frames }),
   appendAck: messageOf('appendAck', { bucket, term: count, round: count, last: count }),
+  heartbeats: messageOf('heartbeats', {
+    groups: fc.uniqueArray(fc.record({ bucket, term: count, round: count, commitIndex: count }), {
+      selector: (group) => group.bucket,
+    }),
+    wantsAck: fc.boolean(),
+  }),
+  heartbeatAcks: messageOf('heartbeatAcks', {
+    groups: fc.uniqueArray(fc.record({ bucket, term: count }), { selector: (group) => group.bucket }),
+  }),
   forward: messageOf('forward', { bucket, request: count, withinMs: count, command }),
   forwardResult: messageOf('forwardResult', {
     bucket,
