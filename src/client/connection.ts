@@ -13,7 +13,7 @@ import { CLIENTS_PATH, type LibraryLimits, LIMITS_EVENT } from '../contract/clie
 import type { Reply } from '../contract/operation.js';
 import { CALLS_EVENT, MAX_COMBINED_LENGTH, REPLIES_EVENT, type ReplyPacket } from '../contract/pipelining.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
-import { RumeurError } from '../model/base/errors.js';
+import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import {
   type Hints,
   isRecord,
@@ -172,40 +172,48 @@ export class Connection {
    * Like `call`, but with its own timeout in milliseconds. Even if the timeout is `Infinity`, the call fails
    * when the connection closes.
    */
-  async callWithin<N extends EventName, E extends Encoding = 'json'>(
+  callWithin<N extends EventName, E extends Encoding = 'json'>(
     timeoutMs: number,
     event: N,
     ...args: EventArgs<N>
   ): Promise<ReplyOf<N, E>> {
-    if (!this.isOpen) throw this.#buildDisconnectError(event);
-    const id = this.#nextId++;
-    // Serializing the call now keeps its failure, or a later change of its arguments, out of the packet.
-    const text = this.limits ? JSON.stringify([id, event, ...args]) : '';
-    if (this.limits) checkRequestSize(this.limits, text, args);
-    const reply = await new Promise((resolve) => {
-      const settle: SettleCall = (body) => {
+    return new Promise((resolve, reject) => {
+      if (!this.isOpen) throw this.#buildDisconnectError(event);
+      const id = this.#nextId++;
+      // Serializing the call now keeps its failure, or a later change of its arguments, out of the packet.
+      const text = this.limits ? JSON.stringify([id, event, ...args]) : '';
+      if (this.limits) checkRequestSize(this.limits, text, args);
+      const settle: SettleCall = (reply) => {
         clearTimeout(timer);
         // eslint-disable-next-line @typescript-eslint/no-dynamic-delete
         delete this.#pending[id];
-        resolve(body);
+        try {
+          // The client trusts the peer to reply as `OperationMap` says.
+          if (isSuccess(reply)) resolve(reply as ReplyOf<N, E>);
+          else reject(this.#buildCallError(event, timeoutMs, reply));
+        } catch (thrown) {
+          // A malformed error must not end the process.
+          reject(toRumeurError(thrown));
+        }
       };
       const timer = setTimeout(settle, Math.min(timeoutMs, MAX_TIMER_MS));
       this.#pending[id] = settle;
       if (this.limits?.packetCalls) this.#enqueue(text);
-      else this.socket.emit<string>(event, ...args, settle);
+      else this.socket.emit<string>(event, ...args, (reply: unknown = null) => settle(reply));
     });
-    if (reply === undefined) {
-      if (!this.socket.connected) throw this.#buildDisconnectError(event, { sent: true });
-      throw new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
-        hint: this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option of connect()',
-        details: { sent: true },
+  }
+
+  #buildCallError(event: string, timeoutMs: number, reply: unknown): RumeurError {
+    if (isRecord(reply) && reply['ok'] === false) return this.parseError(reply['error']);
+    if (reply !== undefined) {
+      return new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
+        hint: 'check that the server is a Rumeur peer of the same version',
       });
     }
-    // The client trusts the peer to reply as `OperationMap` says.
-    if (isSuccess(reply)) return reply as ReplyOf<N, E>;
-    if (isRecord(reply) && reply['ok'] === false) throw this.parseError(reply['error']);
-    throw new RumeurError('INTERNAL', `${this.url} sent an invalid reply to ${event}`, {
-      hint: 'check that the server is a Rumeur peer of the same version',
+    if (!this.isOpen) return this.#buildDisconnectError(event, { sent: true });
+    return new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
+      hint: this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option of connect()',
+      details: { sent: true },
     });
   }
 

@@ -53,6 +53,8 @@ export interface Session {
   readonly rows: ReadonlyMap<string, SessionRow>;
 }
 
+type RowId = Pick<SessionRow, 'bucket' | 'writerId'>;
+
 type SessionHeader = Omit<Session, 'rows'>;
 
 /**
@@ -94,7 +96,7 @@ export function coversBucket(row: SessionRow, stored: string): boolean {
   return `${stored}@`.startsWith(prefix);
 }
 
-export const toRowKey = ({ bucket, writerId }: SessionRow): string => `${bucket}.${writerId}`;
+export const toRowKey = ({ bucket, writerId }: RowId): string => `${bucket}.${writerId}`;
 
 /** Returns the 32-bit FNV-1a hash of a text, in base 36. */
 export function hashText(text: string): string {
@@ -181,7 +183,7 @@ function parseText(token: string): Session | undefined {
 }
 
 /** Returns the session's writes for the bucket and writer of a row. */
-export const getSeqs = ({ rows }: Session, row: SessionRow): Intervals =>
+export const getSeqs = ({ rows }: Session, row: RowId): Intervals =>
   rows.get(toRowKey(row))?.seqs ?? NO_INTERVALS;
 
 /** Returns the part of a row that the session does not contain. */

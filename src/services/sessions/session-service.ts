@@ -11,12 +11,13 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Dot } from '../../model/vector/dot.js';
-import { highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
+import { has, highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import {
   addRows,
   coversBucket,
   createCoarseRow,
   formatSession,
+  getSeqs,
   isCoarse,
   isPruned,
   listWitnesses,
@@ -358,9 +359,23 @@ export class SessionService implements EngineListener {
     const isLeavingLeaderBucket =
       bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
     const isPlain = plainWaitMs !== undefined;
+    if (isPlain && isServing && this.#readsNothingNew(call, bucket, session)) return [];
     const isReadable = isServing || isLeavingLeaderBucket;
     const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
     return listUnseen(session, this.#listRows(bucket, dots));
+  }
+
+  /** A shortcut for the most frequent call: the read of one key whose entries the session already has. */
+  #readsNothingNew({ operation, args }: CompletedCall, bucket: BucketState, session: Session): boolean {
+    const [key] = args;
+    const { name, policy } = bucket;
+    if (operation.access !== 'read' || typeof key !== 'string' || operation.resource === 'range')
+      return false;
+    if (policy.usesConsensus || policy.storesSetMembers || this.#engine.state.error) return false;
+    const cell = this.#reads.reader.cell(bucket, key);
+    // An absent key depends on the collected tombstones.
+    if (cell.length === 0) return false;
+    return cell.every(({ writerId, seq }) => has(getSeqs(session, { bucket: name, writerId }), seq));
   }
 
   #addToken<R extends Reply>(reply: R, session: Session, added: SessionRow[], caller: SessionCaller): R {
