@@ -22,6 +22,7 @@ import {
   type LibraryLimits,
   LIMITS_EVENT,
   SESSION_EVENT,
+  type SessionUpdate,
 } from '../../contract/client-handshake.js';
 import { CLUSTER_HANDSHAKE, NOT_STARTED, PROBE_EVENT } from '../../contract/cluster-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
@@ -123,7 +124,7 @@ export class ClientConnection implements FullCaller {
     if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
       this.session = new ConnectionSession(this.services.sessions, this, timeoutMs);
     }
-    this.#replies = new ReplyQueue(socket, this.session);
+    this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     const { keyBytes, valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
@@ -206,7 +207,7 @@ export class ClientConnection implements FullCaller {
     }
     const ack = typeof payload.at(-1) === 'function' ? (payload.pop() as Ack) : undefined;
     const { session } = this;
-    if (ack && session) this.#receive(event, payload, (body) => ack({ ...body, seen: session.takeUpdate() }));
+    if (ack && session) this.#receive(event, payload, (body) => ack({ ...body, seen: this.#takeUpdate() }));
     else this.#receive(event, payload, ack);
   }
 
@@ -278,6 +279,18 @@ export class ClientConnection implements FullCaller {
       session.receive(update);
     } catch {
       this.#outbox.terminate();
+    }
+  }
+
+  /** Forged rows can make this fail. That ends the connection, because no reply may arrive without its update. */
+  #takeUpdate(): SessionUpdate | undefined {
+    try {
+      return this.session?.takeUpdate();
+    } catch (thrown) {
+      const error = toRumeurError(thrown);
+      if (error.code === 'INTERNAL') this.#shared.report(error, SESSION_EVENT);
+      this.#outbox.terminate();
+      return undefined;
     }
   }
 

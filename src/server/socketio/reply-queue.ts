@@ -1,7 +1,7 @@
 import type { Socket } from 'socket.io';
 import { MAX_COMBINED_LENGTH, MAX_PACKET_CALLS, REPLIES_EVENT } from '../../contract/pipelining.js';
 import { JsonText } from '../../contract/value-codec.js';
-import type { ConnectionSession } from '../../services/dispatcher.js';
+import type { SessionUpdate } from '../../contract/client-handshake.js';
 
 /**
  * Combines the replies to pipelined calls that finish in the same tick. It holds at most `MAX_COMBINED_LENGTH`
@@ -9,14 +9,15 @@ import type { ConnectionSession } from '../../services/dispatcher.js';
  */
 export class ReplyQueue {
   readonly #socket: Socket;
-  readonly #session: ConnectionSession | undefined;
+  readonly #takeUpdate: () => SessionUpdate | undefined;
   /** The replies of the next packet, as JSON. */
   #queued: string[] = [];
   #queuedLength = 0;
 
-  constructor(socket: Socket, session: ConnectionSession | undefined) {
+  /** @param takeUpdate returns the session update for a packet. It must not throw. */
+  constructor(socket: Socket, takeUpdate: () => SessionUpdate | undefined) {
     this.#socket = socket;
-    this.#session = session;
+    this.#takeUpdate = takeUpdate;
     // No event may overtake a reply. That includes the error that precedes a disconnection.
     socket.onAnyOutgoing(() => this.flush());
   }
@@ -38,6 +39,6 @@ export class ReplyQueue {
     const replies = new JsonText(`[${this.#queued.join()}]`);
     this.#queued = [];
     this.#queuedLength = 0;
-    this.#socket.emit(REPLIES_EVENT, { replies, seen: this.#session?.takeUpdate() });
+    this.#socket.emit(REPLIES_EVENT, { replies, seen: this.#takeUpdate() });
   }
 }

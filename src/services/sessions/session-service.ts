@@ -187,8 +187,9 @@ export class SessionService implements EngineListener {
 
   /** Returns the options for one shard of a call, without the rows of other shards. Pass the replies to `merge`. */
   narrow(options: Options, bucket: string): Options {
-    if (options.session === undefined || options.session === CONNECTION_SESSION)
+    if (options.session === undefined || options.session === CONNECTION_SESSION) {
       return { ...options, bucket };
+    }
     const { session, plainWaitMs } = this.#parse(options.session);
     const rows = [...session.rows.values()].filter((row) => coversBucket(row, bucket));
     return { ...options, bucket, session: formatRequest(formatSession(session, rows), plainWaitMs) };
@@ -369,8 +370,9 @@ export class SessionService implements EngineListener {
   #readsNothingNew({ operation, args }: CompletedCall, bucket: BucketState, session: Session): boolean {
     const [key] = args;
     const { name, policy } = bucket;
-    if (operation.access !== 'read' || typeof key !== 'string' || operation.resource === 'range')
+    if (operation.access !== 'read' || typeof key !== 'string' || operation.resource === 'range') {
       return false;
+    }
     if (policy.usesConsensus || policy.storesSetMembers || this.#engine.state.error) return false;
     const cell = this.#reads.reader.cell(bucket, key);
     // An absent key depends on the collected tombstones.
@@ -442,8 +444,9 @@ export class SessionService implements EngineListener {
       return toToken(this.prune(session, caller), maxLength);
     }
     // The token of an empty session names no cluster.
-    if (rows.length > 0)
+    if (rows.length > 0) {
       this.#parsed.set(token, { text: token, session, coarseRows: [], plainWaitMs: undefined });
+    }
     return token;
   }
 

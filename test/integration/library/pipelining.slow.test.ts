@@ -13,6 +13,7 @@ import {
   type ReplyPacket,
 } from '../../../src/contract/pipelining.js';
 import { openShared, Peer } from '../../../src/index.js';
+import { ConnectionSession } from '../../../src/services/dispatcher.js';
 import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
 import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
 import { capturePackets } from '../../tools/capture-packets.js';
@@ -75,6 +76,17 @@ test('a reply packet has one session update, which covers all of its writes', as
   expect(received).toHaveLength(1);
   expect(JSON.stringify(received).match(/seen|session/g)).toEqual(['seen']);
   expect(db.sessionToken()).toBe(peer.sessionToken());
+});
+
+test('a session update that cannot be built ends the connection, not the peer', async () => {
+  const db = track(await connect((await openPeer()).url));
+  const takeUpdate = jest.spyOn(ConnectionSession.prototype, 'takeUpdate').mockImplementationOnce(() => {
+    throw new Error('forged rows');
+  });
+  const code = await getOutcomeCode(db.set('k', 1));
+  takeUpdate.mockRestore();
+  expect(code).toBe('OUTCOME_UNKNOWN');
+  expect(await db.get('k')).toBe(1);
 });
 
 test('a queued call keeps its arguments, and its order with streams and session events', async () => {
@@ -152,7 +164,7 @@ test('each call of a packet has its own deadline', async () => {
   const second = db.incr('b', 1, { timeoutMs: 50_000 });
   expect(await getOutcomeCode(first)).toBe('TIMEOUT');
   replyToSecond();
-  expect(await second).toBe(1);
+  expect(await second).toBe(FOUND.value);
 });
 
 test('a peer that announces no pipelining gets one event for each call', async () => {
