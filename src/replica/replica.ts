@@ -243,6 +243,15 @@ export class Replica {
       addresses: core.addresses.takeChanges(),
     });
   }
+
+  /**
+   * Decodes one large message of an input, which shortens its `handle` call without changing the result.
+   * @returns false if there was none left to decode
+   */
+  decodeAhead(input: ReplicaInput | undefined): boolean {
+    if (input?.kind !== 'received') return false;
+    return input.messages.some((message) => this.#receiver.decodeAhead(message));
+  }
 }
 
 function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void {

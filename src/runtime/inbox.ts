@@ -159,6 +159,10 @@ export class Inbox {
     }
   }
 
+  peek(): ReplicaInput | undefined {
+    return this.#inputs[0];
+  }
+
   take(): ReplicaInput | undefined {
     const input = this.#inputs.shift();
     if (input?.kind === 'received') {

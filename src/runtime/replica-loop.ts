@@ -33,7 +33,10 @@ export const closedError = (): RumeurError =>
 /** Once the replica's timer tick (`wake`) is due, other queued events may delay it for at most this long. */
 const OVERDUE_MS = 50;
 /** How long the loop runs before it yields to timers and sockets. */
-const SLICE_MS = 2;
+const MIN_SLICE_MS = 2;
+const MAX_SLICE_MS = 16;
+/** A slice may take this share of the time that it has waited, so that a busy application cannot starve it. */
+const SLICE_SHARE = 0.5;
 /** The longest delay that `setTimeout` accepts. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -93,6 +96,8 @@ export class ReplicaLoop {
   #timerDueAt = Infinity;
   #wakeAt = 0;
   #wokenAt = 0;
+  /** When the previous slice ended, if it left work undone. */
+  #yieldedAt: number | undefined;
   #failure: RumeurError | undefined;
   #stalled: Stall | undefined;
   /** Resolves the promise that `leave` waits for. */
@@ -227,8 +232,15 @@ export class ReplicaLoop {
 
   #drain(): void {
     let mono = performance.now();
-    const until = mono + SLICE_MS;
+    const shareMs = SLICE_SHARE * (mono - (this.#yieldedAt ?? mono));
+    const isShort = shareMs <= MIN_SLICE_MS;
+    const until = mono + (isShort ? MIN_SLICE_MS : Math.min(shareMs, MAX_SLICE_MS));
     while (!this.#failure && !this.#paused) {
+      // Validating a chunk takes a slice of its own.
+      if (isShort && this.#replica.decodeAhead(this.#inbox.peek())) {
+        mono = performance.now();
+        break;
+      }
       const input = this.#next(mono);
       if (!input) break;
       try {
@@ -245,7 +257,9 @@ export class ReplicaLoop {
       if (mono > until) break;
     }
     if (this.#inbox.length === 0) this.#whenIdle?.();
-    if (this.#inbox.length > 0 || this.#isDue(mono)) this.#schedule();
+    const hasWork = this.#inbox.length > 0 || this.#isDue(mono);
+    this.#yieldedAt = hasWork && !this.#paused ? mono : undefined;
+    if (hasWork) this.#schedule();
     else this.#setTimer();
   }
 

@@ -1,4 +1,5 @@
 import { decodeMessage } from '../../protocol/codec.js';
+import { FRAME_KIND } from '../../protocol/frame/layout.js';
 import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
@@ -16,6 +17,9 @@ import type { Turn } from '../core/turn.js';
  */
 const HANDLER_ERROR_WEIGHT = 10;
 
+/** A smaller message takes too little time to be worth decoding ahead of its turn. */
+const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
+
 /** Maps each message type that carries writes to the delivery mechanism reported for those writes. */
 const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> = {
   push: 'push',
@@ -30,6 +34,10 @@ const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> 
 export class MessageReceiver {
   readonly #core: ReplicaCore;
   readonly #components: ComponentHost;
+  readonly #decoded = new WeakMap<
+    Uint8Array,
+    { readonly message: PeerMessage } | { readonly error: unknown }
+  >();
 
   constructor(core: ReplicaCore, components: ComponentHost) {
     this.#core = core;
@@ -43,7 +51,7 @@ export class MessageReceiver {
     this.#core.counters.bytesReceived += bytes.length;
     let what = 'a message';
     try {
-      const message = decodeMessage(bytes, this.#core.options.open);
+      const message = this.#decode(bytes);
       what = message.type;
       this.#dispatch(turn, link, this.#expand(link, message), bytes.length);
     } catch (error) {
@@ -55,6 +63,29 @@ export class MessageReceiver {
     } finally {
       turn.source = undefined;
     }
+  }
+
+  /** Decodes a large message for a later `receive`. Returns whether it has done so in this call. */
+  decodeAhead({ link: id, bytes }: ReceivedMessage): boolean {
+    if (bytes.length < LARGE_MESSAGE_BYTES || this.#decoded.has(bytes)) return false;
+    // Decoding a push is cheap, because only its turn validates the writes.
+    if (bytes[0] === FRAME_KIND) return false;
+    const link = this.#core.links.get(id);
+    if (!link || link.closing) return false;
+    try {
+      this.#decoded.set(bytes, { message: this.#decode(bytes) });
+    } catch (error) {
+      this.#decoded.set(bytes, { error });
+    }
+    return true;
+  }
+
+  #decode(bytes: Uint8Array): PeerMessage {
+    const decoded = this.#decoded.get(bytes);
+    if (!decoded) return decodeMessage(bytes, this.#core.options.open);
+    this.#decoded.delete(bytes);
+    if ('error' in decoded) throw decoded.error;
+    return decoded.message;
   }
 
   #expand(link: Link, decoded: PeerMessage): PeerMessage {

@@ -2,6 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
+import { encodeMessage } from '../../../../src/protocol/codec.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import type { Link } from '../../../../src/protocol/link-state.js';
 import type { Chunk, DeltaRequest } from '../../../../src/protocol/messages.js';
@@ -84,6 +85,21 @@ describe('pulling a delta', () => {
     subject.receive(link, chunk({ request, n: 1, claims: vector('a:1-3'), last: true }));
     expect(subject.covered).toBe('a:3-3');
     expect(subject.sent('cancel')).toMatchObject([{ request }]);
+  });
+
+  test.each([
+    { kind: 'valid', end: undefined, covered: 'a:1-100' },
+    { kind: 'truncated', end: -1, covered: '' },
+  ])('handles a $kind chunk as usual after decoding it ahead', ({ kind, end, covered }) => {
+    const { subject, link, request } = startPull('a:1-100');
+    const entries = Array.from({ length: 100 }, (_, i) => op('a', i + 1, 5 + i, String(i).padEnd(400, 'k')));
+    const bytes = encodeMessage(chunk({ request, entries })).subarray(0, end);
+    const input = { kind: 'received', messages: [{ link, bytes }] } as const;
+    expect(subject.replica.decodeAhead(input)).toBe(true);
+    expect(subject.replica.decodeAhead(input)).toBe(false);
+    const { closes } = subject.handle(input);
+    expect(subject.covered).toBe(covered);
+    expect(closes.length > 0).toBe(kind === 'truncated');
   });
 
   test('keeps the chunks of an interrupted delta and resumes from another neighbour', () => {
