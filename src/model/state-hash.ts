@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import QuickLRU from 'quick-lru';
-import { digest128, utf8, toHex } from './base/bytes.js';
+import { digestToHex, toHex } from './base/bytes.js';
 import { avalanche, fnv1a, rotateLeft } from './base/hashes.js';
 import type { WriterId } from './base/ids.js';
 
@@ -61,12 +61,15 @@ export const readHash128 = (hash: Buffer): Hash128 => [
   hash.readInt32LE(LAST_WORD * WORD_BYTES),
 ];
 
+/** Reused, because allocating a buffer costs more than hashing a writer id. */
+const seedBytes = Buffer.alloc(HASH_BYTES);
+
 /** Returns the hash of a writer id as four words. */
 function getSeeds(writerId: WriterId): Hash128 {
   const cached = seeds.get(writerId);
   if (cached) return cached;
-  const digest = digest128(utf8(writerId));
-  const words = readHash128(digest);
+  seedBytes.write(digestToHex(writerId), 'hex');
+  const words = readHash128(seedBytes);
   seeds.set(writerId, words);
   return words;
 }

@@ -1,7 +1,7 @@
 /*
  * Splits a message whose version vectors grow with buckets times writers.
  *
- * The sender moves the first vectors into `vectorPart` messages, which directly precede the message, and leaves
+ * The sender moves the vectors into `vectorPart` messages, which directly precede the message, and leaves
  * empty vectors in their place. The receiver handles nothing until the message itself arrives, so it never sees
  * half of an announcement. Splitting follows `compress`, and joining precedes `expand`.
  */
@@ -22,20 +22,20 @@ export function splitVectors(message: PeerMessage): PeerMessage[] {
   const parts: VectorPart[] = [];
   let vectors: VersionVector[] = [];
   let size = 0;
-  let moved = 0;
   for (const vector of listVectors(message)) {
     const isFull = size + measureVector(vector) > TARGET_PART_INTERVALS || vectors.length === MAX_BUCKETS;
     if (isFull && vectors.length > 0) {
       parts.push({ type: 'vectorPart', vectors });
-      moved += vectors.length;
       vectors = [];
       size = 0;
     }
     vectors.push(vector);
     size += measureVector(vector);
   }
-  if (moved === 0) return [message];
-  const rest = mapVectors(message, (_, vector, index) => (index < moved ? new VersionVector() : vector));
+  if (parts.length === 0) return [message];
+  // The last vectors move too, because a part lists each writer id only once.
+  parts.push({ type: 'vectorPart', vectors });
+  const rest = mapVectors(message, () => new VersionVector());
   return [...parts, rest];
 }
 

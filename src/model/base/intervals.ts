@@ -153,7 +153,10 @@ export function subtract(a: Intervals, b: Intervals): Intervals {
 export const intersect = (a: Intervals, b: Intervals): Intervals => subtract(a, subtract(a, b));
 
 /** The part of the set at or above `from`. */
-export const atLeast = (set: Intervals, from: number): Intervals => subtract(set, [1, from - 1]);
+export function atLeast(set: Intervals, from: number): Intervals {
+  const cutsOnlyInterval = set.length === 2 && (set[0] as number) < from && from <= highest(set);
+  return cutsOnlyInterval ? [from, highest(set)] : subtract(set, [1, from - 1]);
+}
 
 /** The part of the set at or below `to`. */
 export const atMost = (set: Intervals, to: number): Intervals =>

@@ -342,7 +342,7 @@ export class VersionVector {
 }
 
 /**
- * The number of recent writer ids that `RecentWriters` is guaranteed to remember. It may hold up to twice as
+ * The number of recent writer ids that `RecentWriters` is guaranteed to remember. It may hold up to four times as
  * many.
  */
 const MAX_WRITERS = 2048;
@@ -354,6 +354,8 @@ const MAX_WRITERS = 2048;
 export class RecentWriters {
   /** Oldest first. */
   #writers: Set<WriterId>;
+  /** Later writers, oldest first. A join adds thousands, and appending is cheaper than reordering the set. */
+  readonly #appended: WriterId[] = [];
   #last: WriterId | undefined;
 
   /** @param writers newest first */
@@ -364,8 +366,18 @@ export class RecentWriters {
   add(writer: WriterId): void {
     if (writer === this.#last) return;
     this.#last = writer;
+    if (this.#writers.size <= MAX_SMALL_WRITER_IDS) return this.#moveToEnd(writer);
+    this.#appended.push(writer);
+    if (this.#appended.length > 2 * MAX_WRITERS) this.#applyAppended();
+  }
+
+  #moveToEnd(writer: WriterId): void {
     this.#writers.delete(writer);
     this.#writers.add(writer);
+  }
+
+  #applyAppended(): void {
+    for (const writer of this.#appended.splice(0)) this.#moveToEnd(writer);
     if (this.#writers.size > 2 * MAX_WRITERS) {
       const newest = [...this.#writers].slice(-MAX_WRITERS);
       this.#writers = new Set(newest);
@@ -380,7 +392,12 @@ export class RecentWriters {
 
   /** Up to `count` writers, newest first. */
   newest(count: number): WriterId[] {
-    return [...this.#writers].slice(-count).reverse();
+    const newest = new Set<WriterId>();
+    for (const writer of [...this.#writers, ...this.#appended].reverse()) {
+      if (newest.size === count) break;
+      newest.add(writer);
+    }
+    return [...newest];
   }
 }
 

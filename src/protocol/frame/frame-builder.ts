@@ -7,6 +7,9 @@ import { TARGET_FRAME_BYTES } from '../limits.js';
 import { Frame, FrameEntry } from './frame.js';
 import { FRAME_SPAN } from './layout.js';
 
+/** A stored frame of this size never needs to be split. */
+const SMALL_FRAME_BYTES = 2048;
+
 /** Builds frames from writes that are added in any order. */
 export class FrameBuilder {
   readonly #buckets = new Map<BucketName, Map<WriterId, Entry[]>>();
@@ -30,6 +33,11 @@ export class FrameBuilder {
     const frames: Frame[] = [];
     for (const [bucket, writerIds] of this.#buckets) {
       for (const entries of writerIds.values()) {
+        const source = findSourceFrame(entries);
+        if (source && source.length <= SMALL_FRAME_BYTES) {
+          frames.push(source);
+          continue;
+        }
         entries.sort((a, b) => a.seq - b.seq);
         for (const part of splitIntoFrames(entries)) {
           frames.push(findSourceFrame(part) ?? Frame.of(bucket, part));

@@ -328,7 +328,7 @@ export class Turn {
 
   coverAll(bucket: BucketState, dots: VersionVector): void {
     bucket.vector.merge(dots);
-    if (!dots.isLarge) return dots.forEach((_, writerId) => this.#vectorChanged(bucket, writerId));
+    if (dots.isShort) return dots.forEach((_, writerId) => this.#vectorChanged(bucket, writerId));
     bucket.recentWriters.addAll(dots);
     this.#recordMerge(bucket, 'vector', dots);
   }

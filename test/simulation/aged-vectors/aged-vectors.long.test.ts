@@ -14,7 +14,7 @@ const MUTANTS: [name: string, violation: string, size: AgedSize, patch: SourcePa
     'vectors are not split',
     'size',
     LARGE_VECTORS,
-    ['protocol/vector-parts', 'if (moved === 0) return', 'return'],
+    ['protocol/vector-parts', 'if (parts.length === 0) return', 'return'],
   ],
   [
     'the receiver discards the parts',

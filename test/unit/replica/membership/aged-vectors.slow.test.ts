@@ -57,7 +57,7 @@ test('a split record takes effect only with its last message', () => {
   const link = subject.connect('A');
   const record = buildMember(1);
   const messages = splitVectors({ type: 'members', records: [record] });
-  expect(messages).toHaveLength(2);
+  expect(messages).toHaveLength(3);
   for (const message of messages) {
     expect(subject.replica.members.get(record.peer)).toBeUndefined();
     subject.receive(link, message);
