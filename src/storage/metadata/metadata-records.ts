@@ -91,7 +91,7 @@ export interface ChangeMetadata {
 }
 
 /** The base of a patch is the bucket's GC watermark for a merge into its vector, and the reverse. */
-export interface EncodedMerge {
+interface EncodedMerge {
   readonly bucket: BucketName;
   readonly into: VectorMerge['into'];
   readonly dots: EncodedVector;
