@@ -7,6 +7,7 @@ import { getBucket, type Options } from '../../contract/shared-options.js';
 import type { TransactionResult } from '../../contract/types/transactions.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { coordinate } from '../../model/transactions/coordinator.js';
 import {
@@ -187,7 +188,10 @@ class CoordinatorRun {
     const isFirstRound = command.do === 'commit' || command.do === 'prepare';
     const stepOptions: { session?: string; timeoutMs?: number } = {};
     if (timeoutMs !== undefined && isFirstRound) stepOptions.timeoutMs = timeoutMs;
-    if (session !== undefined && command.do !== 'forget') stepOptions.session = session;
+    if (session !== undefined && command.do !== 'forget') {
+      // The session must not delay or fail a later round, because the keys are locked by then.
+      stepOptions.session = isFirstRound ? session : NEW_SESSION_TOKEN;
+    }
     const sent = await sendStep(this.#caller, step, stepOptions);
     if (sent.session !== undefined) this.#tokens.push(sent.session);
     if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);

@@ -3,7 +3,7 @@ import { expect, jest, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
-import { LIBRARY_HANDSHAKE } from '../../../src/contract/client-handshake.js';
+import { LIBRARY_HANDSHAKE, SESSION_EVENT } from '../../../src/contract/client-handshake.js';
 import {
   CALLS_EVENT,
   MAX_PACKET_CALLS,
@@ -11,6 +11,8 @@ import {
   type ReplyPacket,
 } from '../../../src/contract/pipelining.js';
 import type { ConfigInput } from '../../../src/index.js';
+import type { WriterId } from '../../../src/model/base/ids.js';
+import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
@@ -135,4 +137,27 @@ test('a call that waits for the disk does not delay the reply to a later one', a
 test('a library client that does not pipeline gets its session update in the acknowledgement', async () => {
   const { peer, socket } = await start();
   expect(await call(socket, 'set', 'web/1', '1', {})).toMatchObject({ seen: { added: peer.sessionToken() } });
+});
+
+test('a session update during a transaction cannot keep its keys locked', async () => {
+  const { peer } = await start();
+  const buckets = ['left', 'right'];
+  for (const name of buckets) {
+    await peer.createBucket(name, { policy: 'leader' });
+    await eventually('the bucket has a leader', () => peer.bucket(name).set('k', 0));
+  }
+  const { token } = await peer.createToken('bank', { grants: buckets.map((name) => `read,write ${name}:*`) });
+  const auth = { ...LIBRARY_HANDSHAKE, timeoutMs: 10_000, token };
+  const socket = await connect(`http://127.0.0.1:${peer.port}`, { transports: ['websocket'], auth });
+  const session = parseSession(peer.sessionToken());
+  const forged = [...session.rows.values()].map((row) => ({ ...row, writerId: 'forged' as WriterId }));
+  const items = buckets.map((bucket) => ({ bucket, key: 'n', incr: 1 }));
+  // The first transaction loads the coordinator. The next one then prepares before the update arrives.
+  expect(await sendForCodes(socket, [['txn', items, {}]])).toEqual(['OK']);
+
+  const codes = sendForCodes(socket, [['txn', items, {}]]);
+  socket.emit(SESSION_EVENT, { added: formatSession(session, forged) });
+
+  expect(await codes).toEqual(['OK']);
+  for (const name of buckets) expect(await peer.bucket(name).get('n')).toBe(2);
 });
