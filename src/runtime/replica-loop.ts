@@ -233,11 +233,11 @@ export class ReplicaLoop {
   #drain(): void {
     let mono = performance.now();
     const shareMs = SLICE_SHARE * (mono - (this.#yieldedAt ?? mono));
-    const isShort = shareMs <= MIN_SLICE_MS;
-    const until = mono + (isShort ? MIN_SLICE_MS : Math.min(shareMs, MAX_SLICE_MS));
+    const isShortSlice = shareMs <= MIN_SLICE_MS;
+    const until = mono + (isShortSlice ? MIN_SLICE_MS : Math.min(shareMs, MAX_SLICE_MS));
     while (!this.#failure && !this.#paused) {
       // Validating a chunk takes a slice of its own.
-      if (isShort && this.#replica.decodeAhead(this.#inbox.peek())) {
+      if (isShortSlice && this.#replica.decodeAhead(this.#inbox.peek())) {
         mono = performance.now();
         break;
       }

@@ -344,6 +344,7 @@ const encodeIntervals = (set: Intervals): number[] =>
   set.map((bound, i) => (i === 0 ? bound : bound - (set[i - 1] as number)));
 
 function decodeIntervals(steps: unknown): Intervals {
+  // The decoder returns a `number` only for an unsigned integer of up to 32 bits.
   if (typeof steps === 'number' && steps > 0) return upTo(steps);
   if (!Array.isArray(steps)) throw new MalformedMessage('expected a list');
   let bound = 0;

@@ -175,6 +175,7 @@ export class DeltaSource {
     const sent = collectDots(frames);
     // Claims need not repeat the sent versions. The final claim does, so that it is a short patch of the vector.
     if (!exhausted) cover(serving, sent);
+    // For the same reason, the final claim of a large vector also repeats the earlier chunks.
     const known = exhausted && bucket.vector.isLarge ? request.vector : covered;
     const claims = serving.hasSkipped ? new VersionVector() : buildClaims(bucket, known, entries, exhausted);
     const history = bucket.removals.select(claims, covered);

@@ -94,7 +94,7 @@ export class DigestExchange {
     const needed = different.filter((bucket) => !isOnlyCatchingUp(link, bucket));
     if (needed.length === different.length) return this.#sendVectors(turn, link, needed, 'digestReply');
     if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');
-    // Only an empty reply does not imply that the omitted buckets are equal.
+    // The reply is empty, because a reply with some vectors would imply that all other buckets are equal.
     this.#sendVectors(turn, link, [], 'digestReply');
   }
 
@@ -162,7 +162,7 @@ export class DigestExchange {
       const shuffled = [...buckets];
       this.#core.random.shuffle(shuffled);
       this.#sendVectors(turn, link, shuffled.slice(0, buckets.length / 2), 'unprompted');
-      // Only an empty reply does not imply that the omitted buckets are equal.
+      // The reply is empty, because a reply with some vectors would imply that all other buckets are equal.
       if (reply) this.#sendVectors(turn, link, [], kind);
       return;
     }

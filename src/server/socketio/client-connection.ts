@@ -248,7 +248,7 @@ export class ClientConnection implements FullCaller {
         return;
       }
       this.#admit();
-      // A valid packet has been unpacked, so this one is malformed, too long or nested.
+      // `#receivePacket` unpacks every valid list of calls, so this one is malformed, too long or nested.
       if (this.#replies && event === CALLS_EVENT) throw createCallListError();
       let operation = findOperation(event);
       const { args, options } = parseCall(operation, payload);

@@ -98,7 +98,7 @@ export class PrefixListing {
     for (const cell of view.cells(bucket.name, this.#remaining)) {
       this.#allowance -= cell.length;
       if (this.#allowance < 0) return 'unusable';
-      // As much as this listing uses stays free for other feeds.
+      // This listing counts twice, so that it takes at most half of the room that other feeds have left.
       if (this.#usage.writes + this.#size + cell.length > MAX_LISTED_WRITES) return 'unusable';
       for (const entry of cell) {
         if (this.#listedVersions.covers(entry) && !covered.covers(entry)) this.#add(entry);
