@@ -25,13 +25,16 @@ export function isUtf8(bytes: Uint8Array): boolean {
   return Buffer.compare(Buffer.from(decoded), bytes) === 0;
 }
 
-export function hash(algorithm: string, bytes: Uint8Array, encoding: string): Buffer {
-  if (algorithm !== 'sha256' || encoding !== 'buffer') {
+export function hash(algorithm: string, data: string | Uint8Array, encoding = 'hex'): Buffer | string {
+  const isKnownEncoding = encoding === 'buffer' || encoding === 'hex';
+  if (algorithm !== 'sha256' || !isKnownEncoding) {
     throw new TypeError(
       `${algorithm} with encoding ${encoding} is not supported in the browser: add it to console/simulate/worker/node-shims.ts`,
     );
   }
-  return Buffer.from(sha256(bytes));
+  const bytes = typeof data === 'string' ? Buffer.from(data) : data;
+  const digest = Buffer.from(sha256(bytes));
+  return encoding === 'hex' ? digest.toString('hex') : digest;
 }
 
 export function crc32(data: string | Uint8Array, sum = 0): number {
