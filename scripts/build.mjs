@@ -28,6 +28,8 @@ const ESM_ONLY_PACKAGES = [
 ];
 /** The compiler does not copy this CommonJS file to dist/. */
 const COMMONJS_CLIENT = 'src/net/socket-io-client.cjs';
+/** Every command starts in cli/main.ts. A playground peer does not, but loading that module has no effect. */
+const CLI_RULE = [/^(cli|src)\//, 'cli/main.ts'];
 
 /** Bundles the code that cli.js runs, because Node.js loads a few chunks faster than hundreds of modules. */
 async function bundleCommands() {
@@ -49,7 +51,7 @@ async function bundleCommands() {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     external: EXTERNAL_PACKAGES,
-    plugins: [mergeChunks(ROOT, [[/^cli\//, 'cli/main.ts'], PEER_RULE])],
+    plugins: [mergeChunks(ROOT, [PEER_RULE, CLI_RULE])],
     ...COMPACT,
     // Enough for stack traces.
     sourcemap: true,
