@@ -66,8 +66,8 @@ type SessionHeader = Omit<Session, 'rows'>;
  * 4. The bounds of the intervals.
  */
 const ROW =
-  // bucket name                 bucket suffix               shards          writer            bounds
-  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9.]{1,16})?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.(.+)$/;
+  // bucket name                 bucket suffix                            shards          writer            bounds
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.(.+)$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 

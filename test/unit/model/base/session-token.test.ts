@@ -16,6 +16,7 @@ import {
   type Session,
   type SessionRow,
 } from '../../../../src/model/base/session-token.js';
+import { BUCKET_ID, MAX_SHARDS, toStoredName } from '../../../../src/model/placement/stored-names.js';
 import { findShard } from '../../../../src/model/base/find-shard.js';
 import { selectRows, SessionState } from '../../../../src/model/base/sessions/session-state.js';
 import fc from '../../../tools/properties.js';
@@ -206,4 +207,13 @@ test('the bucket of a coarse row does not absorb a short id', () => {
 test('a token with too many writers names a witness that never answers', () => {
   const { rows } = roundTrip(addRows(EMPTY, listShardRows(1, 1, 500)));
   expect([...rows.values()].flatMap(listWitnesses)).toEqual(['-----']);
+});
+
+test('a token can name the last shard of a bucket with any valid id', () => {
+  for (let id = 'a'; BUCKET_ID.test(id); id += 'a') {
+    const bucket = toStoredName({ name: 'b'.repeat(64), id }, MAX_SHARDS - 1);
+    const written = { bucket, shards: MAX_SHARDS, writerId: 'w'.repeat(21) as WriterId, seqs: [1, 2] };
+    const token = toToken(addRows(parseSession(), [written]));
+    expect([...parseSession(token).rows.values()]).toEqual([written]);
+  }
 });
