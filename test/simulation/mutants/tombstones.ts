@@ -55,7 +55,7 @@ const replaceWatermarkUpdate = (
 ): Mutant['inject'] =>
   patchBuckets(({ gcWatermark }) => {
     override(gcWatermark, {
-      addAll: (...added: Parameters<VersionVector['addAll']>) => raise(gcWatermark, ...added),
+      merge: (added: VersionVector) => added.forEach((seqs, writerId) => raise(gcWatermark, writerId, seqs)),
     });
   });
 
