@@ -21,10 +21,16 @@ const SYSTEMS = ['fsync', 'redis', 'nats', 'etcd'] as const;
 
 /** The selections are fixed, so that they do not depend on which system wins. */
 const README_FIGURES = [
-  ...['write.replicated', 'read.gets', 'ycsb.a', 'latency.p50', 'latency.warmP50'],
+  ...['write.replicated', 'ycsb.a', 'latency.p50'],
   ...['catch-up.join', 'catch-up.memory', 'leader.writes1', 'leader.writes256'],
 ];
-const CALL_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'calls');
+const README_CALLS = [
+  'calls.embedded: gets/s, 64 in flight',
+  'calls.embedded: sets/s, 64 in flight',
+  'calls.cluster client: gets/s, 64 in flight',
+  'calls.cluster client: sets/s, 64 in flight',
+  'calls.cluster client: incrs/s, 64 in flight',
+];
 const GUEST_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'guest' || scenario === 'idle');
 const CHARTS = {
   throughput: {
@@ -69,9 +75,8 @@ function formatMedians(
 }
 
 export function formatReadmeTable(results: BenchResults): string {
-  const calls = CALL_FIGURES.filter((figure) => summarizeFigure(results, figure, 'fsync'));
   const tables = [
-    formatMedians(results, calls, ['fsync', ...REDIS_CLIENTS]),
+    formatMedians(results, selectFigures(results, README_CALLS), ['fsync', ...REDIS_CLIENTS]),
     formatMedians(results, selectFigures(results, README_FIGURES), SYSTEMS),
   ];
   const { cores, cpu, node } = results.machine;

@@ -39,7 +39,7 @@ interface EncodedVectorPatch {
 /** A large vector. Flat lists are faster to write and to parse than rows. */
 interface VectorColumns {
   readonly writerIds: readonly WriterId[];
-  /** A number n stands for the set from 1 to n. */
+  /** A number n encodes the set from 1 to n. */
   readonly sets: readonly (number | Intervals)[];
 }
 
@@ -90,7 +90,7 @@ export interface ChangeMetadata {
   restored?: true;
 }
 
-/** The base of a patch is the bucket's GC watermark for a merge into its vector, and the reverse. */
+/** If `dots` is a patch, its base is whichever of the vector and the GC watermark `into` does not name. */
 interface EncodedMerge {
   readonly bucket: BucketName;
   readonly into: VectorMerge['into'];

@@ -32,7 +32,7 @@ test('a missing measurement matters only before the verdict', () => {
   expect(judge([1, 1, 1, NaN])).toBe('ok');
 });
 
-test('tells equal builds from a loss of 30% when each measurement is off by up to 15%', () => {
+test('distinguishes equal builds from a loss of 30% when each measurement is off by up to 15%', () => {
   const random = new Random([1, 2, 3, 4]);
   const { rounds } = parseOptions(['--check', '--quick']);
   const drawNoise = (): number => 0.85 + 0.3 * random.float();
