@@ -20,16 +20,19 @@ const MIN_FORGOTTEN_KEYS = 32;
 
 export function sweepTrustStore(store: TrustStore, context: SweepContext): void {
   if (store.state.isEvicted(store.self)) return;
+  adoptDeferredCheckpoint(store, context);
   store.discard(listDeadRecords(store));
   const { version } = store;
   const mayPropose = !context.isTemporary && !store.state.isRestricted;
   const activity = new KeyActivity(store, context);
   if (store.state.isAdmitted || store.state.members.size > 0) renewPresence(store, activity, context);
-  if (!isOnProbation(store.state, store.self, context)) {
-    const acceptable = listProposals(store.state).filter((proposal) =>
-      mayAdopt(store, activity, proposal, context),
-    );
-    const newest = findNewestCheckpoint(acceptable);
+  const acceptable = listProposals(store.state).filter((proposal) =>
+    mayAdopt(store, activity, proposal, context),
+  );
+  const newest = findNewestCheckpoint(acceptable);
+  const mustWait = isOnProbation(store.state, store.self, context);
+  setDeferredCheckpoint(store, mustWait ? newest : undefined);
+  if (!mustWait) {
     if (newest) adoptCheckpoint(store, newest, context.now);
     else if (mayPropose) propose(store, activity, context);
   }
@@ -61,14 +64,21 @@ function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepC
     store.renewPresence({ at: now, lateAt });
     return;
   }
-  const { records, state } = store;
-  if (hasFewKeys(state, activity)) return;
-  // The order of arrival survives a restart.
-  const arrived = records.slice(records.indexOf(presence) + 1);
-  const hasLateRecord = arrived.some((record) => isLate(state, activity, record, context));
+  if (hasFewKeys(store.state, activity)) return;
   const isDue = Math.abs(now - presence.statement.at) >= getRenewalIntervalMs(retentionMs);
-  if (hasLateRecord) store.renewPresence({ at: now, lateAt: now });
+  if (hasLateRecord(store, activity, context)) store.renewPresence({ at: now, lateAt: now });
   else if (isDue) store.renewPresence({ at: now });
+}
+
+/** Whether a late record has arrived since the local presence record. The order of arrival survives a restart. */
+function hasLateRecord(
+  { records, state, self }: TrustStore,
+  activity: KeyActivity,
+  context: SweepContext,
+): boolean {
+  const presence = state.presences.get(self);
+  const arrived = presence ? records.slice(records.indexOf(presence) + 1) : records;
+  return arrived.some((record) => isLate(state, activity, record, context));
 }
 
 /**
@@ -153,6 +163,42 @@ function computeOldRecords(
 function isOnProbation(state: TrustState, key: string, { now, retentionMs }: SweepContext): boolean {
   const lateAt = state.presences.get(key)?.statement.lateAt;
   return lateAt !== undefined && Math.abs(now - lateAt) < getProbationMs(retentionMs);
+}
+
+function setDeferredCheckpoint(store: TrustStore, checkpoint: CheckpointStatement | undefined): void {
+  const deferred = checkpoint?.subject;
+  if (store.state.presences.get(store.self)?.statement.deferred !== deferred)
+    store.renewPresence({ deferred });
+}
+
+/**
+ * A peer with rare and short visits starts a new probation with each of them. Just before that, it adopts the
+ * checkpoint that it accepted during the previous one. That decision used none of the new late records.
+ *
+ * Call it before the dead records are discarded, because a newer checkpoint may have replaced this one.
+ */
+function adoptDeferredCheckpoint(store: TrustStore, context: SweepContext): void {
+  const { state, self } = store;
+  const deferred = state.presences.get(self)?.statement.deferred;
+  const checkpoint = listProposals(state).find(({ subject }) => subject === deferred);
+  if (!checkpoint || isOnProbation(state, self, context)) return;
+  // Without a new probation, this sweep checks all proposals again.
+  if (!hasLateRecord(store, new KeyActivity(store, context), context)) return;
+  if (!isConfirmedByAdmin(state, checkpoint)) return;
+  store.renewPresence({ at: context.now, lateAt: context.now });
+  adoptCheckpoint(store, checkpoint, context.now);
+}
+
+/**
+ * Whether a current admin has adopted the checkpoint, or a successor of it. Once a stolen key is evicted, neither
+ * that key nor its backdated keys can confirm a forged checkpoint.
+ */
+function isConfirmedByAdmin(state: TrustState, { subject }: CheckpointStatement): boolean {
+  const ofAdmins = state.all('presence').filter(({ by }) => state.getRole(by) === 'admin');
+  const adopted = ofAdmins.flatMap(
+    ({ statement }) => state.checkpoints.get(statement.checkpoint ?? '') ?? [],
+  );
+  return adopted.some((other) => other.subject === subject || other.previous.includes(subject));
 }
 
 /** Lists the stored checkpoints that are newer than the adopted one. */

@@ -131,6 +131,8 @@ const statement = z.discriminatedUnion('kind', [
     lateAt: epochMs.optional(),
     /** The records that `lateAt` accounts for. Until its first sweep, a peer has both from its inviter. */
     oldRecords: oldRecords.optional(),
+    /** The checkpoint that the signer would adopt if it were not on probation. */
+    deferred: digest.optional(),
     /** The evicted keys that the signer's `security.trustedPeers` still lists. */
     listed: digests.optional(),
   }),

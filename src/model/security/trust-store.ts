@@ -19,6 +19,10 @@ import {
 /** The number of tokens that are neither expired nor revoked. No other kind of record counts against it. */
 export const MAX_TOKENS = 20_000;
 
+type PresenceChanges = Pick<
+  StatementOf<'presence'>,
+  'at' | 'lateAt' | 'oldRecords' | 'checkpoint' | 'deferred'
+>;
 type RecordFilter = (by: string, statement: TrustStatement, id: string) => boolean;
 
 /** Adds a domain separator, so that a handshake signature cannot be used as a record signature. */
@@ -125,7 +129,7 @@ export class TrustStore {
   }
 
   /** Signs a presence record that differs from the last one by `changes`. */
-  renewPresence(changes: Pick<StatementOf<'presence'>, 'at' | 'lateAt' | 'oldRecords' | 'checkpoint'>): void {
+  renewPresence(changes: PresenceChanges): void {
     const { state, self } = this;
     const last = state.presences.get(self)?.statement;
     const listed = state.isRestricted ? [] : this.listedKeys.filter((key) => state.isEvicted(key));

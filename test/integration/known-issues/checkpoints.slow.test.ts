@@ -1,4 +1,3 @@
-import { expect } from '@jest/globals';
 import { createClient } from '../../simulation/trust/client-scenarios.js';
 import { addVoters, forgeSecondKey, setUp } from '../../simulation/trust/scenarios.js';
 import { describeKnownIssue } from './known-issue.js';
@@ -25,18 +24,4 @@ describeKnownIssue('the verdict of a client whose anchor misses the first checkp
   cluster.prepareCheckpoint();
   cluster.passDays(2, [b, c]);
   return accepts(b);
-});
-
-describeKnownIssue('whether a peer that only makes rare and short visits adopts a checkpoint', true, () => {
-  const { cluster, a, b, c } = setUp();
-  for (let visit = 0; visit < 8; visit++) {
-    cluster.admitVanishing(a, 20);
-    cluster.passDays(10, [a, b]);
-    cluster.passDays(1);
-  }
-  expect(a.state.checkpoint).toBeDefined();
-  const hasAdopted = c.state.checkpoint !== undefined;
-  cluster.passDays(4);
-  expect(c.state.checkpoint).toBeDefined();
-  return hasAdopted;
 });

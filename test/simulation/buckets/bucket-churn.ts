@@ -13,8 +13,8 @@ const RESTART_EVERY_DAYS = 2;
 const REPLACE_EVERY_DAYS = 5;
 /** The fourth peer returns at this interval, which is far beyond the retention time. */
 const RETURN_EVERY_DAYS = 45;
-/** It then outlasts its probation, so that it adopts the checkpoints that it has missed. */
-const STAY_DAYS = 5;
+/** It then leaves before its probation ends. */
+const STAY_DAYS = 1;
 const PAGES = 36;
 /**
  * A secure peer keeps the summaries of each key that its trust store has not forgotten yet. A checkpoint needs

@@ -70,7 +70,22 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'probation: is skipped',
     scenario: 'stolen key',
-    patch: ['model/security/sweep-trust-store', '!isOnProbation(store.state, store.self, context)', 'true'],
+    patch: ['model/security/sweep-trust-store', 'isOnProbation(store.state, store.self, context)', 'false'],
+  },
+  {
+    name: 'deferral: is skipped',
+    scenario: 'visitor follows',
+    patch: ['model/security/sweep-trust-store', 'mustWait ? newest : undefined', 'undefined'],
+  },
+  {
+    name: 'deferral: ignores evictions',
+    scenario: 'visitor drops',
+    patch: ['model/security/sweep-trust-store', '!isConfirmedByAdmin(state, checkpoint)', 'false'],
+  },
+  {
+    name: 'deferral: ends before the probation',
+    scenario: 'probation early',
+    patch: ['model/security/sweep-trust-store', ' || isOnProbation(state, self, context)', ''],
   },
   {
     name: 'origin: the handshake ignores it',

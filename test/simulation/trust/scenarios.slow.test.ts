@@ -1,11 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { patchSources } from '../source-patches.js';
-import { CLIENT_SCENARIOS } from './client-scenarios.js';
+import { ALL_SCENARIOS } from './find-failures.js';
 import { MUTANTS } from './mutants.js';
-import { REPLICA_SCENARIOS } from './replicas.js';
-import { SCENARIOS } from './scenarios.js';
 
-test.each(Object.entries({ ...SCENARIOS, ...CLIENT_SCENARIOS, ...REPLICA_SCENARIOS }))('%s', (_name, run) => {
+test.each(Object.entries(ALL_SCENARIOS))('%s', (_name, run) => {
   expect(run).not.toThrow();
 });
 

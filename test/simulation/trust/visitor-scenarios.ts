@@ -1,0 +1,74 @@
+/** Scenarios for a peer that starts a new probation with each of its rare visits, and leaves before the end. */
+import assert from 'node:assert/strict';
+import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import { addVoters, forgeSecondKey, setUp } from './scenarios.js';
+import { DAY_MS, type TrustCluster } from './trust-cluster.js';
+
+const VISITS = 12;
+
+/** Replaces keys for ten days without the visitor, which then returns for one sweep. */
+function visit(cluster: TrustCluster, visitor: TrustStore, newKeys: number): void {
+  const others = [...cluster.online].filter((store) => store !== visitor);
+  cluster.admitVanishing(others[0] as TrustStore, newKeys);
+  cluster.passDays(10, others);
+  cluster.passDays(1);
+}
+
+/** Gives `b` a forged checkpoint and backdated voters, and returns the key that the checkpoint adds. */
+function deceive({ cluster, a, b, c }: ReturnType<typeof setUp>): string {
+  cluster.admitVanishing(c, 40);
+  const second = forgeSecondKey(cluster, c);
+  // The eviction keeps the forged checkpoint and its adoption valid, but not the voters.
+  cluster.copy(c, a);
+  cluster.evict(a, c);
+  addVoters(cluster, c);
+  cluster.copy(c, b);
+  cluster.sweep([b]);
+  return second;
+}
+
+export const VISITOR_SCENARIOS: Readonly<Record<string, () => void>> = {
+  'a visitor follows the checkpoints'() {
+    for (const newKeys of [20, 70]) {
+      const { cluster, a, c } = setUp();
+      for (let i = 0; i < VISITS; i++) {
+        const { cutoff } = a.state;
+        visit(cluster, c, newKeys);
+        assert(c.state.cutoff >= cutoff, 'the visitor must be at most one visit behind');
+      }
+      assert(c.state.checkpoint);
+    }
+  },
+
+  'a visitor follows the checkpoints while all other admins are replaced'() {
+    const { cluster, a, b, c } = setUp();
+    let admins = [a, b];
+    for (let i = 0; i < VISITS; i++) {
+      admins = admins.map((old) => {
+        const successor = cluster.join(old);
+        cluster.evict(successor, old);
+        return successor;
+      });
+      visit(cluster, c, 40);
+    }
+    assert(c.state.cutoff > cluster.now - 60 * DAY_MS);
+    for (const { self } of admins) assert(c.state.isMember(self));
+  },
+
+  'a visitor drops a forged checkpoint when the eviction arrives with its next visit'() {
+    const peers = setUp();
+    const second = deceive(peers);
+    visit(peers.cluster, peers.b, 1);
+    assert(!peers.b.state.isMember(second));
+  },
+
+  'more backdated records do not end a probation early'() {
+    const peers = setUp();
+    const { cluster, b, c } = peers;
+    const second = deceive(peers);
+    addVoters(cluster, c);
+    cluster.copy(c, b);
+    cluster.passDays(1, [b]);
+    assert(!b.state.isMember(second));
+  },
+};
