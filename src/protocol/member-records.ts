@@ -4,7 +4,7 @@ import { digest128, toHex, utf8 } from '../model/base/bytes.js';
 import type { BucketName, WriterId, PeerId } from '../model/base/ids.js';
 import type { CopyState } from '../model/placement/copy-state.js';
 import { type Stamp, STAMP_ZERO, stampToText } from '../model/timestamp.js';
-import type { VersionVector } from '../model/vector/version-vector.js';
+import { VersionVector } from '../model/vector/version-vector.js';
 
 /**
  * The record of one member. A member is a peer that has a durable store and has not been evicted (rule "GC
@@ -26,7 +26,7 @@ export interface MemberRecord {
   readonly number: Stamp;
   /** The member's most recent writer ids. The current id comes first. */
   readonly writerIds: readonly WriterId[];
-  /** For each bucket, the versions that the member has flushed to disk. */
+  /** For each bucket, the versions that the member has flushed to disk, unless `isOmitted` holds. */
   readonly vectors: readonly (readonly [BucketName, VersionVector])[];
   /** The buckets in `vectors` whose copy is not `serving`. Absent if there are none. */
   readonly copies?: readonly (readonly [BucketName, CopyState])[];
@@ -53,6 +53,16 @@ export interface MemberRecord {
   /** When an operator last readmitted the member, or 0. */
   readonly readmittedAt: Stamp;
 }
+
+const OMITTED_MARK = 'omitted-vector-------' as WriterId;
+
+/**
+ * Replaces a vector that does not fit in an announcement. It has one write that does not exist, so it covers no
+ * real write, and no peer covers it. An empty vector would claim that the member has no writes that others lack.
+ */
+export const createOmittedVector = (): VersionVector => new VersionVector([[OMITTED_MARK, [1, 1]]]);
+
+export const isOmitted = (vector: VersionVector): boolean => vector.get(OMITTED_MARK).length > 0;
 
 /**
  * The fields of a member record that are set by other peers, not by the member itself. For each field, the

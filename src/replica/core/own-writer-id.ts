@@ -8,6 +8,10 @@ import { buildsOnOwnWrites, hasUnrecordedDrop } from '../state/writer-history.js
 import type { BucketState } from './bucket-state.js';
 import type { LocalWrite } from './inputs-and-effects.js';
 import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
+import type { Turn } from './turn.js';
+
+/** Only a forged write reaches this sequence number. It leaves room for internal writes below 2 ** 53. */
+export const MAX_OWN_SEQ = 2 ** 52;
 
 /** Whether a starting peer may continue with the writer id of its store. */
 export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, view: StoreView): boolean {
@@ -24,9 +28,25 @@ export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, 
 export function resumeSeq({ writerId, writerHistory }: ReplicaCore, bucket: BucketState): void {
   const stored = bucket.vector.get(writerId);
   const recordedSeq = writerHistory.lastSeqs.get(bucket.name) ?? 0;
-  bucket.ownSeq = Math.max(highest(stored), recordedSeq);
+  const lastSeq = Math.max(highest(stored), recordedSeq);
+  bucket.ownSeq = Math.min(lastSeq, MAX_OWN_SEQ);
   bucket.ownSeqAtOpen = bucket.ownSeq;
   if (prefix(stored) >= recordedSeq) writerHistory.forget(bucket.name);
+}
+
+/**
+ * Continues after the sequence numbers from `first` to `last`, which a `member` has forged under this peer's writer
+ * id. The vector covers all of them, because no real write would ever fill a gap.
+ */
+export function skipForgedSeqs(
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  first: number,
+  last: number,
+): void {
+  bucket.ownSeq = last;
+  if (!bucket.policy.usesConsensus) turn.cover(bucket, core.writerId, [first, last]);
 }
 
 /** Continues under another writer id, which has reached `lastSeqs`. */
@@ -43,8 +63,9 @@ export const omitDeletedBuckets = ({ placement }: ReplicaCore, lastSeqs: LastSeq
 /** Returns what another peer needs to continue the current writer id. */
 export function describeOwnWriter(core: ReplicaCore): IdleWriter {
   const seqs = new Map<BucketName, number>(core.writerHistory.lastSeqs);
-  for (const { name, ownSeq } of core.buckets.values()) {
-    if (ownSeq > 0) seqs.set(name, ownSeq);
+  for (const { name, ownSeq, policy } of core.buckets.values()) {
+    // A leader bucket has a writer id of its own.
+    if (ownSeq > 0 && !policy.usesConsensus) seqs.set(name, ownSeq);
   }
   const lastSeqs = omitDeletedBuckets(core, [...seqs]);
   return { writerId: core.writerId, stamp: core.clock.last, lastSeqs, reservedFor: null };

@@ -3,6 +3,7 @@
  * authenticates only the neighbour's key. Peer ids, member records and acks are not signed. See "Members" in
  * docs/internals/placement.md.
  */
+import type { BucketName } from '../../model/base/ids.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import { getAccess } from '../../protocol/authenticated-peer-identity.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -15,6 +16,14 @@ export function isRestricted({ options }: ReplicaCore, { identity }: Link): bool
   if (!options.trustStore || !identity) return false;
   const access = getAccess(options.trustStore.state, identity);
   return access?.role !== 'admin';
+}
+
+/** Whether a peer with the role `member` may hold the bucket. Its forgeries can then arrive on any link. */
+export function isOpenToMemberRole({ options, placement }: ReplicaCore, name: BucketName): boolean {
+  const trust = options.trustStore?.state;
+  if (!trust) return false;
+  const restrictedKeys = [...trust.members.keys()].filter((key) => trust.getRole(key) === 'member');
+  return restrictedKeys.some((key) => placement.mayHold({ key }, name));
 }
 
 /** Whether a `member` claims the peer id of another key. */

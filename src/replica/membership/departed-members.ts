@@ -5,6 +5,7 @@ import {
   getLatestStamp,
   isBanned,
   isEvicted,
+  isOmitted,
   maxStamp,
   type MemberRecord,
   type MemberVersion,
@@ -132,7 +133,8 @@ export class DepartedMembers {
       const bucket = this.#core.buckets.get(name);
       if (!bucket?.syncTarget) return false;
       const missing = bucket.syncTarget.awaited.minus(bucket.vector);
-      return missing.intersect(announced).size > 0 && mayReturn(this.#core, record);
+      const awaited = isOmitted(announced) ? missing : missing.intersect(announced);
+      return awaited.size > 0 && mayReturn(this.#core, record);
     });
   }
 

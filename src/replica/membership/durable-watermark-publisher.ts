@@ -1,9 +1,14 @@
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { formatLabels } from '../../model/placement/selectors.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
+import { countBucketIntervals } from '../../model/vector/version-vector.js';
+import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
 import {
+  createOmittedVector,
   isEvicted,
+  isOmitted,
   getLatestStamp,
   maxStamp,
   type MemberRecord,
@@ -13,7 +18,7 @@ import {
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
-import { isTooLarge, ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.js';
+import { ANNOUNCEMENTS_BEFORE_EVICTION, type MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn.js';
 
@@ -95,7 +100,7 @@ export class DurableWatermarkPublisher {
     this.#maySkipInterval = false;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
-      vectors: [...this.#core.buckets.values()].map(({ name, vector }) => [name, vector.clone()] as const),
+      vectors: listVectors(this.#core).map(([name, vector]) => [name, vector.clone()] as const),
       copies: listCopyStates(this.#core),
       vectorRollbacks: this.#core.counters.vectorRollbacks,
     };
@@ -131,7 +136,7 @@ export class DurableWatermarkPublisher {
     const announcedCopies = this.#members.own?.copies ?? [];
     if (announcedCopies.join() !== listCopyStates(this.#core).join()) return true;
     if (announced.size !== buckets.size) return true;
-    for (const { name, vector } of buckets.values()) {
+    for (const [name, vector] of listVectors(this.#core)) {
       if (!announced.get(name)?.equals(vector)) return true;
     }
     return false;
@@ -211,17 +216,19 @@ export class DurableWatermarkPublisher {
       ...(borrowedUpTo !== undefined && { borrowedUpTo }),
       ...pickStatusStamps(validRecord ?? NO_STATUS_STAMPS),
     };
-    if (isTooLarge(record)) {
-      const message =
-        'the version vectors of this peer are too large to announce, which blocks moves and the garbage collection of tombstones; delete buckets, or place them on other peers';
-      const level = this.#logThrottle.level('self', 'too large', turn.now);
-      turn.log(level, 'announcement-too-large', message);
-      return;
-    }
+    this.#logOmitted(turn, record);
     this.#mustRefute = false;
     this.#sentIntervals = this.#countSentIntervals(own, record);
     this.#members.announce(turn, record);
     this.#sync.publish(turn, record);
+  }
+
+  #logOmitted(turn: Turn, { vectors }: MemberRecord): void {
+    const names = vectors.filter(([, vector]) => isOmitted(vector)).map(([name]) => `'${toUserName(name)}'`);
+    if (names.length === 0) return;
+    const buckets = [...new Set(names)].join(', ');
+    const message = `the version vectors of ${buckets} are too large to announce, which blocks their moves and tombstone collection; delete buckets, or place them on other peers`;
+    turn.log(this.#logThrottle.level('self', 'too large', turn.now), 'announcement-too-large', message);
   }
 
   /** A large vector is sent as a patch, so its past writers do not slow down the announcements. */
@@ -252,6 +259,21 @@ export class DurableWatermarkPublisher {
   nextWakeAt(): number {
     return actsAsMember(this.#core) && !this.#flushing ? this.#checkAt : Infinity;
   }
+}
+
+/** Omits the largest vectors until the rest fit, so that a full bucket does not affect the smaller ones. */
+function listVectors(core: ReplicaCore): MemberRecord['vectors'] {
+  const buckets = [...core.buckets.values()];
+  const largestFirst = buckets.toSorted((a, b) => b.vector.intervalCount() - a.vector.intervalCount());
+  const vectors = new Map(buckets.map(({ name, vector }) => [name, vector]));
+  let total = countBucketIntervals(buckets);
+  for (const { name, vector } of largestFirst) {
+    if (total <= MAX_SENT_INTERVALS && vector.intervalCount() <= MAX_REMOTE_INTERVALS) break;
+    const omitted = createOmittedVector();
+    vectors.set(name, omitted);
+    total += omitted.intervalCount() - vector.intervalCount();
+  }
+  return [...vectors];
 }
 
 const listCopyStates = ({ buckets }: ReplicaCore): NonNullable<MemberRecord['copies']> =>

@@ -35,7 +35,7 @@ export const MAX_KEPT_MEMBERS = 1024;
 const MAX_ALL_INTERVALS = 2 ** 21;
 
 /** Whether peers refuse a record because of the size of its version vectors. */
-export function isTooLarge({ vectors }: MemberRecord): boolean {
+function isTooLarge({ vectors }: MemberRecord): boolean {
   const sizes = vectors.map(([, vector]) => vector.intervalCount());
   const total = sizes.reduce((sum, size) => sum + size, 0);
   return total > MAX_SENT_INTERVALS || sizes.some((size) => size > MAX_REMOTE_INTERVALS);
@@ -381,6 +381,9 @@ export class MemberTable {
    *
    * If `record` does not belong to a neighbour, its announcement must be recent, and it can only displace a
    * member that was evicted long ago. This keeps forged members from displacing real members.
+   *
+   * In a secure cluster, the record of an admin may displace any other kind of record, and never the reverse.
+   * A `member` therefore cannot keep admins out, however many peer ids it declares.
    */
   #pickVictims(
     { wall }: Turn,
@@ -393,23 +396,30 @@ export class MemberTable {
     if (!isOneTooMany && excess <= 0) return [];
     const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
     const isNeighbour = this.isSelfOrLinked(record.peer);
+    const isAdmin = this.#isActiveAdmin(record);
     if (!isNeighbour) {
-      // Only a neighbour may take the memory of other records.
-      if (excess > 0) return undefined;
+      // Only a neighbour or an admin may take the memory of other records.
+      if (excess > 0 && !isAdmin) return undefined;
       // An inactive member is worth no more than the one that it would displace.
       if (isEvicted(record) || record.number < staleBefore) return undefined;
     }
     const mayDisplace = (candidate: MemberRecord): boolean => {
       if (this.isSelfOrLinked(candidate.peer)) return false;
+      if (this.#isActiveAdmin(candidate) !== isAdmin) return isAdmin;
       if (isNeighbour) return true;
       return isEvicted(candidate) && candidate.number < staleBefore;
     };
     const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
+    if (!isNeighbour && candidates.length === 0) return undefined;
     if (!isOneTooMany) return pickLargest(this.#pool, candidates, excess);
     const stalest = candidates.shift();
     if (!stalest) return undefined;
     const largest = pickLargest(this.#pool, candidates, excess - this.#pool.measureUnshared(stalest));
     return [stalest, ...largest];
+  }
+
+  #isActiveAdmin(record: MemberRecord): boolean {
+    return !isEvicted(record) && this.#core.placement.getRole(record.peer) === 'admin';
   }
 
   /** Returns whether any timestamp of the record is further in the future than the permitted clock drift. */

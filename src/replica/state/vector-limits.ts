@@ -2,12 +2,13 @@ import { RumeurError } from '../../model/base/errors.js';
 import { CAPACITIES } from '../../model/base/table-definitions.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { atMost, highest } from '../../model/base/intervals.js';
-import { countBucketIntervals, VersionVector } from '../../model/vector/version-vector.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
 import { isSystemBucket, type WriterId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
+import { MAX_OWN_SEQ } from '../core/own-writer-id.js';
 import type { Turn } from '../core/turn.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 
@@ -94,6 +95,12 @@ export function findWriterLimitError(
   bucket: BucketState | undefined,
 ): RumeurError | undefined {
   if (bucket?.copy !== 'serving') return undefined;
+  if (bucket.ownSeq >= MAX_OWN_SEQ) {
+    const message = `cannot write to bucket '${toUserName(bucket.name)}': another holder has forged writes under the writer id of this peer`;
+    return new RumeurError('LIMIT_REACHED', message, {
+      hint: 'check its holders with the role "member", and evict the faulty one; then export the bucket, and import it into a new one',
+    });
+  }
   if (bucket.vector.size < MAX_WRITABLE_WRITERS) {
     return findTotalLimitError(core, bucket);
   }
@@ -112,7 +119,11 @@ function findTotalLimitError({ buckets }: ReplicaCore, bucket: BucketState): Rum
   if (bucket.ownSeq > 0) return undefined;
   // A new bucket, and the commands that free rows, must still work.
   if (!bucket.vector.isLarge || isSystemBucket(bucket.name)) return undefined;
-  if (countBucketIntervals(buckets.values()) < MAX_PEER_INTERVALS) return undefined;
+  // Max-min fairness: no bucket counts for more than this one, so the largest buckets are refused first.
+  const size = bucket.vector.intervalCount();
+  let total = 0;
+  for (const { vector } of buckets.values()) total += Math.min(size, vector.intervalCount());
+  if (total < MAX_PEER_INTERVALS) return undefined;
   const message = `cannot write to bucket '${toUserName(bucket.name)}': the buckets of this peer have reached their limit of ${MAX_PEER_INTERVALS} writer ids in total`;
   return new RumeurError('LIMIT_REACHED', message, {
     hint: 'delete buckets, or place some of them on other peers',

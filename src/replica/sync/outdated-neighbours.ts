@@ -8,7 +8,7 @@
 import type { PeerId } from '../../model/base/ids.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
-import { isBanned, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
+import { isBanned, isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
 import type { RepairStart } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import type { LogThrottle } from '../core/rate-limits.js';
@@ -39,7 +39,7 @@ export function findPeerWithWrites(
     const row = record.vectors.find(([bucket]) => bucket === name);
     if (!row) continue;
     const [, announced] = row;
-    if (!hasWrites(announced)) continue;
+    if (!hasWrites(announced) && !isOmitted(announced)) continue;
     // A neighbour's own vector is newer than its announcement.
     if (findLink(core, record.peer)?.completeVectors.has(name)) continue;
     if (mayReturn(core, record) && core.placement.mayPeerHold(record.peer, name)) return record;

@@ -3,7 +3,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { IdleWriter } from '../../protocol/messages.js';
-import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.js';
+import { describeOwnWriter, skipForgedSeqs, switchWriterId } from '../core/own-writer-id.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { buildsOnOwnWrites } from '../state/writer-history.js';
@@ -102,9 +102,19 @@ export class Borrower {
     core.clock.observe(stamp);
     core.writerHistory.borrowedUpTo = stamp;
     switchWriterId(core, writerId, lastSeqs);
+    this.#skipForgeries(turn, writer);
     this.#catchUp = lender && { lender, until: turn.now + CATCH_UP_TIMEOUT_MS, targets: new Map() };
     turn.emit({ kind: 'writerIdBorrowed' });
     turn.log('info', 'writer-id-borrowed', 'continuing the writer id of a peer that has left', { writerId });
+  }
+
+  /** A `member` may have forged writes under the id while it was in a pool. */
+  #skipForgeries(turn: Turn, { lastSeqs }: IdleWriter): void {
+    const seqs = new Map(lastSeqs);
+    for (const bucket of this.#core.buckets.values()) {
+      const lastSeq = seqs.get(bucket.name) ?? 0;
+      if (bucket.ownSeq > lastSeq) skipForgedSeqs(this.#core, turn, bucket, lastSeq + 1, bucket.ownSeq);
+    }
   }
 
   stop(): void {

@@ -5,6 +5,7 @@ import { MAX_POOLED_WRITER_IDS } from '../../protocol/limits.js';
 import type { IdleWriter } from '../../protocol/messages.js';
 import { omitDeletedBuckets } from '../core/own-writer-id.js';
 import type { ReplicaCore } from '../core/replica-core.js';
+import { isOpenToMemberRole } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 
 /** The maximum number of writer ids that a peer keeps for one key with the role `member`. */
@@ -13,12 +14,15 @@ const MAX_RESERVED_WRITER_IDS = 16;
 const FIRST_RECHECK_MS = 50;
 const SLOWEST_RECHECK_MS = 10_000;
 
-/** Whether the id has a write beyond its `lastSeqs`, which shows that another peer still uses it. */
-export function hasLaterWrites({ buckets }: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
+/**
+ * Whether the id has a write beyond its `lastSeqs`, which shows that another peer still uses it. A write that a
+ * `member` could have forged does not count.
+ */
+export function hasLaterWrites(core: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
   const seqs = new Map(lastSeqs);
-  for (const { name, vector } of buckets.values()) {
+  for (const { name, vector } of core.buckets.values()) {
     const lastSeq = seqs.get(name) ?? 0;
-    if (highest(vector.get(writerId)) > lastSeq) return true;
+    if (highest(vector.get(writerId)) > lastSeq && !isOpenToMemberRole(core, name)) return true;
   }
   return false;
 }

@@ -1,9 +1,13 @@
 import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
+import { toUserName } from '../../model/placement/stored-names.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
+import { MAX_OWN_SEQ, skipForgedSeqs } from '../core/own-writer-id.js';
+import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import { isOpenToMemberRole, isRestricted } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 import type { WriterId } from '../../model/base/ids.js';
 
@@ -12,6 +16,8 @@ import type { WriterId } from '../../model/base/ids.js';
  * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
  */
 const ROLLBACK_CLAIM_WEIGHT = 34;
+const DIFFERENT_WRITES = 'different writes with the versions of this peer';
+const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
 
 /**
  * A rollback happens before the start, and neighbours usually reveal it within this many milliseconds. Later
@@ -25,7 +31,8 @@ const STARTUP_MS = 600_000;
  * the local peer switches to a new writer id.
  *
  * A real rollback causes only one such report. To limit false reports, each report also counts as a protocol
- * violation by its sender.
+ * violation by its sender. Each new writer id adds a row to every bucket that this peer writes, so reports that
+ * a `member` could have forged replace the id at most once per start.
  */
 export class RollbackDetector {
   readonly #core: ReplicaCore;
@@ -38,13 +45,19 @@ export class RollbackDetector {
   readonly #storedWriterId: WriterId;
   /** The buckets with evidence of a rollback, since the last call of `takeAffected`. */
   readonly #suspected = new Set<BucketState>();
+  /** The buckets that this peer has compared with a neighbour. */
+  readonly #compared = new WeakSet<BucketState>();
+  #hasReplacedId = false;
+  readonly #logThrottle = new LogThrottle();
 
   constructor(core: ReplicaCore) {
     this.#core = core;
     this.#storedWriterId = core.writerId;
     // Check the stored GC watermark for signs of a rollback now. Otherwise the first neighbour to connect
     // would be penalised for a problem that was already in the store.
-    for (const bucket of core.buckets.values()) this.#retireIfRolledBack(bucket, bucket.gcWatermark);
+    for (const bucket of core.buckets.values()) {
+      if (this.#getLastSeq(bucket.gcWatermark) > bucket.ownSeq) this.#retire(bucket, UNKNOWN_WRITES);
+    }
   }
 
   /**
@@ -57,19 +70,22 @@ export class RollbackDetector {
     if (this.#suspected.size === 0) return undefined;
     const suspected = [...this.#suspected];
     this.#suspected.clear();
+    this.#hasReplacedId = true;
+    const mayBeForged = suspected.every(({ name }) => isOpenToMemberRole(this.#core, name));
+    if (!mayBeForged) return undefined;
     const isStarting = now < this.#startedAt + STARTUP_MS && this.#core.writerId === this.#storedWriterId;
-    if (isStarting) return undefined;
-    const mayBeForged = suspected.every((bucket) => this.#isOpenToMemberRole(bucket));
-    return mayBeForged ? suspected : undefined;
+    if (!isStarting) return suspected;
+    // No neighbour has had the chance to reveal a rollback in these buckets.
+    const unchecked = [...this.#core.buckets.values()].filter((bucket) => !this.#compared.has(bucket));
+    return [...suspected, ...unchecked];
   }
 
-  /** Whether a peer with the role `member` may hold the bucket. Its forgeries can then arrive on any link. */
-  #isOpenToMemberRole({ name }: BucketState): boolean {
-    const { options, placement } = this.#core;
-    const trust = options.trustStore?.state;
-    if (!trust) return false;
-    const restrictedKeys = [...trust.members.keys()].filter((key) => trust.getRole(key) === 'member');
-    return restrictedKeys.some((key) => placement.mayHold({ key }, name));
+  /** Whether evidence in this bucket is a forgery, because no rollback of the disk can explain it. */
+  #isForged({ name }: BucketState): boolean {
+    const { options, writerId } = this.#core;
+    const isBorrowedInMemory = !options.durable && writerId !== this.#storedWriterId;
+    const mayBeRolledBack = !this.#hasReplacedId && !isBorrowedInMemory;
+    return !mayBeRolledBack && isOpenToMemberRole(this.#core, name);
   }
 
   /**
@@ -92,14 +108,13 @@ export class RollbackDetector {
    */
   onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
     const offline = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
-    this.clearOfflineWrites(bucket);
-    const { writerId, writerRetiredReason } = this.#core;
-    if (bucket.ownSeqAtOpen === 0 || writerRetiredReason !== undefined) return;
-    const reused = intersect(offline, covered.get(writerId));
-    if (reused.length === 0) return;
-    this.#suspected.add(bucket);
-    this.#core.writerRetiredReason = 'another peer has different writes with the versions of this peer';
-    turn.reportViolation(link, 'different writes with the versions of this peer', ROLLBACK_CLAIM_WEIGHT);
+    this.onCompared(bucket);
+    if (bucket.ownSeqAtOpen === 0) return;
+    const reused = intersect(offline, covered.get(this.#core.writerId));
+    if (reused.length === 0 || this.#isForged(bucket)) return;
+    if (this.#retire(bucket, DIFFERENT_WRITES)) {
+      turn.reportViolation(link, DIFFERENT_WRITES, ROLLBACK_CLAIM_WEIGHT);
+    }
   }
 
   /**
@@ -113,6 +128,11 @@ export class RollbackDetector {
     }
   }
 
+  onCompared(bucket: BucketState): void {
+    this.#compared.add(bucket);
+    this.clearOfflineWrites(bucket);
+  }
+
   clearOfflineWrites(bucket: BucketState): void {
     this.#offlineWrites.delete(bucket);
   }
@@ -124,31 +144,43 @@ export class RollbackDetector {
    */
   check(turn: Turn, link: Link): void {
     for (const bucket of this.#core.buckets.values()) {
-      const vectors = [bucket.vector, bucket.gcWatermark, link.vectors.get(bucket.name)];
-      const revealsRollback = vectors.some((dots) => dots && this.#retireIfRolledBack(bucket, dots));
-      if (revealsRollback) {
-        turn.reportViolation(
-          link,
-          'writes that this peer never made under its writer id',
-          ROLLBACK_CLAIM_WEIGHT,
-        );
+      const claimedSeq = Math.max(
+        this.#getLastSeq(bucket.vector),
+        this.#getLastSeq(bucket.gcWatermark),
+        this.#getLastSeq(link.vectors.get(bucket.name)),
+      );
+      if (claimedSeq <= bucket.ownSeq) continue;
+      if (this.#isForged(bucket)) {
+        this.#skipForgery(turn, link, bucket, claimedSeq);
+      } else if (this.#retire(bucket, UNKNOWN_WRITES)) {
+        turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
       }
     }
   }
 
+  /** Returns the highest sequence number that a vector has for this peer's writer id. */
+  #getLastSeq(vector: VersionVector | undefined): number {
+    return vector ? Math.min(highest(vector.get(this.#core.writerId)), MAX_OWN_SEQ) : 0;
+  }
+
+  #skipForgery(turn: Turn, link: Link, bucket: BucketState, claimedSeq: number): void {
+    skipForgedSeqs(this.#core, turn, bucket, bucket.ownSeq + 1, claimedSeq);
+    const message = `bucket '${toUserName(bucket.name)}' has ${UNKNOWN_WRITES}; check its holders with the role "member"`;
+    const level = this.#logThrottle.level('self', bucket.name, turn.now);
+    turn.log(level, 'writes-forged', message, { peer: link.hello?.peer });
+    // An admin has only relayed the forgery.
+    if (isRestricted(this.#core, link)) turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
+  }
+
   /**
-   * Marks this peer's writer id for replacement if `covered` contains a higher sequence number for that id
-   * than this peer has issued. In that case the store is an older copy, or has lost writes that were already
-   * sent to other peers.
+   * Marks this peer's writer id for replacement. The store is an older copy, or has lost writes that were
+   * already sent to other peers.
    * @returns whether this call marked the writer id
    */
-  #retireIfRolledBack(bucket: BucketState, covered: VersionVector): boolean {
-    const { writerId, writerRetiredReason } = this.#core;
-    if (highest(covered.get(writerId)) <= bucket.ownSeq) return false;
+  #retire(bucket: BucketState, evidence: string): boolean {
     this.#suspected.add(bucket);
-    if (writerRetiredReason !== undefined) return false;
-    this.#core.writerRetiredReason =
-      'another peer knows writes that this peer never made under its writer id';
+    if (this.#core.writerRetiredReason !== undefined) return false;
+    this.#core.writerRetiredReason = `another peer has ${evidence}`;
     return true;
   }
 }

@@ -17,6 +17,7 @@ const POOL = 'replica/writer-ids/writer-pool';
 const REUSE = 'replica/writer-ids/writer-reuse';
 const BORROWER = 'replica/writer-ids/borrower';
 const GATE = 'replica/writer-ids/write-gate';
+const DETECTOR = 'replica/writes/rollback-detector';
 const OWN = 'replica/core/own-writer-id';
 
 export const MUTANTS: readonly WriterMutant[] = [
@@ -89,4 +90,13 @@ export const MUTANTS: readonly WriterMutant[] = [
     '{ ...writer, reservedFor: restrictedKey }',
     'writer',
   ]),
+  mutant('forgeries: a lender drops the id', /piled up/, [POOL, ' && !isOpenToMemberRole(core, name)', '']),
+  mutant('forgeries: a borrower leaves a gap', /piled up/, [
+    BORROWER,
+    'this.#skipForgeries(turn, writer);',
+    '',
+  ]),
+  mutant('forgeries: each one replaces the id', /piled up/, [DETECTOR, 'this.#hasReplacedId = true;', '']),
+  mutant('forgeries: they reissue other buckets', /total/, [DETECTOR, 'this.#compared.add(bucket);', '']),
+  mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, ' && !isBorrowedInMemory', '']),
 ];

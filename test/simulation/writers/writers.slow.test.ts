@@ -6,6 +6,7 @@ import { isLong, longTest } from '../../tools/long.js';
 import { patchSources } from '../source-patches.js';
 import { MUTANTS } from './mutants.js';
 import { runChurn } from './run-churn.js';
+import { FORGERY_SCENARIOS } from './forgery-scenarios.js';
 import { runFaults } from './run-faults.js';
 import { SCENARIOS } from './scenarios.js';
 
@@ -13,7 +14,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 200 : 1;
 const TIMEOUT_MS = 1_200_000;
 
-test.each(Object.entries(SCENARIOS))('%s', (_name, run) => {
+test.each(Object.entries({ ...SCENARIOS, ...FORGERY_SCENARIOS }))('%s', (_name, run) => {
   expect(run).not.toThrow();
 });
 

@@ -3,6 +3,7 @@ import {
   type BucketName,
   CATALOG_BUCKET,
   type LinkId,
+  type PeerId,
   type PeerSessionId,
   SYSTEM_BUCKETS,
   WRITERS_BUCKET,
@@ -14,7 +15,7 @@ import { createStamp } from '../../../../src/model/timestamp.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { isEvicted, type MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { Hello } from '../../../../src/protocol/messages.js';
-import { createEmptyRecord } from '../../../../src/replica/membership/member-table.js';
+import { createEmptyRecord, MAX_KEPT_MEMBERS } from '../../../../src/replica/membership/member-table.js';
 import { createTrustStore } from '../../../simulation/security/handshake.js';
 import {
   BUCKET,
@@ -178,6 +179,24 @@ test('a member can evict only itself, and cannot invent a member or announce for
   expect([...members.all()].filter(isEvicted)).toEqual([]);
   subject.receive(link, { type: 'members', records: [buildRecord('L', stamps)] });
   expect(members.isBanned(peerId('L'))).toBe(true);
+});
+
+test('the peer ids of a member neither displace the record of an admin nor keep it out', () => {
+  const office = new HeadOffice();
+  const { subject } = office;
+  const { members } = subject.replica;
+  office.admit('D');
+  const relay = office.connect('H');
+  for (let i = 0; i < MAX_KEPT_MEMBERS; i++) {
+    const peer = String(i).padStart(21, 'L') as PeerId;
+    subject.receive(relay, { type: 'members', records: [buildRecord('L', { peer })] });
+  }
+  const stalest = buildRecord('D', { number: createStamp(EPOCH - 1) });
+  subject.receive(relay, { type: 'members', records: [stalest] });
+  expect(members.get(stalest.peer)).toBeDefined();
+  subject.receive(office.connect('L'), { type: 'members', records: [buildRecord('L')] });
+  expect(members.get(peerId('L'))).toBeDefined();
+  expect(members.get(stalest.peer)).toBeDefined();
 });
 
 test('the signed eviction of a key evicts its peer without a ban', () => {

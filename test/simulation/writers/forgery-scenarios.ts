@@ -1,0 +1,122 @@
+/** A `member` with modified code forges writes in its own bucket. That must add no writer id to the others. */
+import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { type BucketName, CATALOG_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
+import { highest } from '../../../src/model/base/intervals.js';
+import { listStoredNames } from '../../../src/model/placement/stored-names.js';
+import { counterValue } from '../../../src/model/policies/counter.js';
+import { getCatalog } from '../buckets/bucket-cluster.js';
+import { Violation } from '../violation.js';
+import { startSecure } from './scenarios.js';
+import { COUNTS, POLICIES, type WriterWorld } from './writer-world.js';
+
+const ROUNDS = 4;
+const SYNC_MS = 60_000;
+const INCREMENT = { key: 'key', increment: 1 };
+
+class Forgeries {
+  readonly world: WriterWorld;
+  readonly lender: SimPeer;
+  readonly pod: SimPeer;
+  /** The only bucket that the `member` holds. */
+  readonly shop: BucketName;
+  readonly #member: SimPeer;
+
+  constructor() {
+    const { world, lender, admit } = startSecure({ policies: { ...POLICIES, [CATALOG_BUCKET]: 'lww' } });
+    // The usual checks reject the sequence numbers that a victim skips.
+    world.observer = {};
+    this.world = world;
+    this.lender = lender;
+    this.#member = admit('member', false);
+    lender.take({
+      kind: 'changeBucket',
+      request: 1,
+      change: { do: 'create', name: 'shop', policy: 'counter' },
+    });
+    this.pod = admit('admin', true);
+    world.advance(SYNC_MS);
+    this.shop = getCatalog(lender).find('shop').flatMap(listStoredNames)[0] as BucketName;
+  }
+
+  /** Increments a counter in both buckets. */
+  count(peer: SimPeer): void {
+    for (const name of [COUNTS, this.shop]) peer.write(name, INCREMENT);
+    this.world.advance(SYNC_MS);
+  }
+
+  /** Claims a write of the id. By default, it leaves a gap after the real writes. */
+  forge(writerId: WriterId, seq?: number): void {
+    const { vector } = this.#member.getBucket(this.shop);
+    const forged = seq ?? highest(vector.get(writerId)) + 2;
+    vector.add(writerId, forged, forged);
+    this.world.advance(SYNC_MS);
+  }
+
+  /** Deploys the pod several times, and forges a write each time its id is in the pool. */
+  forgePooledId(seq?: number): void {
+    for (let round = 0; round < ROUNDS; round++) {
+      this.count(this.pod);
+      const { writerId } = this.pod.replica.core;
+      this.stopPod();
+      this.forge(writerId, seq);
+      this.pod.start();
+    }
+  }
+
+  stopPod(): void {
+    this.pod.take({ kind: 'releaseWriterIds', request: 0, includesOwn: true });
+    this.pod.leave();
+    this.world.advance(SYNC_MS);
+  }
+
+  expectIds(limit: number): void {
+    const { size } = this.lender.getBucket(COUNTS).vector;
+    if (size > limit) throw new Violation('piled up', `${size} writer ids, not ${limit}`);
+  }
+
+  expectTotal(name: BucketName, expected: number): void {
+    const total = counterValue(this.lender.view.get(name, 'key'));
+    if (total !== expected)
+      throw new Violation('total', `the counter in ${name} is ${total}, not ${expected}`);
+  }
+}
+
+export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
+  'forged writes do not use up a pooled id'() {
+    const run = new Forgeries();
+    run.forgePooledId();
+    run.expectIds(1);
+    for (const name of [COUNTS, run.shop]) run.expectTotal(name, ROUNDS);
+  },
+
+  'a forged write with the last sequence number stops only its own bucket'() {
+    const run = new Forgeries();
+    run.forgePooledId(Number.MAX_SAFE_INTEGER);
+    run.expectIds(1);
+    run.expectTotal(COUNTS, ROUNDS);
+    run.expectTotal(run.shop, 1);
+  },
+
+  'forged writes make a running member replace its id only once'() {
+    const run = new Forgeries();
+    for (let round = 0; round < ROUNDS; round++) {
+      run.count(run.lender);
+      run.forge(run.lender.replica.core.writerId);
+    }
+    run.expectIds(2);
+    run.expectTotal(COUNTS, ROUNDS);
+  },
+
+  'forged writes do not use up a borrowed id'() {
+    const run = new Forgeries();
+    for (let round = 0; round < ROUNDS; round++) {
+      run.count(run.pod);
+      if (round > 0) run.forge(run.pod.replica.core.writerId);
+      run.count(run.pod);
+      run.stopPod();
+      run.pod.start();
+    }
+    run.expectIds(1);
+    for (const name of [COUNTS, run.shop]) run.expectTotal(name, 2 * ROUNDS);
+  },
+};
