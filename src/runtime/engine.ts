@@ -72,7 +72,7 @@ export interface Engine {
   setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void;
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
-  /** Resolves when all readable writes are on disk. Rejects if the store fails first. */
+  /** Resolves when all readable writes are on disk. Rejects if `failure` is set, or the store fails. */
   whenFlushed(): Promise<void>;
   /** Like `whenFlushed`, but the writes need only survive a crash of the process. */
   whenWritten(): Promise<void>;

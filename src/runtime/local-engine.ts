@@ -178,7 +178,7 @@ export class LocalEngine implements Engine {
   }
 
   async whenFlushed(): Promise<void> {
-    await this.supervisor.incarnation.loop?.whenFlushed();
+    await this.#loop.whenFlushed();
   }
 
   propose(bucket: BucketName, command: LeaderCommand, timeoutMs: number): Promise<ReplyTo<'command'>> {

@@ -34,6 +34,8 @@ export interface FeedSource {
   readonly watch: StartWatch;
   /** Resolves when the data that has been read so far is on disk. */
   whenFlushed?(): Promise<void>;
+  /** Whether the store has failed and not recovered. It may then return writes that are not on disk. */
+  hasFailed?(): boolean;
   /** Returns a buffer that already has all changes after the reader's cursor, if there is one. */
   takeBuffer?(): ChangeBuffer | undefined;
 }
@@ -147,6 +149,8 @@ function tryReadPage(
 ): FeedPage | 'ahead' | undefined {
   try {
     const state = source.readState();
+    // A durable consumer needs a flush, so it waits for the recovery.
+    if (reader.kind === 'consumer' && source.hasFailed?.()) return undefined;
     if (reader.isAheadOf(state.bucket)) return 'ahead';
     return reader.read(state, buffer.take(reader.kind));
   } catch (thrown) {

@@ -213,6 +213,7 @@ export class WatchService implements EngineListener {
       watch: this.#prepareWatch(bucket, prefix),
       takeBuffer: () => this.#starting.take(since, prefix),
       whenFlushed: () => this.#engine.whenFlushed(),
+      hasFailed: () => this.#engine.failure !== undefined,
     };
     return streamChanges(source, reader, signal);
   }
