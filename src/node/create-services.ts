@@ -89,7 +89,10 @@ export function createServices(environment: ServiceEnvironment): Services {
   for (const listener of [diagnostics, ttl, ephemeral, kv, pubsub, sessions, watch]) {
     engine.addListener(listener);
   }
-  const state = new DecommissionState(engine, config, environment.decommissionStage);
+  const state = new DecommissionState(engine, config, environment.decommissionStage, (error) => {
+    watch.refuseStreams(error);
+    pubsub.refuseStreams(error);
+  });
   const decommission: Services['decommission'] = async (peer, isDryRun) => {
     const lifecycle = await import('../services/lifecycle/on-demand.js');
     const caller = getDispatcher().defaultCaller;

@@ -136,10 +136,11 @@ function openWatch(watch: RoutedWatch): StreamSource {
 }
 
 function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
-  return new StreamBuffer((push) => {
+  const buffer = new StreamBuffer<StreamItem>((push): (() => void) => {
     const onMessage = (event: TopicMessage): void => push({ ...event }, event.message.length);
-    return pubsub.subscribe(pattern, onMessage);
+    return pubsub.subscribe(pattern, onMessage, (error) => buffer.fail(error));
   });
+  return buffer;
 }
 
 /** Opens a change feed. It needs no buffer, because the reader pulls changes from the store on demand. */

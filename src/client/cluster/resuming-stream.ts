@@ -12,7 +12,7 @@ import { createLatch, type Latch } from './latch.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 
 /** The errors that end a stream at one peer only. */
-const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED'];
+const RESUMABLE: readonly ErrorCode[] = ['PEER_UNREACHABLE', 'DISK_FULL', 'DISK_FAILED', 'READ_ONLY'];
 /** How many bytes of changes the stream remembers since its cursor, so that it can skip their repetition. */
 const MAX_RECENT_BYTES = 2 ** 20;
 

@@ -11,6 +11,7 @@ import {
   type FeedBatch,
   isPartialCursor,
   toCursorField,
+  type TopicMessage,
 } from '../../contract/types/watch-and-topic-events.js';
 import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
@@ -178,12 +179,13 @@ export function sendTopics(
   parseQuery(operation, (request as RequestParts).query);
   const isSse = wantsSse(request);
   const texts = new StreamBuffer<string>(
-    (push) => {
-      const stop = services.pubsub.subscribe(pattern, ({ topic, message, from }) => {
+    (push): (() => void) => {
+      const onMessage = ({ topic, message, from }: TopicMessage): void => {
         const line = renderLine({ topic, ...formatMessage(message), from });
         const text = isSse ? `data: ${line}\n\n` : `${line}\n`;
         push(text, line.length);
-      });
+      };
+      const stop = services.pubsub.subscribe(pattern, onMessage, (error) => texts.fail(error));
       const heartbeat = setInterval(() => push(getHeartbeat(isSse), 1), HEARTBEAT_MS).unref();
       return () => {
         clearInterval(heartbeat);

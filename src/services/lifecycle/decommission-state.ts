@@ -28,10 +28,18 @@ export class DecommissionState {
   eviction: Promise<unknown> | undefined;
   readonly #engine: Engine;
   readonly #config: Config;
+  readonly #onDone: (error: RumeurError) => void;
 
-  constructor(engine: Engine, config: Config, stage: DecommissionStage | undefined) {
+  /** @param onDone called once this peer has left the cluster, and at each later start */
+  constructor(
+    engine: Engine,
+    config: Config,
+    stage: DecommissionStage | undefined,
+    onDone: (error: RumeurError) => void,
+  ) {
     this.#engine = engine;
     this.#config = config;
+    this.#onDone = onDone;
     if (stage) this.#apply(stage);
   }
 
@@ -44,7 +52,9 @@ export class DecommissionState {
     this.stage = stage;
     this.#engine.writeRefusal = createWriteRefusal(stage);
     this.#engine.enqueue({ kind: 'retire' });
-    if (stage === 'done') this.#engine.enqueue({ kind: 'leave' });
+    if (stage !== 'done') return;
+    this.#engine.enqueue({ kind: 'leave' });
+    this.#onDone(this.#engine.writeRefusal);
   }
 }
 

@@ -1,5 +1,6 @@
 import { createMatcher } from '../../contract/wildcard-pattern.js';
 import type { TopicMessage } from '../../contract/types/watch-and-topic-events.js';
+import type { RumeurError } from '../../model/base/errors.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
@@ -8,6 +9,7 @@ import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
 interface Subscriber {
   readonly matches: (topic: string) => boolean;
   readonly listener: (message: TopicMessage) => void;
+  readonly onEnd: (error: RumeurError) => void;
 }
 
 /**
@@ -17,6 +19,7 @@ interface Subscriber {
 export class PubSubService implements EngineListener {
   readonly #engine: Engine;
   readonly #subscribers = new Set<Subscriber>();
+  #refusal: RumeurError | undefined;
 
   constructor(engine: Engine, tables: TableRegistry) {
     this.#engine = engine;
@@ -35,14 +38,23 @@ export class PubSubService implements EngineListener {
 
   /**
    * @param pattern a topic, in which `*` matches any characters
+   * @param onEnd called if this peer ends the subscription
    * @returns a function that unsubscribes
-   * @throws RumeurError `OVERLOADED`
+   * @throws RumeurError `OVERLOADED`; `READ_ONLY` at a decommissioned peer
    */
-  subscribe(pattern: string, listener: (message: TopicMessage) => void): () => void {
+  subscribe(pattern: string, listener: Subscriber['listener'], onEnd: Subscriber['onEnd']): () => void {
+    if (this.#refusal) throw this.#refusal;
     checkWatchCount(this.#subscribers.size);
-    const subscriber = { matches: createMatcher(pattern), listener };
+    const subscriber = { matches: createMatcher(pattern), listener, onEnd };
     this.#subscribers.add(subscriber);
     return () => this.#subscribers.delete(subscriber);
+  }
+
+  /** Ends all subscriptions with `error`, and refuses new ones. */
+  refuseStreams(error: RumeurError): void {
+    this.#refusal = error;
+    for (const { onEnd } of this.#subscribers) onEnd(error);
+    this.#subscribers.clear();
   }
 
   onDelivery(delivery: Delivery): void {

@@ -168,7 +168,11 @@ export class ConnectionWatches {
   subscribe(pattern: string, raw: boolean): string {
     const { pubsub } = this.#client.services;
     const startSubscription = (id: string) =>
-      pubsub.subscribe(pattern, (event) => this.#deliverMessage(id, event, raw));
+      pubsub.subscribe(
+        pattern,
+        (event) => this.#deliverMessage(id, event, raw),
+        (error) => this.#fail(id, error),
+      );
     const id = this.#add(startSubscription);
     if (this.#client.isClusterClient) this.#listener.message({ id });
     return id;

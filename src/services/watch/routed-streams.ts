@@ -256,7 +256,7 @@ async function* pullFeed(
 }
 
 async function* pullBatches(
-  caller: Caller,
+  caller: Caller<'watch'>,
   scope: StreamScope,
   since: string,
   signal: AbortSignal,
@@ -268,6 +268,7 @@ async function* pullBatches(
   const puller = { ...caller, disconnectSignal: () => connection.signal };
   let failingSince: number | undefined;
   while (!signal.aborted) {
+    caller.services.watch.checkAcceptsStreams();
     try {
       const { value: batch } = await callHolder(PULL_FEED, puller, [], { ...scope, since });
       since = batch.cursor;

@@ -58,6 +58,7 @@ export class WatchService implements EngineListener {
   readonly #deleteCounts = new WeakMap<BucketState, number>();
   readonly #pulls = new FairShare(MAX_PULLED_FEEDS);
   readonly #listings: ListingUsage = { writes: 0 };
+  #refusal: RumeurError | undefined;
 
   constructor({
     engine,
@@ -132,7 +133,8 @@ export class WatchService implements EngineListener {
    * Calls `listener` after each change of a key that starts with `prefix`.
    * @param onEnd called with `DISK_FULL` or `DISK_FAILED` if the store fails. The watch then ends, and writes
    *   that were already reported to `listener` may be lost from the store. It is called with `BUCKET_UNKNOWN`
-   *   if the bucket is deleted, and with `BUCKET_UNAVAILABLE` if this peer's copy stops serving.
+   *   if the bucket is deleted, with `BUCKET_UNAVAILABLE` if this peer's copy stops serving, and with
+   *   `READ_ONLY` if this peer is decommissioned.
    * @returns a function that stops the watch
    * @throws `BUCKET_UNKNOWN`, `OVERLOADED`
    */
@@ -153,7 +155,20 @@ export class WatchService implements EngineListener {
     return (watcher) => this.#watchers.add(this.#getServing(bucket).name, { ...watcher, prefix });
   }
 
+  /** Ends all watches and feeds with `error`, and refuses new ones. */
+  refuseStreams(error: RumeurError): void {
+    this.#refusal = error;
+    // A feed fails when it tries to replace its watcher.
+    this.#watchers.endAll(error);
+  }
+
+  /** @throws the error that was passed to `refuseStreams` */
+  checkAcceptsStreams(): void {
+    if (this.#refusal) throw this.#refusal;
+  }
+
   #getServing(name: string): BucketState {
+    this.checkAcceptsStreams();
     const bucket = this.#engine.bucket(name);
     const error = findCopyError(this.#engine, bucket.name);
     if (error) throw error;

@@ -1,25 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect } from '@jest/globals';
 import { RemovalCluster } from '../lifecycle/removal-cluster.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../../tools/eventually.js';
 import { describeKnownIssue } from './known-issue.js';
 
-const MAX_SILENCE_MS = 2000;
 let cluster: RemovalCluster;
 
 afterEach(() => cluster.close());
-
-describeKnownIssue('a watch at a decommissioned peer', 'failed', async () => {
-  cluster = new RemovalCluster();
-  const [, retired] = await cluster.openMesh('remaining', 'retired');
-  const outcome = retired
-    .watch()
-    .next()
-    .catch(() => 'failed');
-  expect(await cluster.run(retired, 'decommission')).toMatchObject({ code: 0 });
-  return Promise.race([outcome, sleep(MAX_SILENCE_MS, 'silent')]);
-});
 
 describeKnownIssue('the delete of its own ephemeral key at a former holder', 'deleted', async () => {
   cluster = new RemovalCluster();

@@ -1,0 +1,72 @@
+/** A decommissioned peer receives nothing more, so its streams must not stay open. */
+import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { connect } from '../../../src/client/connect.js';
+import type { Database, Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { collect } from '../failover/helpers.js';
+import { waitForHolders } from '../placement/router/cluster.js';
+import { RemovalCluster } from './removal-cluster.js';
+
+jest.setTimeout(90_000);
+const READ_ONLY = { code: 'READ_ONLY' };
+const cluster = new RemovalCluster();
+let remaining: Peer;
+let retired: Peer;
+let client: Database;
+let clusterClient: Database;
+let streams: Record<'embedded' | 'remote' | 'cluster', ReturnType<typeof collect>[]>;
+
+function openStreams(db: Database): ReturnType<typeof collect>[] {
+  const placed = db.bucket('placed');
+  const opened = [db.watch(), db.changes(), db.subscribe('news'), placed.watch(), placed.changes()];
+  return opened.map((stream) => collect<unknown>(stream));
+}
+
+const sendUntilReceived = (value: string, readers: ReturnType<typeof collect>[]): Promise<unknown> =>
+  eventually(`every stream has received '${value}'`, async () => {
+    await remaining.set('key', value);
+    await remaining.bucket('placed').set('key', value);
+    await remaining.publish('news', value);
+    return readers.every(({ items }) => JSON.stringify(items).includes(value));
+  });
+
+beforeAll(async () => {
+  [remaining, retired] = await cluster.openMesh('remaining', 'retired');
+  await remaining.createBucket('placed', { on: ['name=remaining'] });
+  await waitForHolders(retired, 'placed', ['remaining']);
+  const { token } = await remaining.createToken('app', { grants: ['admin,read,write *:*'] });
+  client = await eventually('the token is known', () => connect(retired.url, { token }));
+  clusterClient = await connect({ endpoints: [retired.url, remaining.url], token, balance: 'round-robin' });
+  streams = {
+    embedded: openStreams(retired),
+    remote: openStreams(client),
+    cluster: [...openStreams(clusterClient), ...openStreams(clusterClient)],
+  };
+  await sendUntilReceived('in service', Object.values(streams).flat());
+  expect(await cluster.run(retired, 'decommission')).toMatchObject({ code: 0 });
+});
+
+afterAll(async () => {
+  await client.close();
+  await clusterClient.close();
+  await cluster.close();
+});
+
+describe('at a decommissioned peer', () => {
+  test.each(['embedded', 'remote'] as const)('the %s streams fail', async (kind) => {
+    await eventually('every stream has failed', () => streams[kind].every(({ error }) => error));
+    for (const { error } of streams[kind]) expect(error).toMatchObject(READ_ONLY);
+  });
+
+  test('the streams of a cluster client continue at another peer', async () => {
+    await sendUntilReceived('has left', streams.cluster);
+  });
+
+  test('no stream starts, even after a restart', async () => {
+    await retired.close();
+    const restarted = await cluster.open('retired');
+    await expect(restarted.watch().next()).rejects.toMatchObject(READ_ONLY);
+    await expect(restarted.changes().next()).rejects.toMatchObject(READ_ONLY);
+    await expect(restarted.subscribe('news').next()).rejects.toMatchObject(READ_ONLY);
+  });
+});
