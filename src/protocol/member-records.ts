@@ -26,7 +26,7 @@ export interface MemberRecord {
   readonly number: Stamp;
   /** The member's most recent writer ids. The current id comes first. */
   readonly writerIds: readonly WriterId[];
-  /** For each bucket, the versions that the member has flushed to disk, unless `isOmitted` holds. */
+  /** For each bucket, the versions that the member has flushed to disk, or a placeholder (see `isOmitted`). */
   readonly vectors: readonly (readonly [BucketName, VersionVector])[];
   /** The buckets in `vectors` whose copy is not `serving`. Absent if there are none. */
   readonly copies?: readonly (readonly [BucketName, CopyState])[];
@@ -54,15 +54,15 @@ export interface MemberRecord {
   readonly readmittedAt: Stamp;
 }
 
-const OMITTED_MARK = 'omitted-vector-------' as WriterId;
+const PLACEHOLDER_WRITER_ID = 'omitted-vector-------' as WriterId;
 
 /**
- * Replaces a vector that does not fit in an announcement. It has one write that does not exist, so it covers no
- * real write, and no peer covers it. An empty vector would claim that the member has no writes that others lack.
+ * Creates the placeholder for a vector that does not fit in an announcement. It lists only a write that does not
+ * exist. Other peers therefore assume the worst: that the member lacks all their writes, and has one that they lack.
  */
-export const createOmittedVector = (): VersionVector => new VersionVector([[OMITTED_MARK, [1, 1]]]);
+export const createOmittedVector = (): VersionVector => new VersionVector([[PLACEHOLDER_WRITER_ID, [1, 1]]]);
 
-export const isOmitted = (vector: VersionVector): boolean => vector.get(OMITTED_MARK).length > 0;
+export const isOmitted = (vector: VersionVector): boolean => vector.get(PLACEHOLDER_WRITER_ID).length > 0;
 
 /**
  * The fields of a member record that are set by other peers, not by the member itself. For each field, the

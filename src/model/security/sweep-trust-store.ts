@@ -66,19 +66,20 @@ function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepC
   }
   if (hasFewKeys(store.state, activity)) return;
   const isDue = Math.abs(now - presence.statement.at) >= getRenewalIntervalMs(retentionMs);
-  if (hasLateRecord(store, activity, context)) store.renewPresence({ at: now, lateAt: now });
+  const hasLateRecord = listLateRecords(store, activity, context).length > 0;
+  if (hasLateRecord) store.renewPresence({ at: now, lateAt: now });
   else if (isDue) store.renewPresence({ at: now });
 }
 
-/** Whether a late record has arrived since the local presence record. The order of arrival survives a restart. */
-function hasLateRecord(
+/** Lists the late records that arrived after the local presence record. The order of arrival survives a restart. */
+function listLateRecords(
   { records, state, self }: TrustStore,
   activity: KeyActivity,
   context: SweepContext,
-): boolean {
+): SignedRecord[] {
   const presence = state.presences.get(self);
   const arrived = presence ? records.slice(records.indexOf(presence) + 1) : records;
-  return arrived.some((record) => isLate(state, activity, record, context));
+  return arrived.filter((record) => isLate(state, activity, record, context));
 }
 
 /**
@@ -89,13 +90,12 @@ function isLate(
   state: TrustState,
   activity: KeyActivity,
   { by, statement }: SignedRecord,
-  { now, retentionMs }: SweepContext,
+  context: SweepContext,
 ): boolean {
+  const { now, retentionMs } = context;
   // A `member` must not be able to delay the checkpoints.
   if (state.wasAdmitted(by) && !state.wasAdmin(by)) return false;
-  if (statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, now - retentionMs)) {
-    return true;
-  }
+  if (statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, context)) return true;
   if (statement.kind === 'admit' || statement.kind === 'evict') {
     return Math.abs(now - (statement.at ?? 0)) > retentionMs;
   }
@@ -107,10 +107,10 @@ function isLate(
 }
 
 /** Whether an eviction has voided an old admission by `signer`. A checkpoint would drop the admitted key. */
-function hasVoidAdmission(state: TrustState, signer: string, datedBefore: number): boolean {
+function hasVoidAdmission(state: TrustState, signer: string, { now, retentionMs }: SweepContext): boolean {
   if (!state.wasAdmin(signer)) return false;
   const voided = state.listAdmissionsBy(signer).filter((record) => !state.isFollowed(record));
-  return voided.some(({ statement: { at = 0 } }) => at < datedBefore);
+  return voided.some(({ statement: { at = 0 } }) => at < now - retentionMs);
 }
 
 /**
@@ -167,13 +167,14 @@ function isOnProbation(state: TrustState, key: string, { now, retentionMs }: Swe
 
 function setDeferredCheckpoint(store: TrustStore, checkpoint: CheckpointStatement | undefined): void {
   const deferred = checkpoint?.subject;
-  if (store.state.presences.get(store.self)?.statement.deferred !== deferred)
-    store.renewPresence({ deferred });
+  const presence = store.state.presences.get(store.self);
+  if (presence?.statement.deferred !== deferred) store.renewPresence({ deferred });
 }
 
 /**
- * A peer with rare and short visits starts a new probation with each of them. Just before that, it adopts the
- * checkpoint that it accepted during the previous one. That decision used none of the new late records.
+ * Adopts the checkpoint that the last probation delayed, before late records start the next probation. Otherwise
+ * a peer that connects only rarely and briefly would never adopt one. The peer checked the checkpoint before
+ * these records arrived, so they cannot have influenced the check.
  *
  * Call it before the dead records are discarded, because a newer checkpoint may have replaced this one.
  */
@@ -182,8 +183,14 @@ function adoptDeferredCheckpoint(store: TrustStore, context: SweepContext): void
   const deferred = state.presences.get(self)?.statement.deferred;
   const checkpoint = listProposals(state).find(({ subject }) => subject === deferred);
   if (!checkpoint || isOnProbation(state, self, context)) return;
+  const lateRecords = listLateRecords(store, new KeyActivity(store, context), context);
   // Without a new probation, this sweep checks all proposals again.
-  if (!hasLateRecord(store, new KeyActivity(store, context), context)) return;
+  if (lateRecords.length === 0) return;
+  // The check may have counted backdated keys that an eviction has voided since.
+  const mayHaveBeenDeceived = lateRecords.some(
+    ({ statement }) => statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, context),
+  );
+  if (mayHaveBeenDeceived) return;
   if (!isConfirmedByAdmin(state, checkpoint)) return;
   store.renewPresence({ at: context.now, lateAt: context.now });
   adoptCheckpoint(store, checkpoint, context.now);
@@ -194,8 +201,8 @@ function adoptDeferredCheckpoint(store: TrustStore, context: SweepContext): void
  * that key nor its backdated keys can confirm a forged checkpoint.
  */
 function isConfirmedByAdmin(state: TrustState, { subject }: CheckpointStatement): boolean {
-  const ofAdmins = state.all('presence').filter(({ by }) => state.getRole(by) === 'admin');
-  const adopted = ofAdmins.flatMap(
+  const adminPresences = state.all('presence').filter(({ by }) => state.getRole(by) === 'admin');
+  const adopted = adminPresences.flatMap(
     ({ statement }) => state.checkpoints.get(statement.checkpoint ?? '') ?? [],
   );
   return adopted.some((other) => other.subject === subject || other.previous.includes(subject));

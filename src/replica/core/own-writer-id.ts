@@ -10,7 +10,7 @@ import type { LocalWrite } from './inputs-and-effects.js';
 import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
 import type { Turn } from './turn.js';
 
-/** Only a forged write reaches this sequence number. It leaves room for internal writes below 2 ** 53. */
+/** A peer refuses writes to a bucket from this sequence number on. Only a forgery can take it that far. */
 export const MAX_OWN_SEQ = 2 ** 52;
 
 /** Whether a starting peer may continue with the writer id of its store. */

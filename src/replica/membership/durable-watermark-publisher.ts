@@ -100,7 +100,7 @@ export class DurableWatermarkPublisher {
     this.#maySkipInterval = false;
     this.#flushing = {
       mark: turn.requestFlush(this.#core),
-      vectors: listVectors(this.#core).map(([name, vector]) => [name, vector.clone()] as const),
+      vectors: listVectorsToAnnounce(this.#core).map(([name, vector]) => [name, vector.clone()] as const),
       copies: listCopyStates(this.#core),
       vectorRollbacks: this.#core.counters.vectorRollbacks,
     };
@@ -136,7 +136,7 @@ export class DurableWatermarkPublisher {
     const announcedCopies = this.#members.own?.copies ?? [];
     if (announcedCopies.join() !== listCopyStates(this.#core).join()) return true;
     if (announced.size !== buckets.size) return true;
-    for (const [name, vector] of listVectors(this.#core)) {
+    for (const [name, vector] of listVectorsToAnnounce(this.#core)) {
       if (!announced.get(name)?.equals(vector)) return true;
     }
     return false;
@@ -262,7 +262,7 @@ export class DurableWatermarkPublisher {
 }
 
 /** Omits the largest vectors until the rest fit, so that a full bucket does not affect the smaller ones. */
-function listVectors(core: ReplicaCore): MemberRecord['vectors'] {
+function listVectorsToAnnounce(core: ReplicaCore): MemberRecord['vectors'] {
   const buckets = [...core.buckets.values()];
   const largestFirst = buckets.toSorted((a, b) => b.vector.intervalCount() - a.vector.intervalCount());
   const vectors = new Map(buckets.map(({ name, vector }) => [name, vector]));

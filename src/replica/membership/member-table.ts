@@ -405,11 +405,14 @@ export class MemberTable {
     }
     const mayDisplace = (candidate: MemberRecord): boolean => {
       if (this.isSelfOrLinked(candidate.peer)) return false;
-      if (this.#isActiveAdmin(candidate) !== isAdmin) return isAdmin;
+      const isCandidateAdmin = this.#isActiveAdmin(candidate);
+      if (isAdmin && !isCandidateAdmin) return true;
+      if (isCandidateAdmin && !isAdmin) return false;
       if (isNeighbour) return true;
       return isEvicted(candidate) && candidate.number < staleBefore;
     };
     const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
+    // Only the record of a neighbour is stored even if it frees no memory.
     if (!isNeighbour && candidates.length === 0) return undefined;
     if (!isOneTooMany) return pickLargest(this.#pool, candidates, excess);
     const stalest = candidates.shift();

@@ -85,6 +85,15 @@ const LOG_INTERVAL_MS = 60_000;
 export const canAddWriter = (vector: VersionVector, writerId: WriterId): boolean =>
   vector.size < MAX_REMOTE_WRITERS || vector.get(writerId).length > 0;
 
+/** Returns the error for any write beyond `MAX_OWN_SEQ`. Such a write could repeat a version. */
+export function findSeqLimitError(bucket: BucketState | undefined): RumeurError | undefined {
+  if (!bucket || bucket.ownSeq < MAX_OWN_SEQ) return undefined;
+  const message = `cannot write to bucket '${toUserName(bucket.name)}': another holder has forged writes under the writer id of this peer`;
+  return new RumeurError('LIMIT_REACHED', message, {
+    hint: 'check its holders with the role "member", and evict the faulty one; then export the bucket, and import it into a new one',
+  });
+}
+
 /**
  * Returns the error for a user's write to a bucket that is running out of writer ids. It also applies to a
  * writer id that has already written. Otherwise, peers that always write before their first sync would use up
@@ -95,12 +104,8 @@ export function findWriterLimitError(
   bucket: BucketState | undefined,
 ): RumeurError | undefined {
   if (bucket?.copy !== 'serving') return undefined;
-  if (bucket.ownSeq >= MAX_OWN_SEQ) {
-    const message = `cannot write to bucket '${toUserName(bucket.name)}': another holder has forged writes under the writer id of this peer`;
-    return new RumeurError('LIMIT_REACHED', message, {
-      hint: 'check its holders with the role "member", and evict the faulty one; then export the bucket, and import it into a new one',
-    });
-  }
+  const seqError = findSeqLimitError(bucket);
+  if (seqError) return seqError;
   if (bucket.vector.size < MAX_WRITABLE_WRITERS) {
     return findTotalLimitError(core, bucket);
   }
@@ -109,8 +114,8 @@ export function findWriterLimitError(
 }
 
 /**
- * The number of intervals in the version vectors of all buckets of a peer, at which that peer stops adding rows.
- * The rest of `MAX_SENT_INTERVALS` is for replication, so that announcements continue and buckets can still move.
+ * The number of intervals in the version vectors of all buckets of a peer, at which that peer stops adding rows
+ * to its largest buckets. The rest of `MAX_SENT_INTERVALS` is for replication and for the smaller buckets.
  */
 export const MAX_PEER_INTERVALS = 2 ** 19;
 
@@ -119,7 +124,7 @@ function findTotalLimitError({ buckets }: ReplicaCore, bucket: BucketState): Rum
   if (bucket.ownSeq > 0) return undefined;
   // A new bucket, and the commands that free rows, must still work.
   if (!bucket.vector.isLarge || isSystemBucket(bucket.name)) return undefined;
-  // Max-min fairness: no bucket counts for more than this one, so the largest buckets are refused first.
+  // Max-min fairness: cap each bucket at the size of this one, so that larger buckets cannot use up its share.
   const size = bucket.vector.intervalCount();
   let total = 0;
   for (const { vector } of buckets.values()) total += Math.min(size, vector.intervalCount());

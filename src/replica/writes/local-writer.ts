@@ -28,7 +28,7 @@ import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } fr
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
-import { findWriterLimitError } from '../state/vector-limits.js';
+import { findSeqLimitError, findWriterLimitError } from '../state/vector-limits.js';
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';
 import { checkLoad, rankByLoadStart } from './leased-writes.js';
@@ -107,7 +107,7 @@ export class LocalWriter {
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
       const bucket = this.#core.buckets.get(write.bucket);
-      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
+      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : findSeqLimitError(bucket);
       const newEntries = isDelayed ? delayed : fresh;
       outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
     }

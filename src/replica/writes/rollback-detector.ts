@@ -45,8 +45,8 @@ export class RollbackDetector {
   readonly #storedWriterId: WriterId;
   /** The buckets with evidence of a rollback, since the last call of `takeAffected`. */
   readonly #suspected = new Set<BucketState>();
-  /** The buckets that this peer has compared with a neighbour. */
-  readonly #compared = new WeakSet<BucketState>();
+  /** The buckets in which a neighbour has confirmed that the store has all earlier writes of the writer id. */
+  readonly #confirmed = new WeakSet<BucketState>();
   #hasReplacedId = false;
   readonly #logThrottle = new LogThrottle();
 
@@ -75,17 +75,19 @@ export class RollbackDetector {
     if (!mayBeForged) return undefined;
     const isStarting = now < this.#startedAt + STARTUP_MS && this.#core.writerId === this.#storedWriterId;
     if (!isStarting) return suspected;
-    // No neighbour has had the chance to reveal a rollback in these buckets.
-    const unchecked = [...this.#core.buckets.values()].filter((bucket) => !this.#compared.has(bucket));
-    return [...suspected, ...unchecked];
+    // A real rollback may have left no evidence in these buckets.
+    const unconfirmed = [...this.#core.buckets.values()].filter((bucket) => !this.#confirmed.has(bucket));
+    return [...suspected, ...unconfirmed];
   }
 
   /** Whether evidence in this bucket is a forgery, because no rollback of the disk can explain it. */
   #isForged({ name }: BucketState): boolean {
     const { options, writerId } = this.#core;
-    const isBorrowedInMemory = !options.durable && writerId !== this.#storedWriterId;
-    const mayBeRolledBack = !this.#hasReplacedId && !isBorrowedInMemory;
-    return !mayBeRolledBack && isOpenToMemberRole(this.#core, name);
+    if (!isOpenToMemberRole(this.#core, name)) return false;
+    // The id is newer than any rollback.
+    if (this.#hasReplacedId) return true;
+    // A temporary or in-memory peer gets a borrowed id from its lender, never from a disk.
+    return !options.durable && writerId !== this.#storedWriterId;
   }
 
   /**
@@ -95,6 +97,9 @@ export class RollbackDetector {
    */
   onLocalWrite(bucket: BucketState, firstSeq: number, lastSeq: number): void {
     if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
+    // An earlier neighbour may have been outdated. A reissue is harmless, because no peer has a write of this run.
+    const isFirstWrite = firstSeq === bucket.ownSeqAtOpen + 1;
+    if (isFirstWrite) this.#confirmed.delete(bucket);
     const earlier = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
     this.#offlineWrites.set(bucket, add(earlier, firstSeq, lastSeq));
   }
@@ -108,7 +113,9 @@ export class RollbackDetector {
    */
   onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
     const offline = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
-    this.onCompared(bucket);
+    this.clearOfflineWrites(bucket);
+    // A higher sequence number proves nothing. It may name a new write, or one that the store has lost.
+    if (this.#getLastSeq(covered) <= bucket.ownSeqAtOpen) this.#confirmed.add(bucket);
     if (bucket.ownSeqAtOpen === 0) return;
     const reused = intersect(offline, covered.get(this.#core.writerId));
     if (reused.length === 0 || this.#isForged(bucket)) return;
@@ -128,8 +135,9 @@ export class RollbackDetector {
     }
   }
 
-  onCompared(bucket: BucketState): void {
-    this.#compared.add(bucket);
+  /** Call it when a neighbour has the same version vector and the same state hash. */
+  onSameData(bucket: BucketState): void {
+    this.#confirmed.add(bucket);
     this.clearOfflineWrites(bucket);
   }
 
@@ -158,7 +166,7 @@ export class RollbackDetector {
     }
   }
 
-  /** Returns the highest sequence number that a vector has for this peer's writer id. */
+  /** Returns the highest sequence number that a vector has for this peer's writer id, up to `MAX_OWN_SEQ`. */
   #getLastSeq(vector: VersionVector | undefined): number {
     return vector ? Math.min(highest(vector.get(this.#core.writerId)), MAX_OWN_SEQ) : 0;
   }
@@ -168,7 +176,7 @@ export class RollbackDetector {
     const message = `bucket '${toUserName(bucket.name)}' has ${UNKNOWN_WRITES}; check its holders with the role "member"`;
     const level = this.#logThrottle.level('self', bucket.name, turn.now);
     turn.log(level, 'writes-forged', message, { peer: link.hello?.peer });
-    // An admin has only relayed the forgery.
+    // An admin gets no penalty, because it has only relayed the forgery.
     if (isRestricted(this.#core, link)) turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
   }
 

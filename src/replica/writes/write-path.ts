@@ -90,7 +90,7 @@ export class WritePath implements Component {
       },
       remoteVector: (turn, { link, bucket, covered }) =>
         rollbackDetector.onRemoteVector(turn, link, bucket, covered),
-      same: (_turn, { bucket }) => rollbackDetector.onCompared(bucket),
+      same: (_turn, { bucket }) => rollbackDetector.onSameData(bucket),
       repairEnded: (turn, { link, report }) => {
         // The local peer has just adopted the remote peer's GC watermark. Check that watermark for signs that
         // the local store was rolled back.

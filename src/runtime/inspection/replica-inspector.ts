@@ -19,7 +19,7 @@ import { createAuthorLookup } from './create-author-lookup.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
-import { isEvicted, type MemberRecord } from '../../protocol/member-records.js';
+import { isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
@@ -261,8 +261,10 @@ export class ReplicaInspector {
   /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
   listRemoteVectors({ name }: BucketState): VersionVector[] {
     const links = this.#links.filter(({ shared }) => shared.has(name));
+    const announced = [...this.#replica.members.listAnnouncedVectors(name)];
     return [
-      ...Array.from(this.#replica.members.listAnnouncedVectors(name), ([, announced]) => announced),
+      // A session would wait for ever for the write in a placeholder.
+      ...announced.map(([, vector]) => (isOmitted(vector) ? new VersionVector() : vector)),
       ...links.map((link) => link.vectors.get(name) ?? new VersionVector()),
     ];
   }

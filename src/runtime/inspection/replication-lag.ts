@@ -5,7 +5,7 @@ import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-ve
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import { isEvicted } from '../../protocol/member-records.js';
+import { isEvicted, isOmitted } from '../../protocol/member-records.js';
 import type { Replica } from '../../replica/replica.js';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.js';
 import { listPeers } from './peer-list.js';
@@ -148,6 +148,8 @@ function measureOfflineLags(
     const vector = last.vectors.get(bucket.name);
     // The offline peer does not hold the bucket.
     if (!vector) continue;
+    // The lag is unknown.
+    if (isOmitted(vector)) continue;
     const lag = compareVectors(bucket, vector);
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since: last.at }]);
   }

@@ -79,8 +79,13 @@ export const MUTANTS: readonly TrustMutant[] = [
   },
   {
     name: 'deferral: ignores evictions',
-    scenario: 'visitor drops',
+    scenario: 'voters are evicted',
     patch: ['model/security/sweep-trust-store', '!isConfirmedByAdmin(state, checkpoint)', 'false'],
+  },
+  {
+    name: 'deferral: ignores void admissions',
+    scenario: 'voters are void',
+    patch: ['model/security/sweep-trust-store', 'if (mayHaveBeenDeceived)', 'if (false)'],
   },
   {
     name: 'deferral: ends before the probation',
@@ -361,7 +366,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'probation: ignores void admissions',
     scenario: 'voids old admissions',
-    patch: ['model/security/sweep-trust-store', 'at < datedBefore', 'false'],
+    patch: ['model/security/sweep-trust-store', 'at < now - retentionMs', 'false'],
   },
   {
     name: 'probation: ignores presence records',

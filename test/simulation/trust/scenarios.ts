@@ -69,13 +69,14 @@ export function forgeSecondKey(cluster: TrustCluster, by: TrustStore, cutoff = 1
 }
 
 /** Admits keys with an old date, and lets them vote for the checkpoint of `by`. */
-export function addVoters(cluster: TrustCluster, by: TrustStore): void {
-  for (let i = 0; i < 5; i++) {
-    const voter = cluster.createStore();
+export function addVoters(cluster: TrustCluster, by: TrustStore): TrustStore[] {
+  const voters = Array.from({ length: 5 }, () => cluster.createStore());
+  for (const voter of voters) {
     by.declare({ kind: 'admit', subject: voter.self, name: 'voter', at: cluster.now - YEAR_MS });
     voter.renewPresence({ at: cluster.now, checkpoint: by.state.checkpoint?.statement.subject });
     cluster.copy(voter, by);
   }
+  return voters;
 }
 
 export const SCENARIOS: Readonly<Record<string, () => void>> = {

@@ -62,6 +62,31 @@ export const VISITOR_SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!peers.b.state.isMember(second));
   },
 
+  'a second stolen key cannot confirm a checkpoint whose voters are void'() {
+    const peers = setUp();
+    const { cluster, b, c } = peers;
+    const accomplice = cluster.join();
+    cluster.sync();
+    cluster.online.delete(accomplice);
+    const second = deceive(peers);
+    accomplice.renewPresence({ at: cluster.now, checkpoint: c.state.checkpoint?.statement.subject });
+    cluster.copy(accomplice, b);
+    visit(cluster, b, 1);
+    assert(!b.state.isMember(second));
+  },
+
+  'a visitor needs a current admin to confirm a checkpoint whose voters are evicted'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.admitVanishing(c, 40);
+    const second = forgeSecondKey(cluster, c);
+    const voters = addVoters(cluster, c);
+    cluster.sync();
+    cluster.sweep([b]);
+    for (const stolen of [c, ...voters]) cluster.evict(a, stolen);
+    visit(cluster, b, 1);
+    assert(!b.state.isMember(second));
+  },
+
   'more backdated records do not end a probation early'() {
     const peers = setUp();
     const { cluster, b, c } = peers;

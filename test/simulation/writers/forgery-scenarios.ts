@@ -1,9 +1,13 @@
-/** A `member` with modified code forges writes in its own bucket. That must add no writer id to the others. */
+/**
+ * A `member` with modified code forges writes in its own bucket. That must add no writer id to the other buckets.
+ * A real rollback leaves the same evidence, and must lose no write in the other buckets.
+ */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { type BucketName, CATALOG_BUCKET, type WriterId } from '../../../src/model/base/ids.js';
 import { highest } from '../../../src/model/base/intervals.js';
 import { listStoredNames } from '../../../src/model/placement/stored-names.js';
 import { counterValue } from '../../../src/model/policies/counter.js';
+import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import { getCatalog } from '../buckets/bucket-cluster.js';
 import { Violation } from '../violation.js';
 import { startSecure } from './scenarios.js';
@@ -13,13 +17,14 @@ const ROUNDS = 4;
 const SYNC_MS = 60_000;
 const INCREMENT = { key: 'key', increment: 1 };
 
-class Forgeries {
+class ShopCluster {
   readonly world: WriterWorld;
   readonly lender: SimPeer;
   readonly pod: SimPeer;
+  readonly addAdmin: () => SimPeer;
   /** The only bucket that the `member` holds. */
   readonly shop: BucketName;
-  readonly #member: SimPeer;
+  readonly member: SimPeer;
 
   constructor() {
     const { world, lender, admit } = startSecure({ policies: { ...POLICIES, [CATALOG_BUCKET]: 'lww' } });
@@ -27,7 +32,8 @@ class Forgeries {
     world.observer = {};
     this.world = world;
     this.lender = lender;
-    this.#member = admit('member', false);
+    this.addAdmin = () => admit('admin', false);
+    this.member = admit('member', false);
     lender.take({
       kind: 'changeBucket',
       request: 1,
@@ -46,7 +52,7 @@ class Forgeries {
 
   /** Claims a write of the id. By default, it leaves a gap after the real writes. */
   forge(writerId: WriterId, seq?: number): void {
-    const { vector } = this.#member.getBucket(this.shop);
+    const { vector } = this.member.getBucket(this.shop);
     const forged = seq ?? highest(vector.get(writerId)) + 2;
     vector.add(writerId, forged, forged);
     this.world.advance(SYNC_MS);
@@ -63,6 +69,20 @@ class Forgeries {
     }
   }
 
+  /** Lets the lender count twice, and rolls its disk back to the first count. The lender stays stopped. */
+  rollBack(afterBackup?: () => void): void {
+    const { lender } = this;
+    this.count(lender);
+    lender.leave();
+    lender.backUp();
+    afterBackup?.();
+    lender.start();
+    this.count(lender);
+    lender.leave();
+    const isUnnoticed = true;
+    lender.restore(isUnnoticed);
+  }
+
   stopPod(): void {
     this.pod.take({ kind: 'releaseWriterIds', request: 0, includesOwn: true });
     this.pod.leave();
@@ -76,29 +96,30 @@ class Forgeries {
 
   expectTotal(name: BucketName, expected: number): void {
     const total = counterValue(this.lender.view.get(name, 'key'));
-    if (total !== expected)
+    if (total !== expected) {
       throw new Violation('total', `the counter in ${name} is ${total}, not ${expected}`);
+    }
   }
 }
 
 export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
   'forged writes do not use up a pooled id'() {
-    const run = new Forgeries();
+    const run = new ShopCluster();
     run.forgePooledId();
     run.expectIds(1);
     for (const name of [COUNTS, run.shop]) run.expectTotal(name, ROUNDS);
   },
 
   'a forged write with the last sequence number stops only its own bucket'() {
-    const run = new Forgeries();
+    const run = new ShopCluster();
     run.forgePooledId(Number.MAX_SAFE_INTEGER);
     run.expectIds(1);
     run.expectTotal(COUNTS, ROUNDS);
     run.expectTotal(run.shop, 1);
   },
 
-  'forged writes make a running member replace its id only once'() {
-    const run = new Forgeries();
+  'forged writes make a durable peer replace its id only once'() {
+    const run = new ShopCluster();
     for (let round = 0; round < ROUNDS; round++) {
       run.count(run.lender);
       run.forge(run.lender.replica.core.writerId);
@@ -108,7 +129,7 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
   },
 
   'forged writes do not use up a borrowed id'() {
-    const run = new Forgeries();
+    const run = new ShopCluster();
     for (let round = 0; round < ROUNDS; round++) {
       run.count(run.pod);
       if (round > 0) run.forge(run.pod.replica.core.writerId);
@@ -118,5 +139,39 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
     }
     run.expectIds(1);
     for (const name of [COUNTS, run.shop]) run.expectTotal(name, 2 * ROUNDS);
+  },
+
+  'a real rollback loses no write that precedes the first vectors of a link'() {
+    const run = new ShopCluster();
+    const { world, lender } = run;
+    run.stopPod();
+    run.addAdmin();
+    run.rollBack();
+    run.member.leave();
+    lender.start();
+    world.run(world.now + SYNC_MS, () => activeLinks(lender.replica.core).length > 0);
+    lender.write(COUNTS, INCREMENT);
+    world.advance(SYNC_MS);
+    run.expectTotal(COUNTS, 3);
+  },
+
+  'a real rollback loses no offline write that follows a link to an outdated peer'() {
+    const run = new ShopCluster();
+    const { world, lender, member } = run;
+    run.stopPod();
+    const outdated = run.addAdmin();
+    const current = run.addAdmin();
+    run.rollBack(() => outdated.leave());
+    for (const peer of [member, current]) peer.leave();
+    for (const peer of [lender, outdated]) peer.start();
+    world.advance(SYNC_MS);
+    outdated.leave();
+    world.advance(SYNC_MS);
+    lender.write(COUNTS, INCREMENT);
+    for (const peer of [member, current]) {
+      peer.start();
+      world.advance(SYNC_MS);
+    }
+    run.expectTotal(COUNTS, 3);
   },
 };

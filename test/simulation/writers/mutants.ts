@@ -97,6 +97,20 @@ export const MUTANTS: readonly WriterMutant[] = [
     '',
   ]),
   mutant('forgeries: each one replaces the id', /piled up/, [DETECTOR, 'this.#hasReplacedId = true;', '']),
-  mutant('forgeries: they reissue other buckets', /total/, [DETECTOR, 'this.#compared.add(bucket);', '']),
-  mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, ' && !isBorrowedInMemory', '']),
+  mutant('forgeries: they reissue other buckets', /total/, [
+    DETECTOR,
+    '!this.#confirmed.has(bucket)',
+    'true',
+  ]),
+  mutant('forgeries: any vector rules out a rollback', /total/, [
+    DETECTOR,
+    'this.#getLastSeq(covered) <= bucket.ownSeqAtOpen',
+    'true',
+  ]),
+  mutant('forgeries: a past neighbour rules out a rollback', /total/, [
+    DETECTOR,
+    'if (isFirstWrite)',
+    'if (false)',
+  ]),
+  mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, '!options.durable', 'false']),
 ];

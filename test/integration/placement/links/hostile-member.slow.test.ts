@@ -11,10 +11,12 @@ import {
 import { sealEntry } from '../../../../src/model/entry.js';
 import { toStoredName } from '../../../../src/model/placement/stored-names.js';
 import type { TrustStore } from '../../../../src/model/security/trust-store.js';
+import { toVersionRef } from '../../../../src/model/renewals-and-invalidations.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
 import { isEvicted, type MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { Hello } from '../../../../src/protocol/messages.js';
+import { MAX_OWN_SEQ } from '../../../../src/replica/core/own-writer-id.js';
 import { createEmptyRecord, MAX_KEPT_MEMBERS } from '../../../../src/replica/membership/member-table.js';
 import { createTrustStore } from '../../../simulation/security/handshake.js';
 import {
@@ -197,6 +199,30 @@ test('the peer ids of a member neither displace the record of an admin nor keep 
   subject.receive(office.connect('L'), { type: 'members', records: [buildRecord('L')] });
   expect(members.get(peerId('L'))).toBeDefined();
   expect(members.get(stalest.peer)).toBeDefined();
+});
+
+test('a forged sequence number at the limit stops internal writes too, which would repeat versions', () => {
+  const office = new HeadOffice();
+  const { subject, lyon } = office;
+  const { core } = subject.replica;
+  const link = office.connect('L');
+  // The first forgery replaces the writer id.
+  for (const seq of [1, MAX_OWN_SEQ + 1]) {
+    const forged = sealEntry({
+      writerId: core.writerId,
+      seq,
+      stamp: createStamp(EPOCH),
+      key: `${seq}`,
+      value: '1',
+    });
+    subject.receive(link, { type: 'push', hops: 1, frame: Frame.of(lyon, [forged]) });
+    subject.advance(1);
+  }
+  // The renewal of a collected version causes an internal write.
+  const amends = toVersionRef({ writerId: core.writerId, seq: 1, stamp: createStamp(EPOCH - 1) });
+  const renewal = sealEntry({ ...op('l', 1, 1, 'renewed'), stamp: createStamp(EPOCH), meta: { amends } });
+  subject.receive(link, { type: 'push', hops: 1, frame: Frame.of(lyon, [renewal]) });
+  expect(core.view.get(lyon, 'renewed').map(({ writerId }) => writerId)).toEqual([renewal.writerId]);
 });
 
 test('the signed eviction of a key evicts its peer without a ban', () => {
