@@ -186,14 +186,21 @@ function adoptDeferredCheckpoint(store: TrustStore, context: SweepContext): void
   const lateRecords = listLateRecords(store, new KeyActivity(store, context), context);
   // Without a new probation, this sweep checks all proposals again.
   if (lateRecords.length === 0) return;
-  // The check may have counted backdated keys that an eviction has voided since.
-  const mayHaveBeenDeceived = lateRecords.some(
+  // The check may have counted the votes of backdated keys that an eviction has voided since.
+  const hasVoidingEviction = lateRecords.some(
     ({ statement }) => statement.kind === 'evict' && hasVoidAdmission(state, statement.subject, context),
   );
+  const mayHaveBeenDeceived = hasVoidingEviction && hasVoidAdopter(state, checkpoint);
   if (mayHaveBeenDeceived) return;
   if (!isConfirmedByAdmin(state, checkpoint)) return;
   store.renewPresence({ at: context.now, lateAt: context.now });
   adoptCheckpoint(store, checkpoint, context.now);
+}
+
+/** Whether a former admin that has adopted the checkpoint has lost its admission, without being evicted itself. */
+function hasVoidAdopter(state: TrustState, { subject }: CheckpointStatement): boolean {
+  const adoptions = state.all('presence').filter(({ statement }) => statement.checkpoint === subject);
+  return adoptions.some(({ by }) => state.wasAdmin(by) && !state.isMember(by) && !state.isEvicted(by));
 }
 
 /**

@@ -88,6 +88,11 @@ export const MUTANTS: readonly TrustMutant[] = [
     patch: ['model/security/sweep-trust-store', 'if (mayHaveBeenDeceived)', 'if (false)'],
   },
   {
+    name: 'deferral: any void admission cancels it',
+    scenario: 'old admins are evicted',
+    patch: ['model/security/sweep-trust-store', ' && hasVoidAdopter(state, checkpoint)', ''],
+  },
+  {
     name: 'deferral: ends before the probation',
     scenario: 'probation early',
     patch: ['model/security/sweep-trust-store', ' || isOnProbation(state, self, context)', ''],

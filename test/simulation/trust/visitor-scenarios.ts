@@ -55,6 +55,20 @@ export const VISITOR_SCENARIOS: Readonly<Record<string, () => void>> = {
     for (const { self } of admins) assert(c.state.isMember(self));
   },
 
+  'a visitor follows the checkpoints while old admins are evicted'() {
+    const { cluster, a, c } = setUp();
+    const oldAdmins = Array.from({ length: VISITS }, () => cluster.join());
+    for (const admin of oldAdmins) cluster.admitVanishing(admin, 1);
+    cluster.sync();
+    for (const admin of oldAdmins) {
+      const { cutoff } = a.state;
+      // The evictor does not keep the admissions that its checkpoint has replaced. The visitor still has them.
+      cluster.evict(a, admin);
+      visit(cluster, c, 20);
+      assert(c.state.cutoff >= cutoff, 'the visitor must be at most one visit behind');
+    }
+  },
+
   'a visitor drops a forged checkpoint when the eviction arrives with its next visit'() {
     const peers = setUp();
     const second = deceive(peers);
