@@ -256,6 +256,9 @@ export class ReplicaLoop {
       mono = performance.now();
       if (mono > until) break;
     }
+    // An input can arrive between the last turn and the end of `leave`. A stopped loop never takes it, so
+    // scheduling a turn for it would repeat for ever, and keep the process alive.
+    if (this.#failure) return;
     if (this.#inbox.length === 0) this.#whenIdle?.();
     const hasWork = this.#inbox.length > 0 || this.#isDue(mono);
     this.#yieldedAt = hasWork && !this.#paused ? mono : undefined;
@@ -300,7 +303,7 @@ export class ReplicaLoop {
    * is simply set again. That is cheaper than resetting the timer after every `ReplicaInput`.
    */
   #setTimer(): void {
-    if (this.#failure || !this.#transport) return;
+    if (!this.#transport) return;
     if (this.#timerDueAt <= this.#wakeAt) return;
     clearTimeout(this.#timer);
     const now = performance.now();

@@ -180,3 +180,19 @@ describe('writes that do not wait for the disk', () => {
     await Promise.all(writes);
   });
 });
+
+test('leave() lets the process exit if a reply of the last turn causes another request', async () => {
+  const { loop } = await start(1);
+  // A frozen clock keeps the request and the goodbye in one time slice.
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now());
+  const ask = () => loop.request({ kind: 'catchUp', bucket: DEFAULT_BUCKET, withinMs: 0 });
+  const late = ask().then(ask, ask);
+  await Promise.all([loop.leave(), expect(late).rejects.toMatchObject({ code: 'CLOSED' })]);
+  clock.mockRestore();
+  const lastTurn = turn();
+  const scheduled = jest.spyOn(globalThis, 'setImmediate');
+  await lastTurn;
+  const furtherTurns = scheduled.mock.calls.length;
+  scheduled.mockRestore();
+  expect(furtherTurns).toBe(0);
+});
