@@ -26,6 +26,9 @@ const MAX_LISTED_LAGGING = 3;
 /** Keeps the height of a legend entry that has no value. */
 const ZERO_WIDTH_SPACE = '\u200b';
 
+const getHitPercent = ({ valueCacheHitRate }: MetricsSample): number | null =>
+  valueCacheHitRate === null ? null : 100 * valueCacheHitRate;
+
 const PLOTS: Readonly<Record<string, ChartSpec>> = {
   'Writes per second': {
     format: formatNumber,
@@ -47,6 +50,14 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
       { label: 'minimum', style: 'minimum', getValue: () => 1 },
       { label: 'flooding (one per link)', style: 'other', getValue: (point) => point.links },
     ],
+  },
+  'Value cache': {
+    format: (percent) => `${Math.round(percent)}%`,
+    series: [{ label: 'hit rate of reads by key', style: 'main', getValue: getHitPercent }],
+  },
+  Pipelining: {
+    format: String,
+    series: [{ label: 'client calls per packet', style: 'main', getValue: (point) => point.callsPerPacket }],
   },
   Memory: {
     format: formatSize,

@@ -358,6 +358,10 @@ const metricsSample = z.object({
    * arrived.
    */
   redundancy: number.nullable(),
+  /** The fraction of reads by key that the value cache served; `null` if no stored value was read. */
+  valueCacheHitRate: number.nullable(),
+  /** The average number of calls in a packet from a library client; `null` if no such packet arrived. */
+  callsPerPacket: number.nullable(),
   links: count,
   /**
    * The number of writes that each lagging peer is missing, keyed by peer name, for up to 16 peers. While no

@@ -212,6 +212,7 @@ export class ClientConnection implements FullCaller {
   }
 
   #receiveCalls(calls: readonly unknown[], replies: ReplyQueue): void {
+    this.services.status.countPacket(calls.length);
     for (const call of calls) {
       if (isPipelinedCall(call)) {
         const [id, event] = call;

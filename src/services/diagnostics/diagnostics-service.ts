@@ -117,6 +117,7 @@ export class DiagnosticsService implements EngineListener {
     return {
       engine,
       ownStatus: status.describeSelf(),
+      callCounters: status.callCounters,
       clock: Math.floor(wallClock()),
       provenance: this.#provenance,
       describeLimits: () => status.describeLimits(),

@@ -5,18 +5,24 @@ import type {
   RecentMetrics,
   ClusterPeer,
 } from '../../contract/schemas/diagnostics.js';
+import type { CallCounters } from '../status/status-service.js';
 
 export const SAMPLE_INTERVAL_MS = 2_000;
 const MAX_SAMPLES = 300;
 
 type LagFields = Pick<MetricsSample, 'behind' | 'unreachable'>;
+type RatioFields = Pick<MetricsSample, 'redundancy' | 'valueCacheHitRate' | 'callsPerPacket'>;
+
+/** The cumulative status counters from which a sample's ratios are computed. */
+interface SampledCounters extends CallCounters {
+  readonly pushesReceived: number;
+  readonly pushesDuplicate: number;
+}
 
 /** The state of a peer at the end of a sample interval. */
 export interface LocalMetrics
   extends LagFields, Pick<MetricsSample, 'at' | 'links' | 'memoryBytes' | 'diskBytes'> {
-  /** Cumulative counters of received writes, and of the duplicates among them. */
-  readonly received: number;
-  readonly duplicates: number;
+  readonly counters: SampledCounters;
 }
 
 /** Keeps the last ten minutes of metric samples in a buffer of fixed size. */
@@ -26,11 +32,11 @@ export class MetricsRecorder {
   #replicationLatency: number[] = [];
   #convergenceLatency: number[] = [];
   #clusterLag: LagFields | undefined;
-  #before: { readonly now: number; readonly received: number; readonly duplicates: number };
+  #before: { readonly now: number; readonly counters?: SampledCounters };
 
   /** @param now monotonic time in milliseconds */
   constructor(now: number) {
-    this.#before = { now, received: 0, duplicates: 0 };
+    this.#before = { now };
   }
 
   get writesPerSecond(): number {
@@ -61,21 +67,16 @@ export class MetricsRecorder {
   }
 
   /** Ends the current interval and stores its sample. */
-  endInterval({ received, duplicates, ...metrics }: LocalMetrics, now: number): void {
+  endInterval({ counters, ...metrics }: LocalMetrics, now: number): void {
     const before = this.#before;
     const { behind, unreachable } = this.#clusterLag ?? metrics;
-    const arrived = received - before.received;
-    const redundant = duplicates - before.duplicates;
-    const useful = arrived - redundant;
     const elapsedMs = Math.max(1, now - before.now);
-    // The counters reset when the replica restarts, so their differences can be negative.
-    const hasValidCounts = useful > 0 && redundant >= 0;
     const point = {
       ...metrics,
       writesPerSecond: roundToHundredths((1000 * this.#writes) / elapsedMs),
       replicationLatency: summarizeLatency(this.#replicationLatency),
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
-      redundancy: hasValidCounts ? roundToHundredths(arrived / useful) : null,
+      ...computeRatios(before.counters, counters),
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };
@@ -85,7 +86,7 @@ export class MetricsRecorder {
     this.#replicationLatency = [];
     this.#convergenceLatency = [];
     this.#clusterLag = undefined;
-    this.#before = { now, received, duplicates };
+    this.#before = { now, counters };
   }
 
   read(): RecentMetrics {
@@ -97,6 +98,25 @@ export class MetricsRecorder {
     };
   }
 }
+
+function computeRatios(before: SampledCounters | undefined, after: SampledCounters): RatioFields {
+  const getIncrease = (name: keyof SampledCounters): number => {
+    const increase = after[name] - (before?.[name] ?? 0);
+    // A counter resets when the replica restarts. Its increase is then unknown.
+    return increase < 0 ? NaN : increase;
+  };
+  const pushes = getIncrease('pushesReceived');
+  const hits = getIncrease('valueCacheHits');
+  return {
+    redundancy: toRatio(pushes, pushes - getIncrease('pushesDuplicate')),
+    valueCacheHitRate: toRatio(hits, hits + getIncrease('valueCacheMisses')),
+    callsPerPacket: toRatio(getIncrease('pipelinedCalls'), getIncrease('pipelinedPackets')),
+  };
+}
+
+/** Returns `null` if the divisor is unknown, or is not positive. */
+const toRatio = (dividend: number, divisor: number): number | null =>
+  divisor > 0 ? roundToHundredths(dividend / divisor) : null;
 
 const sumLag = ({ lag }: ClusterPeer): number => Object.values(lag).reduce((sum, count) => sum + count, 0);
 

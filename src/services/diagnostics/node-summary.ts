@@ -20,7 +20,7 @@ import type {
 import type { Engine } from '../../runtime/engine.js';
 import type { PlacementReport } from '../status/placement-report.js';
 import type { ExpectedPeer } from './lag-table.js';
-import type { OwnStatus } from '../status/status-service.js';
+import type { CallCounters, OwnStatus } from '../status/status-service.js';
 import { summarizeVectors } from './summarize-vectors.js';
 
 /** The maximum number of recent local writes in a peer's summary. */
@@ -30,6 +30,7 @@ const MAX_RECENT_WRITES = 4;
 export interface LocalState {
   readonly engine: Engine;
   readonly ownStatus: OwnStatus;
+  readonly callCounters: CallCounters;
   /** Milliseconds since 1970. */
   readonly clock: number;
   readonly provenance: ProvenanceLog;
@@ -154,10 +155,10 @@ function findKey({ engine }: LocalState, { bucket, writerId, seq }: TracedWrite)
 export function readLocalMetrics(local: LocalState): LocalMetrics {
   const { engine, clock, ownStatus } = local;
   const { inspector } = engine;
+  const { pushesReceived, pushesDuplicate } = inspector.counters;
   return {
     at: clock,
-    received: inspector.counters.pushesReceived,
-    duplicates: inspector.counters.pushesDuplicate,
+    counters: { pushesReceived, pushesDuplicate, ...local.callCounters },
     links: inspector.linkCount,
     behind: inspector.lagByName(),
     unreachable: listUnreachable(local).flatMap((peer) => peer.name ?? peer.url ?? []),

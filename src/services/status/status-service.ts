@@ -50,6 +50,11 @@ export type OwnStatus = Omit<
   keyof ReplicationStatus | keyof PlacementReport | 'limitWarnings' | 'latency' | 'counters'
 >;
 
+/** The counters of the value cache and of automatic pipelining. */
+export type CallCounters = Readonly<
+  Record<'valueCacheHits' | 'valueCacheMisses' | 'pipelinedCalls' | 'pipelinedPackets', number>
+>;
+
 /** Reports the status and the health of this peer. It computes each report on demand. */
 export class StatusService {
   readonly reporter: PeerReporter;
@@ -59,6 +64,7 @@ export class StatusService {
   readonly #startedAt = performance.now();
   readonly #checker: HealthChecker;
   readonly #readiness: ReadinessWaiter;
+  readonly #pipelining = { pipelinedCalls: 0, pipelinedPackets: 0 };
 
   constructor(dependencies: StatusDependencies) {
     const { engine, consensus } = dependencies;
@@ -75,9 +81,19 @@ export class StatusService {
     return Math.round(performance.now() - this.#startedAt);
   }
 
+  get callCounters(): CallCounters {
+    return { ...this.#dependencies.reads.counters, ...this.#pipelining };
+  }
+
+  /** Counts one packet of a library client, and the calls in it. */
+  countPacket(calls: number): void {
+    this.#pipelining.pipelinedPackets++;
+    this.#pipelining.pipelinedCalls += calls;
+  }
+
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, latency, placement, reads } = this.#dependencies;
+    const { engine, latency, placement } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
       ...this.describeSelf(),
@@ -86,7 +102,7 @@ export class StatusService {
       latency: latency.read(),
       counters: {
         ...engine.inspector.counters,
-        ...reads.counters,
+        ...this.callCounters,
         ...(backups && { backupFailures: backups.failures }),
       },
     };

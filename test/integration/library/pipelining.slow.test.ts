@@ -61,6 +61,20 @@ describe.each<[string, () => Promise<Database>]>([
   });
 });
 
+test('the metrics count calls and packets, and the recent metrics have their ratio', async () => {
+  const peer = await openPeer();
+  const db = track(await connect(peer.url));
+  await Promise.all([db.get('a'), db.get('b'), db.get('c')]);
+  const response = await fetch(`${peer.url}/metrics`);
+  const metrics = await response.text();
+  expect(metrics).toContain('rumeur_pipelined_calls_total 3\n');
+  expect(metrics).toContain('rumeur_pipelined_packets_total 1\n');
+  await eventually('a sample has the packet', async () => {
+    const { points } = await peer.recentMetrics();
+    return points.some(({ callsPerPacket }) => callsPerPacket === 3);
+  });
+});
+
 test('calls that together exceed the message limit get packets of their own, and so do their replies', async () => {
   const db = track(await connect((await openPeer()).url, { timeoutMs: 50_000 }));
   const keys = KEYS.slice(0, 6);

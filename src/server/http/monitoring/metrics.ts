@@ -335,6 +335,8 @@ export const COUNTERS: Readonly<Record<string, readonly [name: string, help: str
   backupFailures: ['backup_failures_total', 'Scheduled backups that failed at this peer.'],
   valueCacheHits: ['value_cache_hits_total', 'Reads by key that the value cache served.'],
   valueCacheMisses: ['value_cache_misses_total', 'Reads of a stored write that the value cache lacked.'],
+  pipelinedCalls: ['pipelined_calls_total', 'Calls received from library clients, including their probes.'],
+  pipelinedPackets: ['pipelined_packets_total', 'Packets in which the calls of library clients arrived.'],
   bytesSent: ['sent_bytes_total', 'Bytes sent to other peers.'],
   bytesReceived: ['received_bytes_total', 'Bytes received from other peers.'],
 };

@@ -34,7 +34,7 @@ export class ReaderProvider {
     tables.register('value_cache_bytes', this.#maxCacheBytes, () => this.#cache.bytes);
   }
 
-  get counters(): Record<string, number> {
+  get counters(): Record<'valueCacheHits' | 'valueCacheMisses', number> {
     return { valueCacheHits: this.#cache.hits, valueCacheMisses: this.#cache.misses };
   }
 

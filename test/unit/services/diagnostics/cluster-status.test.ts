@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import { parseResponse, type PeerResponse } from '../../../../src/services/diagnostics/response-collector.js';
-import { MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
+import { type LocalMetrics, MetricsRecorder } from '../../../../src/services/diagnostics/metrics-recorder.js';
 import type { WriteArrival } from '../../../../src/contract/schemas/diagnostics.js';
 import { LagTable } from '../../../../src/services/diagnostics/lag-table.js';
 import { TraceSampler, TraceBuilder } from '../../../../src/services/diagnostics/write-tracing.js';
@@ -147,24 +147,30 @@ test('for a write superseded during a partition, the sampler reports how long a 
   expect(sampler.update([], 6_500)).toEqual([6_000]);
 });
 
+/** Returns the state of a peer after some intervals of constant load. */
+const createMetrics = (intervals: number): LocalMetrics => ({
+  at: intervals,
+  counters: {
+    pushesReceived: 150 * intervals,
+    pushesDuplicate: 50 * intervals,
+    valueCacheHits: 30 * intervals,
+    valueCacheMisses: 10 * intervals,
+    pipelinedCalls: 40 * intervals,
+    pipelinedPackets: 5 * intervals,
+  },
+  links: 2,
+  behind: {},
+  unreachable: [],
+  memoryBytes: 1,
+  diskBytes: null,
+});
+
 test('the recorder keeps the last ten minutes of an hour of samples', () => {
   const recorder = new MetricsRecorder(0);
   for (let i = 1; i <= 1_800; i++) {
     for (let ms = 1; ms <= 100; ms++) recorder.addWrites(1, ms);
     recorder.addClusterStatus([], [i]);
-    recorder.endInterval(
-      {
-        at: i,
-        received: 150 * i,
-        duplicates: 50 * i,
-        links: 2,
-        behind: {},
-        unreachable: [],
-        memoryBytes: 1,
-        diskBytes: null,
-      },
-      2_000 * i,
-    );
+    recorder.endInterval(createMetrics(i), 2_000 * i);
   }
   const { points, convergenceLatency } = recorder.read();
   // Ten minutes are 300 intervals of two seconds: numbers 1,501 to 1,800.
@@ -173,7 +179,16 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
     at: 1_501,
     writesPerSecond: 50,
     redundancy: 1.5,
+    valueCacheHitRate: 0.75,
+    callsPerPacket: 8,
     replicationLatency: { p50Ms: 50, p99Ms: 99 },
   });
   expect(convergenceLatency).toEqual({ count: 300, p50Ms: 1_650, p99Ms: 1_797 });
+});
+
+test('a sample has no ratios if the counters have not changed, or were reset', () => {
+  const recorder = new MetricsRecorder(0);
+  for (const intervals of [2, 2, 1]) recorder.endInterval(createMetrics(intervals), 0);
+  const unknown = { redundancy: null, valueCacheHitRate: null, callsPerPacket: null };
+  expect(recorder.read().points.slice(1)).toMatchObject([unknown, unknown]);
 });
