@@ -63,6 +63,7 @@ export const VISITOR_SCENARIOS: Readonly<Record<string, () => void>> = {
     for (const admin of oldAdmins) {
       const { cutoff } = a.state;
       // The evictor does not keep the admissions that its checkpoint has replaced. The visitor still has them.
+      cluster.sweep([a]);
       cluster.evict(a, admin);
       visit(cluster, c, 20);
       assert(c.state.cutoff >= cutoff, 'the visitor must be at most one visit behind');
