@@ -96,7 +96,7 @@ export class Inbox {
    * @returns true if the write starts a new queue entry, or false if it joins the last entry
    */
   write(write: LocalWrite, bytes: number): boolean {
-    const last = this.#inputs[this.#inputs.length - 1];
+    const last = this.#inputs.at(-1);
     const hasCapacity = this.#turnBytes < MAX_TURN_BYTES && this.#turnWrites < MAX_TURN_WRITES;
     if (last?.kind === 'writes' && hasCapacity) {
       (last.writes as LocalWrite[]).push(write);
@@ -149,7 +149,7 @@ export class Inbox {
   #queue(message: ReceivedMessage, waiting: LinkQueue): void {
     const bytes = estimateCost(message);
     waiting.queued += bytes;
-    const last = this.#inputs[this.#inputs.length - 1];
+    const last = this.#inputs.at(-1);
     if (last?.kind === 'received' && this.#turnBytes < MAX_RECEIVED_TURN_BYTES) {
       (last.messages as ReceivedMessage[]).push(message);
       this.#turnBytes += bytes;

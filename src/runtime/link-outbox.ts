@@ -8,8 +8,8 @@ import type { Effects } from '../replica/core/inputs-and-effects.js';
 const BUSY_TURN_WRITES = 8;
 /** The peer is under load if a busy turn follows another within this time. */
 const LOAD_WINDOW_MS = 10;
-/** How long a push may wait for later ones. It is well below the shortest loss timeout of lazy push. */
-const HOLD_MS = 5;
+/** How long a push may wait for later ones. It is half the shortest loss timeout of lazy push. */
+const HOLD_MS = 10;
 
 /**
  * Sends the replica's messages, in order for each link. The pushes of a turn share a socket write. Under load,

@@ -9,7 +9,7 @@ export type Intervals = readonly number[];
 export const NO_INTERVALS: Intervals = [];
 
 /** Returns the greatest number in the set, or 0 if the set is empty. */
-export const highest = (set: Intervals): number => set[set.length - 1] ?? 0;
+export const highest = (set: Intervals): number => set.at(-1) ?? 0;
 
 /** The greatest n such that 1 to n are all in the set. */
 export const prefix = (set: Intervals): number => (set[0] === 1 ? (set[1] as number) : 0);

@@ -17,8 +17,8 @@ export const dotToText = (dot: Dot): string => `${dot.writerId}.${dot.seq}`;
 
 /** The inverse of `dotToText`. Does not validate `text`. */
 export function dotFromText(text: string): Dot {
-  const [writerId = '', seq] = text.split('.');
-  return { writerId: writerId as WriterId, seq: Number(seq) };
+  const writerId = parseDotWriterId(text);
+  return { writerId, seq: Number(text.slice(writerId.length + 1)) };
 }
 
 /** Extracts only the writer id, which is faster than `dotFromText`. */

@@ -38,17 +38,18 @@ export class RangeHashTree {
   /** Values with a TTL are hashed separately. */
   readonly ttl = new TtlHash();
   readonly #writerIds = new Map<WriterId, Blocks | OnlyBlock>();
-  /** Caches the most recently changed block, because most writes have consecutive sequence numbers. */
+  /** Caches the block of the last added entry, because most writes have consecutive sequence numbers. */
   #last: { readonly writerId: WriterId; readonly index: number; readonly sum: SetHash } | undefined;
 
   /** Adds or removes the hash of one live entry. */
   update(by: 1 | -1, writerId: WriterId, seq: number, hash: Hash128): void {
-    const block = this.#getBlock(writerId, seq);
+    // An overwrite removes an old entry, whose block must not replace the cached one.
+    const block = by > 0 ? this.#getCachedBlock(writerId, seq) : this.#findOrAddBlock(writerId, seq);
     this.total.update(by, hash);
     block.update(by, hash);
     if (by > 0 || !block.isZero) return;
     // The block has become empty.
-    this.#last = undefined;
+    if (this.#last?.sum === block) this.#last = undefined;
     const blocks = this.#writerIds.get(writerId);
     if (!(blocks instanceof Map)) {
       this.#writerIds.delete(writerId);
@@ -62,19 +63,25 @@ export class RangeHashTree {
     if (blocks.size === 0) this.#writerIds.delete(writerId);
   }
 
-  #getBlock(writerId: WriterId, seq: number): SetHash {
+  #getCachedBlock(writerId: WriterId, seq: number): SetHash {
     const index = getBlockIndex(seq, FINEST);
     if (this.#last?.index === index && this.#last.writerId === writerId) return this.#last.sum;
-    this.#last = { writerId, index, sum: this.#findOrAddBlock(writerId, index) };
+    this.#last = { writerId, index, sum: this.#findOrAddBlock(writerId, seq) };
     return this.#last.sum;
   }
 
-  #findOrAddBlock(writerId: WriterId, index: number): SetHash {
-    const stored = getOrCreate(this.#writerIds, writerId, () => ({ index, sum: new SetHash() }));
+  #findOrAddBlock(writerId: WriterId, seq: number): SetHash {
+    const index = getBlockIndex(seq, FINEST);
+    const stored = this.#writerIds.get(writerId);
+    if (!stored) {
+      const sum = new SetHash();
+      this.#writerIds.set(writerId, { index, sum });
+      return sum;
+    }
     if ('index' in stored && stored.index === index) return stored.sum;
     const blocks = toBlocks(stored);
-    this.#writerIds.set(writerId, blocks);
-    const fine = getOrCreate(blocks, toEnclosingIndex(index, FINEST, COARSEST), createHashes);
+    if (blocks !== stored) this.#writerIds.set(writerId, blocks);
+    const fine = getOrCreate(blocks, getBlockIndex(seq, COARSEST), createHashes);
     return getOrCreate(fine, index, createHash);
   }
 

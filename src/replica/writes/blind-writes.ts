@@ -177,7 +177,10 @@ class FrameDraft {
         check: this.#checks[i] as number,
       };
       const position = this.#positions[i] as number;
-      this.#outcomes[position] = [{ found, entry, cell: [entry] }];
+      // V8 creates a nested literal in its runtime, which is much slower than three flat ones.
+      const cell = [entry];
+      const result = { found, entry, cell };
+      this.#outcomes[position] = [result];
     }
   }
 }

@@ -119,27 +119,32 @@ export class ProvenanceLog {
     if (!isOverwrite) this.#erasePreviews(bucket, entry.key);
     if (before.length === 0) return;
     const superseded = without(before, cell).slice(-MAX_REPLACED).reverse();
-    if (superseded.length > 0) this.#addReplaced(bucket, copyString(entry.key), superseded, isOverwrite, at);
+    if (superseded.length === 0 || !this.#mayRecord(bucket, at)) return;
+    this.#addReplaced(bucket, copyString(entry.key), superseded, isOverwrite, at);
   }
 
   /** The same as `add`, for each write of a frame. */
   addFrame({ bucket, frame, keys, start, before, from }: FrameUpdate, at: number): void {
     const hasReplaced = this.#replaced.has(bucket);
+    let mayRecord = true;
     for (let i = start; i < start + before.length; i++) {
       const key = keys[i] as string;
       const replaced = before[i - start] as Cell;
-      if (!isChange(frame.check(i), replaced)) continue;
+      const check = frame.check(i);
+      if (!isChange(check, replaced)) continue;
       this.#recordArrival(bucket, frame.writerId, frame.seq(i), at, from);
       if (replaced.length === 0 && !hasReplaced) continue;
-      const isOverwrite = replaced.some(isLive) && isValueChecksum(frame.check(i));
+      const isOverwrite = replaced.some(isLive) && isValueChecksum(check);
       if (!isOverwrite) this.#erasePreviews(bucket, key);
-      if (replaced.length > 0) this.#addReplaced(bucket, key, replaced, isOverwrite, at);
+      if (replaced.length === 0) continue;
+      // The rate limiter does not refill within one frame.
+      mayRecord &&= this.#mayRecord(bucket, at);
+      if (mayRecord) this.#addReplaced(bucket, key, replaced, isOverwrite, at);
     }
   }
 
   /** @param superseded newest first */
   #addReplaced(bucket: BucketName, key: string, superseded: Cell, isOverwrite: boolean, at: number): void {
-    if (!this.#mayRecord(bucket, at)) return;
     let byKey = this.#replaced.get(bucket);
     if (!byKey) {
       byKey = new QuickLRU({ maxSize: MIN_KEYS });

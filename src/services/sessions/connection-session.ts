@@ -12,6 +12,7 @@ import {
   type SessionRow,
 } from '../../model/base/session-token.js';
 import { listDifference, SessionState } from '../../model/base/sessions/session-state.js';
+import type { Dot } from '../../model/vector/dot.js';
 import { type CallerSession, createRequest, formatRequest, type SessionRequest } from './session-request.js';
 import type { SessionCaller, SessionService } from './session-service.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
@@ -39,6 +40,8 @@ export class ConnectionSession implements CallerSession {
   #pruneAt = 0;
   /** What the calls have made or read since the last reply packet. */
   readonly #unreported = new SessionState();
+  /** The latest write in each stored bucket, if `#unreported` still lacks its rows. */
+  readonly #latestWrites = new Map<string, { readonly write: Dot; readonly listRows: () => SessionRow[] }>();
   /** A cache of the requests, by stored bucket. */
   readonly #requests = new Map<string, SessionRequest>();
   #cachedLength = 0;
@@ -111,6 +114,14 @@ export class ConnectionSession implements CallerSession {
     this.#unreported.add(this.#unreported, rows);
   }
 
+  recordWrite(bucket: string, write: Dot, listRows: () => SessionRow[]): void {
+    const previous = this.#latestWrites.get(bucket);
+    this.#latestWrites.set(bucket, { write, listRows });
+    if (!previous) return;
+    const isCovered = previous.write.writerId === write.writerId && previous.write.seq <= write.seq;
+    if (!isCovered) this.record(previous.listRows());
+  }
+
   /** Records the token that a holder has returned, and removes it from the reply. */
   recordReply(reply: Reply): Reply {
     if (reply.session === undefined) return reply;
@@ -121,6 +132,8 @@ export class ConnectionSession implements CallerSession {
 
   /** Returns what is new for the client. Send the result at once, to keep the order. */
   takeUpdate(): SessionUpdate | undefined {
+    for (const { listRows } of this.#latestWrites.values()) this.record(listRows());
+    this.#latestWrites.clear();
     if (this.#unreported.rows.size === 0) return undefined;
     const state = this.#state;
     const addedRows = state.add(this.#unreported);

@@ -9,6 +9,7 @@ import {
   type Session,
   type SessionRow,
 } from '../../model/base/session-token.js';
+import type { Dot } from '../../model/vector/dot.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
 /** Such as `plain250:`, where the number is `plainWaitMs`. */
@@ -26,6 +27,11 @@ export interface CallerSession {
   getRequest(bucket: string): SessionRequest;
   /** Adds the writes that a call has made or read. */
   record(rows: Iterable<SessionRow>): void;
+  /**
+   * Like `record`, for a call whose rows cover one write and the earlier writes of its writer. Of several such
+   * calls in one packet, only the latest needs to list its rows.
+   */
+  recordWrite(bucket: string, write: Dot, listRows: () => SessionRow[]): void;
 }
 
 /** Returns the session of the caller's connection, if the call belongs to it. */

@@ -150,6 +150,12 @@ export class SessionService implements EngineListener {
     const recordsCauses = isWrite && !policy.usesConsensus && request.plainWaitMs === undefined;
     const extend = (reply: R): MaybePromise<R> => {
       const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
+      const blindWrite = callerSession && this.#findOwnBlindWrite(call);
+      if (blindWrite) {
+        this.#markDurable(name, blindWrite);
+        callerSession.recordWrite(name, blindWrite, () => this.#listNewRows(request, bucket, call));
+        return reply;
+      }
       const added = this.#listNewRows(request, bucket, call);
       if (added.length === 0) return reply;
       return andThen(this.#whenDurable(name, added, call), () => {
@@ -346,6 +352,14 @@ export class SessionService implements EngineListener {
     return view;
   }
 
+  /** Returns the write of a call that has made exactly one, at this peer, without reading the key. */
+  #findOwnBlindWrite({ operation, written }: CompletedCall): Dot | undefined {
+    if (written.length !== 1 || operation.resource !== 'key') return undefined;
+    const { writerId } = this.#engine.inspector;
+    const [write] = written;
+    return write?.writerId === writerId ? { writerId, seq: write.seq } : undefined;
+  }
+
   /** Lists the writes that a call has made or read, and that its session lacks. */
   #listNewRows(
     { session, plainWaitMs }: SessionRequest,
@@ -501,12 +515,8 @@ export class SessionService implements EngineListener {
     const ownRow = rows.find((row) => row.writerId === writerId);
     if (!ownRow) return;
     const seq = highest(ownRow.seqs);
-    const durable = this.#durable.get(bucket);
-    const durableSeq = durable?.writerId === writerId ? durable.seq : 0;
-    if (seq <= durableSeq) return;
-    const record = (): void => {
-      this.#durable.set(bucket, { writerId, seq });
-    };
+    if (this.#isDurable(bucket, { writerId, seq })) return;
+    const record = (): void => this.#markDurable(bucket, { writerId, seq });
     // The call has already waited for the flush of its own write.
     if (call.written.some((dot) => dot?.writerId === writerId && dot.seq === seq)) {
       record();
@@ -515,6 +525,15 @@ export class SessionService implements EngineListener {
     // A write without ops resolves after all earlier writes. Reads must continue if the disk fails or stalls.
     const flushed = this.#engine.write(bucket, [], () => undefined).catch(() => undefined);
     return waitAtMost(flushed, MAX_SESSION_WAIT_MS).then(record);
+  }
+
+  #isDurable(bucket: BucketName, { writerId, seq }: Dot): boolean {
+    const durable = this.#durable.get(bucket);
+    return durable?.writerId === writerId && seq <= durable.seq;
+  }
+
+  #markDurable(bucket: BucketName, write: Dot): void {
+    if (!this.#isDurable(bucket, write)) this.#durable.set(bucket, write);
   }
 }
 

@@ -440,10 +440,17 @@ export class LogIndex implements StoreView {
     return { writerId: frame.writerId, seq: frame.seq(slot - base) };
   }
 
+  /** Each overwrite calls this twice, so it avoids the callback of `lowerBound`. */
   #find(slot: number): FrameLocation {
     const bases = this.#bases;
-    const nextFrame = lowerBound(bases.length, (i) => (bases[i] as number) > slot);
-    return this.#frames[nextFrame - 1] as FrameLocation;
+    let low = 0;
+    let high = bases.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((bases[middle] as number) > slot) high = middle;
+      else low = middle + 1;
+    }
+    return this.#frames[low - 1] as FrameLocation;
   }
 
   #bucket(name: BucketName): BucketIndex {

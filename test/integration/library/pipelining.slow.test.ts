@@ -92,6 +92,16 @@ test('a reply packet has one session update, which covers all of its writes', as
   expect(db.sessionToken()).toBe(peer.sessionToken());
 });
 
+test('a repeated write with an old version does not hide a newer write of its packet', async () => {
+  const peer = await openPeer();
+  const db = track(await connect(peer.url));
+  const setOnce = (key: string): Promise<unknown> => db.set(key, 1, { idempotencyKey: key });
+  await setOnce('old');
+  const before = db.sessionToken();
+  await Promise.all([setOnce('new'), setOnce('old')]);
+  expect(db.sessionToken()).not.toBe(before);
+});
+
 test('a session update that cannot be built ends the connection, not the peer', async () => {
   const db = track(await connect((await openPeer()).url));
   const takeUpdate = jest.spyOn(ConnectionSession.prototype, 'takeUpdate').mockImplementationOnce(() => {
