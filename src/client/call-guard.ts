@@ -179,16 +179,9 @@ export class CallGuard {
   run<R>(options: unknown, action: (signal?: AbortSignal) => MaybePromise<R>): Promise<R> {
     try {
       const signal = getAbortSignal(options);
-      return signal ? unlessAborted(signal, () => this.#start(action, signal)) : this.#start(action);
-    } catch (thrown) {
-      return Promise.reject(toRumeurError(thrown));
-    }
-  }
-
-  #start<R>(action: (signal?: AbortSignal) => MaybePromise<R>, signal?: AbortSignal): Promise<R> {
-    try {
+      if (signal) return unlessAborted(signal, () => this.run(undefined, () => action(signal)));
       this.lifetime.check();
-      return Promise.resolve(action(signal));
+      return Promise.resolve(action());
     } catch (thrown) {
       return Promise.reject(toRumeurError(thrown));
     }

@@ -73,6 +73,11 @@ export class LocalEngine implements Engine {
   get state(): ReadableState {
     const { incarnation } = this.supervisor;
     if (this.#state?.incarnation === incarnation) return this.#state.state;
+    return this.#openState();
+  }
+
+  #openState(): ReadableState {
+    const { incarnation } = this.supervisor;
     const getClosedError = (): RumeurError | undefined => this.closedError;
     const state: ReadableState = {
       view: incarnation.view,

@@ -352,6 +352,18 @@ export function defineOperation<
 const findLeaderBucket = (consensus: Services['consensus'], { bucket }: Options): string | undefined =>
   bucket ?? consensus.findDefaultName();
 
+/** Every call runs this. A callback for `map` would be allocated each time. */
+function parseArguments(
+  { args }: OperationSpec,
+  rawArgs: readonly unknown[],
+  caller: Caller,
+  options: Options,
+): unknown[] {
+  const parsed = new Array<unknown>(args.length);
+  for (let i = 0; i < args.length; i++) parsed[i] = args[i]?.parse(rawArgs[i], caller, options);
+  return parsed;
+}
+
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
 export function buildOperation<
   const A extends readonly Argument[] = readonly [],
@@ -368,7 +380,7 @@ export function buildOperation<
     // The values that `execute` passes have the types that the definition declares.
     const handleParsed = handle as unknown as Operation<R>['run'];
     const execute: Operation<R>['run'] = (caller, rawArgs, options) => {
-      const args = spec.args.map((argument, i) => argument.parse(rawArgs[i], caller, options));
+      const args = parseArguments(spec, rawArgs, caller, options);
       const usesSession = options.session !== undefined && accessesKeys(spec);
       if (!usesSession) return handleParsed(caller, args, options);
       const { sessions } = widen(caller).services;

@@ -61,8 +61,6 @@ export class EndpointPool {
   /** The endpoints that accept calls, and the healthy ones among them. */
   #available: ClusterEndpoint[] = [];
   #healthy: ClusterEndpoint[] = [];
-  /** Whether an available endpoint serves a placed bucket. */
-  #hasCopies = false;
   #leaders = new Map<string, ReportedLeader>();
   #pinned: { readonly endpoint: ClusterEndpoint; readonly connection: Connection | undefined } | undefined;
   /** How long each endpoint has been impaired while a healthy one was available. */
@@ -155,7 +153,7 @@ export class EndpointPool {
       return this.#available.find((endpoint) => !tried?.has(endpoint)) ?? this.#available[0];
     }
     const leaderId = target === 'leader' ? this.#findLeader(route)?.id : undefined;
-    const holders = this.#hasCopies ? listHolders(this.#available, route) : [];
+    const holders = listHolders(this.#available, route);
     if (typeof leaderId !== 'string') {
       const preferredHasData = preferred && (holders.length === 0 || holders.includes(preferred));
       if (preferredHasData && !tried && acceptsCalls(preferred)) return preferred;
@@ -267,7 +265,6 @@ export class EndpointPool {
     this.#available = all.filter(acceptsCalls);
     this.#healthy = this.#available.filter((endpoint) => !isImpaired(endpoint, all));
     this.#balancer.keepOnly(this.#healthy.length > 0 ? this.#healthy : this.#available);
-    this.#hasCopies = this.#available.some(({ report }) => report?.copies);
     if (this.#available.length > 0) this.#leaders = mergeLeaders(all);
     const hasLostPinned = this.#pinned && !this.#findPinned();
     if (hasLostPinned && !this.isClosed) this.#pin();

@@ -24,14 +24,15 @@ export function listHolders<E extends ReportingEndpoint>(
   endpoints: readonly E[],
   { bucket = '', keys }: Pick<CallRoute, 'bucket' | 'keys'>,
 ): E[] {
-  // Each key of a route starts with its bucket and a space.
-  const key = keys[0]?.slice(bucket.length + 1);
+  if (!endpoints.some((endpoint) => getShards(endpoint, bucket))) return [];
+  const key = keys[0];
   let shard: number | undefined;
   return endpoints.filter((endpoint) => {
     const shards = getShards(endpoint, bucket);
     const anyShardSuffices = shards.length <= 1 || key === undefined;
     if (anyShardSuffices) return shards !== '';
-    shard ??= findShard(key, shards.length);
+    // Each key of a route starts with its bucket and a space.
+    shard ??= findShard(key.slice(bucket.length + 1), shards.length);
     return shards[shard] === '1';
   });
 }

@@ -86,7 +86,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     uses: ['kv'],
     handler: (caller, [key], options) =>
-      readWithConsistency(caller.services.kv, options, () => readValue(caller, key, options), [key]),
+      options.consistency ? readConsistentValue(caller, key, options) : readValue(caller, key, options),
   }),
   defineOperation({
     name: 'set',
@@ -401,17 +401,25 @@ function checkAttachments(siblings: readonly unknown[]): void {
   }
 }
 
-function readValue(
-  { services, codec }: Caller<'kv'>,
-  key: string,
-  options: Options,
-): MaybePromise<HandlerReply<'get'>> {
-  if (!options.siblings) {
-    return andThen(services.kv.read(getBucket(options), key), (text) => {
-      if (text === undefined) return NOT_FOUND;
-      return { value: codec.decode(text, options), found: true };
-    });
-  }
+type GetReply = MaybePromise<HandlerReply<'get'>>;
+
+const readConsistentValue = (caller: Caller<'kv'>, key: string, options: Options): GetReply =>
+  readWithConsistency(caller.services.kv, options, () => readValue(caller, key, options), [key]);
+
+/** The time of a cached read grows with the memory that it allocates, so this path creates no closure. */
+function readValue(caller: Caller<'kv'>, key: string, options: Options): GetReply {
+  if (options.siblings) return readSiblingValues(caller, key, options);
+  const text = caller.services.kv.read(getBucket(options), key);
+  if (text instanceof Promise) return text.then(toValueReply.bind(undefined, caller, options));
+  return toValueReply(caller, options, text);
+}
+
+function toValueReply({ codec }: Caller, options: Options, text: string | undefined): HandlerReply<'get'> {
+  if (text === undefined) return NOT_FOUND;
+  return { value: codec.decode(text, options), found: true };
+}
+
+function readSiblingValues({ services, codec }: Caller<'kv'>, key: string, options: Options): GetReply {
   return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
     checkAttachments(value);
