@@ -448,12 +448,12 @@ export class Frame {
 
   /** Whether every value matches its checksum. */
   verifyChecksums(): boolean {
-    const { values } = this;
+    const { buffer, byteOffset, length } = this.values;
     let start = 0;
     for (let i = 0; i < this.count; i++) {
       const end = this.valueEnd(i);
-      if (end < start || end > values.length) return false;
-      const value = new Uint8Array(values.buffer, values.byteOffset + start, end - start);
+      if (end < start || end > length) return false;
+      const value = new Uint8Array(buffer, byteOffset + start, end - start);
       if (computeChecksum(value, this.context(i), this.meta(i)) !== this.check(i)) return false;
       start = end;
     }

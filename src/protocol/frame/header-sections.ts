@@ -23,8 +23,23 @@ const hasFlag = (header: Buffer, flag: number): boolean => ((header[FLAGS_OFFSET
 /** Returns the offset of the rows, after the bucket name. */
 const findRows = (header: Buffer): number => FIXED_HEADER_BYTES + (header[BUCKET_LENGTH_OFFSET] as number);
 
-export const readBucket = (header: Buffer): BucketName =>
-  internId(header.toString('latin1', FIXED_HEADER_BYTES, findRows(header)) as BucketName);
+/** Consecutive frames usually have the same bucket, and comparing its bytes is faster than decoding them. */
+let lastBucket = '' as BucketName;
+
+export function readBucket(header: Buffer): BucketName {
+  if (!hasBucket(header, lastBucket)) {
+    lastBucket = internId(header.toString('latin1', FIXED_HEADER_BYTES, findRows(header)) as BucketName);
+  }
+  return lastBucket;
+}
+
+function hasBucket(header: Buffer, name: BucketName): boolean {
+  if (header[BUCKET_LENGTH_OFFSET] !== name.length) return false;
+  for (let i = 0; i < name.length; i++) {
+    if (header[FIXED_HEADER_BYTES + i] !== name.charCodeAt(i)) return false;
+  }
+  return true;
+}
 
 export const readWriterId = (header: Buffer): WriterId =>
   internId(header.toString('latin1', WRITER_ID_OFFSET, FLAGS_OFFSET) as WriterId);

@@ -11,6 +11,13 @@ const SHORT_PLAIN_KEYS = /^\["(?:[ !#-[\]-~]{1,12}",")*[ !#-[\]-~]{1,12}"\]$/;
  */
 export function parseKeys(json: string): string[] {
   if (!SHORT_PLAIN_KEYS.test(json)) return JSON.parse(json) as string[];
-  const withoutBrackets = json.slice('["'.length, -'"]'.length);
-  return withoutBrackets.split('","');
+  const keys: string[] = [];
+  let start = '["'.length;
+  // `split` calls into V8's runtime, which costs more than this loop over the few keys of a small frame.
+  while (start < json.length) {
+    const end = json.indexOf('"', start);
+    keys.push(json.slice(start, end));
+    start = end + '","'.length;
+  }
+  return keys;
 }

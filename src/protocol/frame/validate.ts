@@ -55,9 +55,10 @@ export function checkBucket(frames: readonly Frame[], name: BucketName): void {
 }
 
 function checkKeys(frame: Frame): void {
-  const text = frame.packedKeys;
-  if (text.length > MAX_KEYS_BYTES) throw malformed('keys that are too long');
-  if (!isUtf8(text)) throw malformed('keys that are not UTF-8');
+  // A small frame needs no view of its keys.
+  if (frame.length > MAX_KEYS_BYTES && frame.packedKeys.length > MAX_KEYS_BYTES) {
+    throw malformed('keys that are too long');
+  }
   let keys: unknown;
   try {
     keys = frame.keys();
@@ -67,9 +68,13 @@ function checkKeys(frame: Frame): void {
   if (!Array.isArray(keys) || keys.length !== frame.count || !keys.every(isKey)) {
     throw malformed('invalid keys');
   }
+  if (keys.some(mayBeInvalidUtf8) && !isUtf8(frame.packedKeys)) throw malformed('keys that are not UTF-8');
 }
 
-function isKey(key: unknown): boolean {
+/** Decoding turns invalid UTF-8 into U+FFFD. Only a text with that character needs a check of its bytes. */
+const mayBeInvalidUtf8 = (text: string): boolean => text.includes('\ufffd');
+
+function isKey(key: unknown): key is string {
   if (typeof key !== 'string' || key.length === 0) return false;
   if (!key.isWellFormed()) return false;
   // A short key fits without being measured.
@@ -84,18 +89,20 @@ function checkValues(frame: Frame): void {
   const metas = frame.metas();
   if (frame.hasMeta && metas.length !== count) throw malformed('metadata for the wrong number of writes');
   validateMetas(metas);
-  const values = bytes.subarray(bytes.readUInt32LE(VALUES_AT_OFFSET));
-  if (!isUtf8(values)) throw malformed('a value that is not UTF-8');
+  const valuesLength = bytes.length - bytes.readUInt32LE(VALUES_AT_OFFSET);
   let start = 0;
   const rowsAt = FIXED_HEADER_BYTES + frame.bucket.length;
   for (let i = 0; i < count; i++) {
     const at = rowsAt + ROW_BYTES * i;
     const end = bytes.readUInt32LE(at);
-    const isWithinValues = start <= end && end <= values.length;
+    const isWithinValues = start <= end && end <= valuesLength;
     if (!isWithinValues || end - start > MAX_VALUE_BYTES) {
       throw malformed('a value with an invalid size');
     }
     const value = frame.value(i);
+    if (value !== null && mayBeInvalidUtf8(value) && !isUtf8(frame.values.subarray(start, end))) {
+      throw malformed('a value that is not UTF-8');
+    }
     if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
     const checksum = computeChecksum(value, contexts[i], metas[i]);
     if (checksum !== bytes.readUInt32LE(at + ROW_CHECKSUM_OFFSET)) {
@@ -103,5 +110,5 @@ function checkValues(frame: Frame): void {
     }
     start = end;
   }
-  if (start !== values.length) throw malformed('trailing bytes');
+  if (start !== valuesLength) throw malformed('trailing bytes');
 }
