@@ -160,13 +160,23 @@ export class CallGuard {
     toResult = getValue,
     ownOptions?: object,
   ): Promise<unknown> {
+    // A plain `get` has no signal and no arguments to build, so it skips the closure below.
+    if (!options && typeof args !== 'function') {
+      try {
+        this.lifetime.check();
+        const prepared = this.prepareOptions(options, ownOptions);
+        return Promise.resolve(settle(this.invoker.call(name, args, prepared, kind), toResult));
+      } catch (thrown) {
+        return Promise.reject(toRumeurError(thrown));
+      }
+    }
     return this.run(options, (signal) => {
       const prepared = this.prepareOptions(options, ownOptions);
       const list = typeof args === 'function' ? args() : args;
       if (!(list instanceof Promise)) {
         return settle(this.invoker.call(name, list, prepared, kind, signal), toResult);
       }
-      const invoke = async (ready: ArgsOf<OperationName>): Promise<Reply> => {
+      const invoke = (ready: ArgsOf<OperationName>): MaybePromise<Reply> => {
         signal?.throwIfAborted();
         this.lifetime.check();
         return this.invoker.call(name, ready, prepared, kind, signal);
@@ -235,7 +245,7 @@ export class CallGuard {
       }
       options[name] = userOptions[name];
     }
-    return own ? Object.assign(options, own) : options;
+    return Object.assign(options, own);
   }
 }
 

@@ -24,8 +24,7 @@ export class ReplyQueue {
 
   /** @throws if the body cannot be serialized, which affects no other reply */
   add(id: number, body: object): void {
-    // A library client gets all values as stored text, so a body has no `JsonText` and no binary data.
-    const text = JSON.stringify([id, body]);
+    const text = `[${id},${formatBody(body)}]`;
     if (this.#queuedLength + text.length > MAX_COMBINED_LENGTH) this.flush();
     this.#queued.push(text);
     this.#queuedLength += text.length;
@@ -41,4 +40,16 @@ export class ReplyQueue {
     this.#queuedLength = 0;
     this.#socket.emit(REPLIES_EVENT, { replies, seen: this.#takeUpdate() });
   }
+}
+
+/** The fields `ok`, `value` and `found`. */
+const FOUND_REPLY_FIELDS = 3;
+
+/** A library client gets all values as stored text, so a body has no `JsonText` and no binary data. */
+function formatBody(body: { ok?: unknown; value?: unknown; found?: unknown }): string {
+  const { ok, value, found } = body;
+  const hasFoundText = ok === true && found === true && typeof value === 'string';
+  if (!hasFoundText || Object.keys(body).length !== FOUND_REPLY_FIELDS) return JSON.stringify(body);
+  // This is faster for the most frequent reply.
+  return `{"ok":true,"value":${JSON.stringify(value)},"found":true}`;
 }

@@ -1,6 +1,7 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { isId } from '../../model/base/ids.js';
+import { has, highest, subtract } from '../../model/base/intervals.js';
 import {
   createInvalidSessionError,
   isCoarse,
@@ -10,6 +11,7 @@ import {
   type SessionRow,
 } from '../../model/base/session-token.js';
 import type { Dot } from '../../model/vector/dot.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
 /** Such as `plain250:`, where the number is `plainWaitMs`. */
@@ -89,4 +91,23 @@ export function createRequest(
     throw createInvalidSessionError('has too many coarse rows');
   }
   return { text, session, coarseRows, plainWaitMs };
+}
+
+/** Returns a write of the session that the vector of a bucket lacks. */
+export function findMissingWrite({ rows }: Session, name: string, vector: VersionVector): Dot | undefined {
+  for (const { bucket, writerId, seqs } of rows.values()) {
+    if (bucket !== name) continue;
+    const missing = subtract(seqs, vector.get(writerId));
+    const seq = highest(missing);
+    if (seq > 0) return { writerId, seq };
+  }
+  return undefined;
+}
+
+/** A request has few rows, so a scan is faster than building the key of one. */
+export function hasWrite({ rows }: Session, name: string, write: Dot): boolean {
+  for (const { bucket, writerId, seqs } of rows.values()) {
+    if (writerId === write.writerId && bucket === name) return has(seqs, write.seq);
+  }
+  return false;
 }

@@ -11,13 +11,12 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Cell } from '../../model/cell.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import type { Dot } from '../../model/vector/dot.js';
-import { has, highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
+import { highest, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import {
   addRows,
   coversBucket,
   createCoarseRow,
   formatSession,
-  getSeqs,
   isCoarse,
   isPruned,
   listWitnesses,
@@ -44,7 +43,9 @@ import {
   type CallerSession,
   CONNECTION_SESSION,
   findCallerSession,
+  findMissingWrite,
   formatRequest,
+  hasWrite,
   parseRequest,
   type SessionRequest,
 } from './session-request.js';
@@ -79,6 +80,15 @@ export interface SessionCaller {
   readonly session?: CallerSession | undefined;
   readonly signal?: AbortSignal | undefined;
   disconnectSignal?(): AbortSignal;
+}
+
+interface SessionCall<R> extends Pick<CompletedCall, 'operation' | 'args'> {
+  readonly caller: SessionCaller;
+  /** The session of the caller's connection, if the call belongs to it. */
+  readonly callerSession: CallerSession | undefined;
+  readonly request: SessionRequest;
+  readonly bucket: BucketState;
+  readonly handle: () => MaybePromise<R>;
 }
 
 export interface SessionDependencies {
@@ -142,41 +152,36 @@ export class SessionService implements EngineListener {
   ): MaybePromise<R> {
     const callerSession = findCallerSession(caller, options);
     const request = callerSession?.getRequest(getBucket(options)) ?? this.#parse(options.session);
-    const { session } = request;
-    const isRecognized = this.#scope.recognizes(session);
+    const isRecognized = this.#scope.recognizes(request.session);
     const bucket = this.#engine.bucket(getBucket(options));
-    const { name, policy } = bucket;
-    const isWrite = operation.access === 'write';
-    const recordsCauses = isWrite && !policy.usesConsensus && request.plainWaitMs === undefined;
-    const extend = (reply: R): MaybePromise<R> => {
-      const call = { operation, args, written: isWrite ? listWrittenDots(reply) : [] };
-      const blindWrite = callerSession && this.#findOwnBlindWrite(call);
-      if (blindWrite) {
-        this.#markDurable(name, blindWrite);
-        callerSession.recordWrite(name, blindWrite, () => this.#listNewRows(request, bucket, call));
-        return reply;
-      }
-      const added = this.#listNewRows(request, bucket, call);
-      if (added.length === 0) return reply;
-      return andThen(this.#whenDurable(name, added, call), () => {
-        if (!callerSession) return this.#addToken(reply, session, added, caller);
-        callerSession.record(added);
-        return reply;
-      });
+    const call: SessionCall<R> = {
+      operation,
+      args,
+      caller,
+      callerSession,
+      request,
+      bucket,
+      handle: () => handle(caller, args, options),
     };
-    const execute = (): MaybePromise<R> => {
-      const call = (): MaybePromise<R> => handle(caller, args, options);
-      const reply = recordsCauses ? this.#writeAfter(request, name, call) : call();
-      // The changes that a stream delivers do not extend the session.
-      if (operation.httpStream) return reply;
-      return reply instanceof Promise ? reply.then(extend) : extend(reply);
-    };
-    // A leader orders each write after all earlier ones. Such a write must wait only if it could otherwise
-    // overtake a waiting call.
-    const isOrderedByLeader = isWrite && policy.usesConsensus && isRecognized && this.#waiters.isEmpty;
-    if (isOrderedByLeader) return execute();
     // A stale read gives up the guarantees, and a linearizable read has its own barrier.
-    if (options.consistency !== undefined) return execute();
+    if (options.consistency !== undefined) return this.#execute(call);
+    // A call must not overtake a waiting one.
+    if (!isRecognized || !this.#waiters.isEmpty) return this.#executeWhenReady(call);
+    // A leader orders each write after all earlier ones.
+    if (operation.access === 'write' && bucket.policy.usesConsensus) return this.#execute(call);
+    return this.#isPlainAndReady(request, bucket) ? this.#execute(call) : this.#executeWhenReady(call);
+  }
+
+  /** A shortcut for `#createReadyCheck`, which nearly all calls of a plain client pass. */
+  #isPlainAndReady({ session, coarseRows, plainWaitMs }: SessionRequest, bucket: BucketState): boolean {
+    if (plainWaitMs === undefined || coarseRows.length > 0) return false;
+    if (findCopyError(this.#engine, bucket.name)) return false;
+    return !findMissingWrite(session, bucket.name, bucket.vector);
+  }
+
+  #executeWhenReady<R extends Reply>(call: SessionCall<R>): MaybePromise<R> {
+    const { caller, request } = call;
+    const { name } = call.bucket;
     const coarseRows = request.coarseRows.filter((row) => coversBucket(row, name));
     const coarseWaitMs = coarseRows.length > 0 ? MAX_COARSE_WAIT_MS : undefined;
     const wait = {
@@ -185,10 +190,40 @@ export class SessionService implements EngineListener {
       weight: Math.ceil(request.text.length / MAX_TOKEN_LENGTH),
       waitMs: request.plainWaitMs ?? coarseWaitMs,
       isReady: this.#createReadyCheck(request, name, coarseRows),
-      onTimeout: () => this.#scope.rejectIfForeign(session),
+      onTimeout: () => this.#scope.rejectIfForeign(request.session),
       getSignal: () => caller.signal ?? caller.disconnectSignal?.(),
     };
-    return this.#waiters.run(wait, execute);
+    return this.#waiters.run(wait, () => this.#execute(call));
+  }
+
+  #execute<R extends Reply>(call: SessionCall<R>): MaybePromise<R> {
+    const { operation, request, bucket, handle } = call;
+    const isGossipWrite = operation.access === 'write' && !bucket.policy.usesConsensus;
+    const recordsCauses = isGossipWrite && request.plainWaitMs === undefined;
+    const reply = recordsCauses ? this.#writeAfter(request, bucket.name, handle) : handle();
+    // The changes that a stream delivers do not extend the session.
+    if (operation.httpStream) return reply;
+    if (reply instanceof Promise) return reply.then((settled) => this.#extend(call, settled));
+    return this.#readsNothingNew(call) ? reply : this.#extend(call, reply);
+  }
+
+  /** Adds the writes that a call has made or read to its session. */
+  #extend<R extends Reply>(sessionCall: SessionCall<R>, reply: R): MaybePromise<R> {
+    const { operation, args, caller, callerSession, request, bucket } = sessionCall;
+    const call = { operation, args, written: operation.access === 'write' ? listWrittenDots(reply) : [] };
+    const blindWrite = callerSession && this.#findOwnBlindWrite(call);
+    if (blindWrite) {
+      this.#markDurable(bucket.name, blindWrite);
+      callerSession.recordWrite(bucket.name, blindWrite, () => this.#listNewRows(request, bucket, call));
+      return reply;
+    }
+    const added = this.#listNewRows(request, bucket, call);
+    if (added.length === 0) return reply;
+    return andThen(this.#whenDurable(bucket.name, added, call), () => {
+      if (!callerSession) return this.#addToken(reply, request.session, added, caller);
+      callerSession.record(added);
+      return reply;
+    });
   }
 
   /** Returns the options for one shard of a call, without the rows of other shards. Pass the replies to `merge`. */
@@ -374,16 +409,16 @@ export class SessionService implements EngineListener {
     const isLeavingLeaderBucket =
       bucket.policy.usesConsensus && this.#engine.placement.getCopyState(name) === 'leaving';
     const isPlain = plainWaitMs !== undefined;
-    if (isPlain && isServing && this.#readsNothingNew(call, bucket, session)) return [];
     const isReadable = isServing || isLeavingLeaderBucket;
     const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
     return listUnseen(session, this.#listRows(bucket, dots));
   }
 
-  /** A shortcut for the most frequent call: the read of one key whose entries the session already has. */
-  #readsNothingNew({ operation, args }: CompletedCall, bucket: BucketState, session: Session): boolean {
+  /** A shortcut for the most frequent call: a plain client's read of one key whose entries the session already has. */
+  #readsNothingNew({ operation, args, request, bucket }: SessionCall<Reply>): boolean {
     const [key] = args;
     const { name, policy } = bucket;
+    if (request.plainWaitMs === undefined) return false;
     if (operation.access !== 'read' || typeof key !== 'string' || operation.resource === 'range') {
       return false;
     }
@@ -391,7 +426,7 @@ export class SessionService implements EngineListener {
     const cell = this.#reads.reader.cell(bucket, key);
     // An absent key depends on the collected tombstones.
     if (cell.length === 0) return false;
-    return cell.every(({ writerId, seq }) => has(getSeqs(session, { bucket: name, writerId }), seq));
+    return cell.every((entry) => hasWrite(request.session, name, entry));
   }
 
   #addToken<R extends Reply>(reply: R, session: Session, added: SessionRow[], caller: SessionCaller): R {
@@ -535,16 +570,6 @@ export class SessionService implements EngineListener {
   #markDurable(bucket: BucketName, write: Dot): void {
     if (!this.#isDurable(bucket, write)) this.#durable.set(bucket, write);
   }
-}
-
-function findMissingWrite({ rows }: Session, name: string, vector: VersionVector): Dot | undefined {
-  for (const { bucket, writerId, seqs } of rows.values()) {
-    if (bucket !== name) continue;
-    const missing = subtract(seqs, vector.get(writerId));
-    const seq = highest(missing);
-    if (seq > 0) return { writerId, seq };
-  }
-  return undefined;
 }
 
 /** Pruning reveals whether a write exists, so it must skip the buckets that the caller may not use. */
