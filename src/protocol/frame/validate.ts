@@ -55,7 +55,7 @@ export function checkBucket(frames: readonly Frame[], name: BucketName): void {
 }
 
 function checkKeys(frame: Frame): void {
-  // A small frame needs no view of its keys.
+  // Check the frame's length first, because `packedKeys` allocates a view.
   if (frame.length > MAX_KEYS_BYTES && frame.packedKeys.length > MAX_KEYS_BYTES) {
     throw malformed('keys that are too long');
   }

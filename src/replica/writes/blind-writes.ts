@@ -177,7 +177,7 @@ class FrameDraft {
         check: this.#checks[i] as number,
       };
       const position = this.#positions[i] as number;
-      // V8 creates a nested literal in its runtime, which is much slower than three flat ones.
+      // V8 allocates three flat literals faster than one nested literal.
       const cell = [entry];
       const result = { found, entry, cell };
       this.#outcomes[position] = [result];

@@ -43,13 +43,13 @@ export class ReplyQueue {
 }
 
 /** The fields `ok`, `value` and `found`. */
-const FOUND_REPLY_FIELDS = 3;
+const FOUND_REPLY_FIELD_COUNT = 3;
 
 /** A library client gets all values as stored text, so a body has no `JsonText` and no binary data. */
 function formatBody(body: { ok?: unknown; value?: unknown; found?: unknown }): string {
   const { ok, value, found } = body;
   const hasFoundText = ok === true && found === true && typeof value === 'string';
-  if (!hasFoundText || Object.keys(body).length !== FOUND_REPLY_FIELDS) return JSON.stringify(body);
+  if (!hasFoundText || Object.keys(body).length !== FOUND_REPLY_FIELD_COUNT) return JSON.stringify(body);
   // This is faster for the most frequent reply.
   return `{"ok":true,"value":${JSON.stringify(value)},"found":true}`;
 }

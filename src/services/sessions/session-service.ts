@@ -208,18 +208,22 @@ export class SessionService implements EngineListener {
   }
 
   /** Adds the writes that a call has made or read to its session. */
-  #extend<R extends Reply>(sessionCall: SessionCall<R>, reply: R): MaybePromise<R> {
-    const { operation, args, caller, callerSession, request, bucket } = sessionCall;
-    const call = { operation, args, written: operation.access === 'write' ? listWrittenDots(reply) : [] };
-    const blindWrite = callerSession && this.#findOwnBlindWrite(call);
+  #extend<R extends Reply>(call: SessionCall<R>, reply: R): MaybePromise<R> {
+    const { operation, args, caller, callerSession, request, bucket } = call;
+    const completed = {
+      operation,
+      args,
+      written: operation.access === 'write' ? listWrittenDots(reply) : [],
+    };
+    const blindWrite = callerSession && this.#findOwnBlindWrite(completed, bucket);
     if (blindWrite) {
       this.#markDurable(bucket.name, blindWrite);
-      callerSession.recordWrite(bucket.name, blindWrite, () => this.#listNewRows(request, bucket, call));
+      callerSession.recordWrite(bucket.name, blindWrite, () => this.#listNewRows(request, bucket, completed));
       return reply;
     }
-    const added = this.#listNewRows(request, bucket, call);
+    const added = this.#listNewRows(request, bucket, completed);
     if (added.length === 0) return reply;
-    return andThen(this.#whenDurable(bucket.name, added, call), () => {
+    return andThen(this.#whenDurable(bucket.name, added, completed), () => {
       if (!callerSession) return this.#addToken(reply, request.session, added, caller);
       callerSession.record(added);
       return reply;
@@ -388,8 +392,10 @@ export class SessionService implements EngineListener {
   }
 
   /** Returns the write of a call that has made exactly one, at this peer, without reading the key. */
-  #findOwnBlindWrite({ operation, written }: CompletedCall): Dot | undefined {
+  #findOwnBlindWrite({ operation, written }: CompletedCall, { name, policy }: BucketState): Dot | undefined {
     if (written.length !== 1 || operation.resource !== 'key') return undefined;
+    // Such a call depends on the whole bucket, including later writes that are not durable yet.
+    if (policy.storesSetMembers || findCopyError(this.#engine, name)) return undefined;
     const { writerId } = this.#engine.inspector;
     const [write] = written;
     return write?.writerId === writerId ? { writerId, seq: write.seq } : undefined;
