@@ -136,7 +136,7 @@ export class WatchService implements EngineListener {
    *   if the bucket is deleted, with `BUCKET_UNAVAILABLE` if this peer's copy stops serving, and with
    *   `READ_ONLY` if this peer is decommissioned.
    * @returns a function that stops the watch
-   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`
+   * @throws `BUCKET_UNKNOWN`, `OVERLOADED`, `READ_ONLY`
    */
   watch(
     bucket: string,
