@@ -39,7 +39,9 @@ export class Broadcast implements Component {
         if (message.onRequest) return;
         const lacking = lazyPush.findLostDots(turn, link, message.lossTimeoutMs);
         sent.removeSent(link, lacking);
-        for (const [bucket, dots] of lacking) graftHandler.enqueue(link, bucket, dots);
+        for (const [bucket, dots] of lacking) {
+          if (!bucket.withholdsWrites) graftHandler.enqueue(link, bucket, dots);
+        }
       },
       graft: (turn, link, message) => graftHandler.onGraft(turn, link, message),
       prune: (turn, link, message) => graftHandler.onPrune(turn, link, message),

@@ -294,6 +294,11 @@ export class EagerPush {
       this.#lazyPush.offer(turn, bucket, writerId, seqs, targets);
       return;
     }
+    // The neighbours request these writes after they have sent their vectors.
+    if (bucket.withholdsWrites && writerId === this.#core.writerId) {
+      this.#lazyPush.announce(turn, bucket, writerId, seqs);
+      return;
+    }
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
     // A gateway reaches its whole zone directly, so its push counts as a first hop.
     const isFromOwnZone = from !== undefined && isInOwnZone(this.#core, from);

@@ -82,6 +82,11 @@ export interface BucketState {
   ownSeq: number;
   ownSeqAtOpen: number;
   /**
+   * Whether no local write since the start has left this peer. The store may have been rolled back, so these
+   * writes are not pushed until a neighbour has sent its vector. `RollbackDetector` maintains this flag.
+   */
+  withholdsWrites: boolean;
+  /**
    * The postponed writes. They are tracked per link, because another neighbour may be able to deliver the
    * same writes now.
    */
@@ -131,6 +136,7 @@ export function openBucket(
     droppedUpTo: stored?.droppedUpTo ?? STAMP_ZERO,
     ownSeq: 0,
     ownSeqAtOpen: 0,
+    withholdsWrites: false,
     deferred: new Map(),
     writerLimitLoggedAt: -Infinity,
     backoff: new PeerBackoff(),

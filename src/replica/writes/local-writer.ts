@@ -365,13 +365,10 @@ export class LocalWriter {
    * fetches the original writes.
    * @param affected limits the reissue to these buckets
    */
-  replaceRetiredWriter(turn: Turn, affected?: readonly BucketState[]): void {
+  replaceRetiredWriter(turn: Turn, affected: readonly BucketState[]): void {
     const { writerId: former, writerRetiredReason } = this.#core;
     if (writerRetiredReason === undefined) return;
-    const buckets = [...this.#core.buckets.values()].filter(
-      (bucket) => !affected || affected.includes(bucket),
-    );
-    const toReissue = buckets.map((bucket) => ({
+    const toReissue = affected.map((bucket) => ({
       bucket,
       writer: this.#getWriterState(bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),
@@ -404,10 +401,11 @@ export class LocalWriter {
     );
     // Under first-writer-wins, keep the original timestamp. With a later timestamp, the reissued write would
     // lose conflicts that the original write had already won.
-    const stamp =
-      bucket.policy.superseder === 'older'
-        ? fixedStamp
-        : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
+    // A withheld write keeps it too, so that forged evidence in another bucket cannot make it win a conflict.
+    const keepsStamp = bucket.policy.superseder === 'older' || bucket.withholdsWrites;
+    const stamp = keepsStamp ? fixedStamp : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
+    // The change of the writer id may have restarted the clock.
+    this.#core.clock.observe(stamp);
     // An atomic batch keeps its length, and moves to the next free sequence numbers.
     const shift = former ? bucket.ownSeq + 1 - former.first : 0;
     const batch = former && { stamp, range: { first: former.first + shift, last: former.last + shift } };

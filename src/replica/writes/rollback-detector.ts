@@ -1,5 +1,6 @@
 import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { toUserName } from '../../model/placement/stored-names.js';
+import { STAMP_ZERO } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
@@ -16,14 +17,9 @@ import type { WriterId } from '../../model/base/ids.js';
  * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
  */
 const ROLLBACK_CLAIM_WEIGHT = 34;
+const NO_BUCKETS: readonly BucketState[] = [];
 const DIFFERENT_WRITES = 'different writes with the versions of this peer';
 const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
-
-/**
- * A rollback happens before the start, and neighbours usually reveal it within this many milliseconds. Later
- * evidence may be forged by a peer with the role `member`. It then affects only the bucket that contains it.
- */
-const STARTUP_MS = 600_000;
 
 /**
  * Detects that the local store was rolled back to an older state. After a rollback, remote peers have writes
@@ -41,18 +37,19 @@ export class RollbackDetector {
    * neighbour sends its version vector.
    */
   readonly #offlineWrites = new Map<BucketState, Intervals>();
-  #startedAt: number | undefined;
   readonly #storedWriterId: WriterId;
   /** The buckets with evidence of a rollback, since the last call of `takeAffected`. */
   readonly #suspected = new Set<BucketState>();
-  /** The buckets in which a neighbour has confirmed that the store has all earlier writes of the writer id. */
-  readonly #confirmed = new WeakSet<BucketState>();
+  /** Only a store that has been used before can have been rolled back. */
+  readonly #isRestart: boolean;
   #hasReplacedId = false;
   readonly #logThrottle = new LogThrottle();
 
   constructor(core: ReplicaCore) {
     this.#core = core;
     this.#storedWriterId = core.writerId;
+    this.#isRestart = core.clock.last > STAMP_ZERO;
+    for (const bucket of core.buckets.values()) bucket.withholdsWrites = this.#mayReuseSeqs(bucket);
     // Check the stored GC watermark for signs of a rollback now. Otherwise the first neighbour to connect
     // would be penalised for a problem that was already in the store.
     for (const bucket of core.buckets.values()) {
@@ -61,23 +58,25 @@ export class RollbackDetector {
   }
 
   /**
-   * Returns the buckets whose writes must be reissued, or `undefined` for all of them. A reissued write gets
-   * a new timestamp, so a `member` must not be able to cause it in the buckets of others. Call it in each
-   * turn.
+   * Returns the buckets whose writes must be reissued. Call it in each turn.
+   *
+   * A write that has spread would take effect twice, so evidence counts only for its own bucket. Withheld writes
+   * are reissued too, because no neighbour has checked them, and no other peer has them.
    */
-  takeAffected({ now }: Turn): readonly BucketState[] | undefined {
-    this.#startedAt ??= now;
-    if (this.#suspected.size === 0) return undefined;
-    const suspected = [...this.#suspected];
+  takeAffected(): readonly BucketState[] {
+    if (this.#suspected.size === 0) return NO_BUCKETS;
+    const buckets = [...this.#core.buckets.values()];
+    const affected = buckets.filter((bucket) => this.#suspected.has(bucket) || bucket.withholdsWrites);
     this.#suspected.clear();
+    if (this.#core.writerRetiredReason === undefined) return NO_BUCKETS;
     this.#hasReplacedId = true;
-    const mayBeForged = suspected.every(({ name }) => isOpenToMemberRole(this.#core, name));
-    if (!mayBeForged) return undefined;
-    const isStarting = now < this.#startedAt + STARTUP_MS && this.#core.writerId === this.#storedWriterId;
-    if (!isStarting) return suspected;
-    // A real rollback may have left no evidence in these buckets.
-    const unconfirmed = [...this.#core.buckets.values()].filter((bucket) => !this.#confirmed.has(bucket));
-    return [...suspected, ...unconfirmed];
+    return affected;
+  }
+
+  #mayReuseSeqs({ policy }: BucketState): boolean {
+    // A leader bucket has a writer id of its own.
+    if (policy.usesConsensus) return false;
+    return this.#isRestart && this.#core.writerId === this.#storedWriterId;
   }
 
   /** Whether evidence in this bucket is a forgery, because no rollback of the disk can explain it. */
@@ -96,29 +95,41 @@ export class RollbackDetector {
    * be reused.
    */
   onLocalWrite(bucket: BucketState, firstSeq: number, lastSeq: number): void {
-    if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
-    // An earlier neighbour may have been outdated. A reissue is harmless, because no peer has a write of this run.
+    // An earlier neighbour may have been outdated, so the next one must check the writes too.
     const isFirstWrite = firstSeq === bucket.ownSeqAtOpen + 1;
-    if (isFirstWrite) this.#confirmed.delete(bucket);
+    if (isFirstWrite && this.#mayReuseSeqs(bucket) && !this.#isShared(bucket)) bucket.withholdsWrites = true;
+    if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
     const earlier = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
     this.#offlineWrites.set(bucket, add(earlier, firstSeq, lastSeq));
+  }
+
+  #isShared({ name }: BucketState): boolean {
+    return [...this.#core.links.values()].some(({ shared }) => shared.has(name));
+  }
+
+  /** Returns the sequence numbers of the local writes that no other peer can have received. */
+  #getUnsentSeqs(bucket: BucketState): Intervals {
+    const { withholdsWrites, ownSeq, ownSeqAtOpen } = bucket;
+    if (withholdsWrites && ownSeq > ownSeqAtOpen) return [ownSeqAtOpen + 1, ownSeq];
+    return this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
   }
 
   /**
    * Checks the first complete version vector that a neighbour sends.
    *
-   * The neighbour cannot have received the writes that this peer made offline. If the neighbour's vector
+   * The neighbour cannot have received the writes that this peer withheld or made offline. If its vector
    * contains the ids of those writes anyway, the neighbour must have different writes with the same ids. That
    * means that the local store was rolled back, for example to a disk snapshot.
    */
   onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
-    const offline = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
-    this.clearOfflineWrites(bucket);
-    // A higher sequence number proves nothing. It may name a new write, or one that the store has lost.
-    if (this.#getLastSeq(covered) <= bucket.ownSeqAtOpen) this.#confirmed.add(bucket);
-    if (bucket.ownSeqAtOpen === 0) return;
-    const reused = intersect(offline, covered.get(this.#core.writerId));
+    const reused = intersect(this.#getUnsentSeqs(bucket), covered.get(this.#core.writerId));
+    this.releaseWrites(bucket);
     if (reused.length === 0 || this.#isForged(bucket)) return;
+    // The id may be new, and the neighbour a copy of this store. Reissue only if the message has other evidence.
+    if (bucket.ownSeqAtOpen === 0) {
+      this.#suspected.add(bucket);
+      return;
+    }
     if (this.#retire(bucket, DIFFERENT_WRITES)) {
       turn.reportViolation(link, DIFFERENT_WRITES, ROLLBACK_CLAIM_WEIGHT);
     }
@@ -131,17 +142,13 @@ export class RollbackDetector {
   onGraft(link: Link, { buckets }: Graft): void {
     for (const [name, wanted] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
-      if (bucket && wanted.get(this.#core.writerId).length > 0) this.clearOfflineWrites(bucket);
+      if (bucket && wanted.get(this.#core.writerId).length > 0) this.releaseWrites(bucket);
     }
   }
 
-  /** Call it when a neighbour has the same version vector and the same state hash. */
-  onSameData(bucket: BucketState): void {
-    this.#confirmed.add(bucket);
-    this.clearOfflineWrites(bucket);
-  }
-
-  clearOfflineWrites(bucket: BucketState): void {
+  /** Call it before other peers can receive the local writes of the bucket. */
+  releaseWrites(bucket: BucketState): void {
+    bucket.withholdsWrites = false;
     this.#offlineWrites.delete(bucket);
   }
 

@@ -69,7 +69,7 @@ export class WritePath implements Component {
       },
       bucketClosed: (_turn, { bucket }) => {
         writer.onBucketClosed(bucket);
-        rollbackDetector.clearOfflineWrites(bucket);
+        rollbackDetector.releaseWrites(bucket);
         core.idempotency.removeBucket(bucket.name);
       },
       internalWrite: (turn, { write }) => writer.write(turn, [write], 'internal'),
@@ -90,7 +90,7 @@ export class WritePath implements Component {
       },
       remoteVector: (turn, { link, bucket, covered }) =>
         rollbackDetector.onRemoteVector(turn, link, bucket, covered),
-      same: (_turn, { bucket }) => rollbackDetector.onSameData(bucket),
+      same: (_turn, { bucket }) => rollbackDetector.releaseWrites(bucket),
       repairEnded: (turn, { link, report }) => {
         // The local peer has just adopted the remote peer's GC watermark. Check that watermark for signs that
         // the local store was rolled back.
@@ -101,7 +101,7 @@ export class WritePath implements Component {
 
   begin(turn: Turn): void {
     this.#records.load(turn);
-    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeAffected(turn));
+    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeAffected());
   }
 
   wake(turn: Turn): void {

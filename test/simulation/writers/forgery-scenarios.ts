@@ -1,5 +1,5 @@
 /**
- * A `member` with modified code forges writes in its own bucket. That must add no writer id to the other buckets.
+ * A `member` with modified code forges writes in its own bucket. That must not harm the other buckets.
  * A real rollback leaves the same evidence, and must lose no write in the other buckets.
  */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
@@ -7,15 +7,23 @@ import { type BucketName, CATALOG_BUCKET, type WriterId } from '../../../src/mod
 import { highest } from '../../../src/model/base/intervals.js';
 import { listStoredNames } from '../../../src/model/placement/stored-names.js';
 import { counterValue } from '../../../src/model/policies/counter.js';
+import { getMessageType } from '../../../simulator/sim-network.js';
 import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import { getCatalog } from '../buckets/bucket-cluster.js';
 import { Violation } from '../violation.js';
 import { startSecure } from './scenarios.js';
-import { COUNTS, POLICIES, type WriterWorld } from './writer-world.js';
+import { COUNTS, POLICIES, WriterWorld } from './writer-world.js';
 
 const ROUNDS = 4;
 const SYNC_MS = 60_000;
 const INCREMENT = { key: 'key', increment: 1 };
+const VALUES = 'default' as BucketName;
+const PUT = { key: 'key', value: '1' };
+
+function expectTotal(peer: SimPeer, name: BucketName, expected: number): void {
+  const total = counterValue(peer.view.get(name, 'key'));
+  if (total !== expected) throw new Violation('total', `the counter in ${name} is ${total}, not ${expected}`);
+}
 
 class ShopCluster {
   readonly world: WriterWorld;
@@ -83,6 +91,13 @@ class ShopCluster {
     lender.restore(isUnnoticed);
   }
 
+  /** Starts the lender, and returns before the first vectors of its first link arrive. */
+  linkLender(): void {
+    const { world, lender } = this;
+    lender.start();
+    world.run(world.now + SYNC_MS, () => activeLinks(lender.replica.core).length > 0);
+  }
+
   stopPod(): void {
     this.pod.take({ kind: 'releaseWriterIds', request: 0, includesOwn: true });
     this.pod.leave();
@@ -95,10 +110,7 @@ class ShopCluster {
   }
 
   expectTotal(name: BucketName, expected: number): void {
-    const total = counterValue(this.lender.view.get(name, 'key'));
-    if (total !== expected) {
-      throw new Violation('total', `the counter in ${name} is ${total}, not ${expected}`);
-    }
+    expectTotal(this.lender, name, expected);
   }
 }
 
@@ -141,6 +153,52 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
     for (const name of [COUNTS, run.shop]) run.expectTotal(name, 2 * ROUNDS);
   },
 
+  'a forgery repeats no increment that has spread in another bucket'() {
+    const run = new ShopCluster();
+    const { world, lender, member } = run;
+    run.stopPod();
+    const admin = run.addAdmin();
+    run.count(lender);
+    lender.leave();
+    member.leave();
+    admin.write(COUNTS, INCREMENT);
+    // The link ends before any vector of the admin arrives.
+    const carriesVector = (bytes: Uint8Array): boolean =>
+      ['vectors', 'deltaRequest'].includes(getMessageType(bytes));
+    world.network.tamper = (from, _to, bytes) => (from === admin && carriesVector(bytes) ? undefined : bytes);
+    run.linkLender();
+    lender.write(COUNTS, INCREMENT);
+    world.run(world.now + SYNC_MS, () => counterValue(admin.view.get(COUNTS, 'key')) === 3);
+    expectTotal(admin, COUNTS, 3);
+    admin.leave();
+    world.network.tamper = undefined;
+    member.start();
+    run.forge(lender.replica.core.writerId);
+    admin.start();
+    world.advance(SYNC_MS);
+    run.expectTotal(COUNTS, 3);
+  },
+
+  'a forgery does not let an unsent write replace a later one'() {
+    const run = new ShopCluster();
+    const { world, lender } = run;
+    run.stopPod();
+    const admin = run.addAdmin();
+    run.count(lender);
+    for (const peer of [lender, admin]) peer.leave();
+    lender.start();
+    lender.write(VALUES, PUT);
+    world.advance(SYNC_MS);
+    admin.start();
+    admin.write(VALUES, { ...PUT, value: '2' });
+    admin.leave();
+    run.forge(lender.replica.core.writerId);
+    admin.start();
+    world.advance(SYNC_MS);
+    const [winner] = lender.view.get(VALUES, 'key');
+    if (winner?.value !== '2') throw new Violation('stamp', 'the earlier write has won');
+  },
+
   'a real rollback loses no write that precedes the first vectors of a link'() {
     const run = new ShopCluster();
     const { world, lender } = run;
@@ -148,11 +206,46 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
     run.addAdmin();
     run.rollBack();
     run.member.leave();
-    lender.start();
-    world.run(world.now + SYNC_MS, () => activeLinks(lender.replica.core).length > 0);
+    run.linkLender();
     lender.write(COUNTS, INCREMENT);
     world.advance(SYNC_MS);
     run.expectTotal(COUNTS, 3);
+  },
+
+  'a real rollback counts each increment once if the new writes outnumber the lost ones'() {
+    const run = new ShopCluster();
+    const { world, lender } = run;
+    run.stopPod();
+    run.addAdmin();
+    run.rollBack();
+    run.member.leave();
+    run.linkLender();
+    for (let round = 0; round < ROUNDS; round++) lender.write(COUNTS, INCREMENT);
+    world.advance(SYNC_MS);
+    run.expectTotal(COUNTS, 2 + ROUNDS);
+  },
+
+  'a real rollback repeats no increment in a bucket that lost nothing'() {
+    const world = new WriterWorld(1);
+    world.observer = {};
+    const victim = world.add([]);
+    const outdated = world.add([victim]);
+    const current = world.add([victim]);
+    world.advance(SYNC_MS);
+    for (const peer of [victim, outdated]) peer.leave();
+    victim.backUp();
+    victim.start();
+    victim.write(VALUES, PUT);
+    world.advance(SYNC_MS);
+    for (const peer of [victim, current]) peer.leave();
+    const isUnnoticed = true;
+    victim.restore(isUnnoticed);
+    for (const peer of [victim, outdated]) peer.start();
+    victim.write(COUNTS, INCREMENT);
+    world.advance(SYNC_MS);
+    current.start();
+    world.advance(SYNC_MS);
+    expectTotal(victim, COUNTS, 1);
   },
 
   'a real rollback loses no offline write that follows a link to an outdated peer'() {

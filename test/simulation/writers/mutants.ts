@@ -97,20 +97,22 @@ export const MUTANTS: readonly WriterMutant[] = [
     '',
   ]),
   mutant('forgeries: each one replaces the id', /piled up/, [DETECTOR, 'this.#hasReplacedId = true;', '']),
-  mutant('forgeries: they reissue other buckets', /total/, [
+  mutant('rollback: writes that have spread are reissued', /total/, [
     DETECTOR,
-    '!this.#confirmed.has(bucket)',
-    'true',
+    '|| bucket.withholdsWrites',
+    '|| true',
   ]),
-  mutant('forgeries: any vector rules out a rollback', /total/, [
-    DETECTOR,
-    'this.#getLastSeq(covered) <= bucket.ownSeqAtOpen',
-    'true',
+  mutant('rollback: withheld writes are not reissued', /total/, [DETECTOR, '|| bucket.withholdsWrites', '']),
+  mutant('rollback: withheld writes get new timestamps', /stamp/, [
+    'replica/writes/local-writer',
+    '|| bucket.withholdsWrites',
+    '',
   ]),
-  mutant('forgeries: a past neighbour rules out a rollback', /total/, [
-    DETECTOR,
-    'if (isFirstWrite)',
-    'if (false)',
+  mutant('rollback: writes are pushed before the first vector', /total/, [
+    'replica/broadcast/eager-push',
+    'bucket.withholdsWrites',
+    'false',
   ]),
+  mutant('rollback: a past neighbour rules it out', /total/, [DETECTOR, 'if (isFirstWrite', 'if (false']),
   mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, '!options.durable', 'false']),
 ];

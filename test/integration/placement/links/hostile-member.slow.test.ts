@@ -278,26 +278,17 @@ test('a status request that has passed through a member asks for responses witho
   expect(office.subject.receive(admin, { ...query, round: 2 }).deliveries).toEqual([{ ...query, round: 2 }]);
 });
 
-test.each<[when: string, delayMs: number, isReissued: boolean]>([
-  ['soon after the start', 0, true],
-  ['later', 601_000, false],
-])(
-  'evidence of a rollback from a member that arrives %s reissues the right buckets',
-  (_when, delayMs, isReissued) => {
-    const office = new HeadOffice();
-    const { core } = office.subject.replica;
-    office.subject.advance(delayMs);
-    for (const bucket of [office.lyon, office.paris]) office.write(bucket);
-    const { writerId } = core;
-    const forged = sealEntry({ writerId, seq: 9, stamp: createStamp(EPOCH), key: 'forged', value: '1' });
-    const push = { type: 'push', hops: 1, frame: Frame.of(office.lyon, [forged]) } as const;
-    office.subject.receive(office.connect('L'), push);
-    office.subject.advance(1);
+test('evidence of a rollback from a member reissues only its own bucket', () => {
+  const office = new HeadOffice();
+  const { core } = office.subject.replica;
+  for (const bucket of [office.lyon, office.paris]) office.write(bucket);
+  const { writerId } = core;
+  const forged = sealEntry({ writerId, seq: 9, stamp: createStamp(EPOCH), key: 'forged', value: '1' });
+  const push = { type: 'push', hops: 1, frame: Frame.of(office.lyon, [forged]) } as const;
+  office.subject.receive(office.connect('L'), push);
+  office.subject.advance(1);
 
-    const findWriter = (bucket: BucketName): unknown => core.view.get(bucket, 'secret')[0]?.writerId;
-    expect(findWriter(office.lyon)).not.toBe(writerId);
-    // The member holds only `lyon`. The timing decides whether its evidence also affects `paris`.
-    const hasNewWriter = findWriter(office.paris) !== writerId;
-    expect(hasNewWriter).toBe(isReissued);
-  },
-);
+  const findWriter = (bucket: BucketName): unknown => core.view.get(bucket, 'secret')[0]?.writerId;
+  expect(findWriter(office.lyon)).not.toBe(writerId);
+  expect(findWriter(office.paris)).toBe(writerId);
+});
