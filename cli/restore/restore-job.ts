@@ -216,14 +216,14 @@ export class RestoreJob {
       const visible = filterVisible(cell, now);
       const ephemeralOwner = visible[0]?.meta?.owner;
       if (ephemeralOwner) skipped.push({ key, reason: 'ephemeral' });
-      else if (visible.length > 0) records.push({ key, entries: this.#toEntries(policy, visible) });
+      else if (visible.length > 0) records.push({ key, entries: this.#toEntries(policy, visible, cell) });
       else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
     }
     return { source: source.name, bucket, policy, records, skipped };
   }
 
-  #toEntries(policy: Policy, visible: Cell): RestoreEntry[] {
-    const entries = toRestoreEntries(policy, visible);
+  #toEntries(policy: Policy, visible: Cell, cell: Cell): RestoreEntry[] {
+    const entries = toRestoreEntries(policy, visible, cell);
     if (this.#plan.mayMeetOrigin || !policy.aggregate) return entries;
     return entries.map((entry) => ({ ...entry, totals: [] }));
   }

@@ -9,6 +9,9 @@ export type Owner = readonly [host: string, number: number];
 /** Writes of the same bucket, as intervals of sequence numbers. */
 export type Dependencies = readonly (readonly [writerId: WriterId, lo: number, hi: number])[];
 
+/** A total of a counter that a tombstone has deleted. `expiresAt` is absent unless the total had a TTL. */
+export type DeletedTotalRow = readonly [writerId: WriterId, seq: number, total: number, expiresAt?: number];
+
 /**
  * The metadata of an entry: everything in a write other than its key, value and causal context.
  *
@@ -36,10 +39,21 @@ export interface EntryMeta {
   readonly after?: Dependencies;
   /** In a renewal, the number of leading rows of `after` that come from the renewed value. */
   readonly inherited?: number;
+  /** In the tombstone of a counter, the totals that readers subtract. See `policies/counter-deletes.ts`. */
+  readonly deletedTotals?: readonly DeletedTotalRow[];
+  /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */
+  readonly pinnedTo?: readonly (readonly [writerId: WriterId, seq: number])[];
 }
 
 /** The limit for the metadata of one entry, in UTF-16 code units of its JSON text. */
 export const MAX_META_LENGTH = 32 * 2 ** 10;
+/**
+ * The limit for the deleted totals in the tombstone of a counter, in characters of JSON text. It is enough for
+ * about 400 writer ids, and leaves room for the other metadata.
+ */
+export const MAX_DELETED_TOTALS_LENGTH = 16_000;
+/** The maximum number of writes that one tombstone is pinned to. Further writes get a further tombstone. */
+export const MAX_PINS = 256;
 
 /**
  * Builds the metadata of a value.

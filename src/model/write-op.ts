@@ -5,7 +5,7 @@ import type { VersionVector } from './vector/version-vector.js';
 import { RumeurError } from './base/errors.js';
 import type { WriterId } from './base/ids.js';
 import type { Cell } from './cell.js';
-import { dotToText } from './vector/dot.js';
+import { type Dot, dotToText } from './vector/dot.js';
 
 /**
  * The writes of a key that a client has seen. The client's next write supersedes these writes, and is
@@ -74,6 +74,8 @@ export interface PutOp {
   readonly fromBackup?: true;
   /** Makes the delete of a counter keep as many of the newest totals as a restore can offset. */
   readonly keepsRecentTotals?: true;
+  /** Replaces the delete of a counter by a pinned copy of this tombstone. See `policies/counter-deletes.ts`. */
+  readonly pins?: Dot;
   /** Makes the value ephemeral. Requires the policy feature `ephemeral`. */
   readonly owner?: Owner;
   /** With `owner`: makes the write a restore that ranks by this version. See `ephemeral-keys.ts`. */

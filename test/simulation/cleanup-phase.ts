@@ -1,3 +1,7 @@
+import { getOrCreate } from '../../src/model/base/collections.js';
+import { getCellKey, isLive } from '../../src/model/cell.js';
+import { counterValue } from '../../src/model/policies/counter.js';
+import { findSurvivors } from '../../src/model/policies/counter-deletes.js';
 import { findShadowed, isRenewal } from '../../src/model/renewals-and-invalidations.js';
 import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
 import { getExpiry, MIN_RETENTION_MS } from '../../src/model/ttl.js';
@@ -120,6 +124,42 @@ function listExpiries(world: World): number[] {
   return userEntries.map(getExpiry).filter((end) => end < Infinity);
 }
 
+/**
+ * Counts the tombstones of counters that a peer may keep: a deleted total is continued by a stored write, or
+ * may still be continued by a writer that is not a member.
+ */
+function countNeededByCounters(world: World): number {
+  const members = world.peers.filter(({ options }) => options.durable);
+  const memberIds = new Set(members.map(({ replica }) => replica.core.writerId));
+  let count = 0;
+  for (const cell of listCells(world)) {
+    for (const entry of cell) {
+      const rows = entry.meta?.deletedTotals ?? [];
+      const hasOtherWriter = rows.some(([writerId]) => !memberIds.has(writerId));
+      if (hasOtherWriter || findSurvivors(cell, entry).length > 0) count++;
+    }
+  }
+  return count;
+}
+
+/** The state hash omits tombstones, but the value of a counter depends on them. */
+function findDivergedCounter(world: World): string | undefined {
+  const values = new Map<string, number>();
+  for (const peer of world.peers) {
+    for (const name of world.buckets.filter((bucket) => peer.getBucket(bucket).policy.aggregate)) {
+      for (const cell of peer.view.cells(name, {})) {
+        const counter = `'${getCellKey(cell)}' of '${name}'`;
+        const value = counterValue(cell.filter(isLive), cell);
+        if (getOrCreate(values, counter, () => value) !== value) return counter;
+      }
+    }
+  }
+  return undefined;
+}
+
+const hasDeletedTotals = (world: World): boolean =>
+  listCells(world).some((cell) => cell.some(({ meta }) => meta?.deletedTotals));
+
 const hasShadowedRenewals = (world: World): boolean =>
   listCells(world).some((cell) => findShadowed(cell).some(isRenewal));
 
@@ -149,6 +189,7 @@ const MULTI_HOP_MS = 300_000;
 
 /** How often a peer scans for expired values. The scan is periodic because no message signals an expiry. */
 const EXPIRY_SCAN_MS = 60_000;
+const POLL_MS = 1_000;
 
 /**
  * Checks that all tombstones are garbage-collected soon after convergence.
@@ -168,11 +209,22 @@ export function waitForTombstoneCollection(world: World, { durableWatermarkInter
   // that renewal. The invalidation is a new tombstone, which needs a second round of garbage collection.
   const rounds = hasShadowedRenewals(world) ? 2 : 1;
   const expiryMs = expiries.length > lasting ? retainedMs + EXPIRY_SCAN_MS : 0;
-  const withinMs = rounds * usualMs + expiryMs;
-  const isDone = (): boolean =>
-    countTombstones(world) <= lasting && countTombstones(world) === countLasting();
-  if (world.run(from + withinMs, isDone)) return world.now - from;
-  const left = countTombstones(world) - countLasting();
+  // Only the periodic scan examines a kept tombstone of a counter again. Its pinned copy needs another round.
+  const keepsCounterTombstones = hasDeletedTotals(world);
+  const counterMs = keepsCounterTombstones ? usualMs + 2 * EXPIRY_SCAN_MS : 0;
+  const withinMs = rounds * usualMs + expiryMs + counterMs;
+  const countLeft = (): number => countTombstones(world) - countLasting() - countNeededByCounters(world);
+  // The first condition avoids a scan of all keys in most polls.
+  const mayBeDone = (): boolean => keepsCounterTombstones || countTombstones(world) <= lasting;
+  const isDone = (): boolean => mayBeDone() && countLeft() === 0 && !findDivergedCounter(world);
+  while (world.now < from + withinMs) {
+    if (isDone()) return world.now - from;
+    world.run(Math.min(world.now + POLL_MS, from + withinMs));
+  }
+  if (isDone()) return world.now - from;
+  const diverged = findDivergedCounter(world);
+  if (diverged) throw new Violation('diverged', `the peers read different values for ${diverged}`);
+  const left = countLeft();
   throw new Violation(
     'tombstones',
     `${left} tombstones remain ${withinMs} ms after convergence: ${describeMembers(world)}`,

@@ -4,7 +4,7 @@ import { nanoid } from 'nanoid';
 import { type ConfigInput, Peer } from '../../../src/index.js';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
 import { sealEntry } from '../../../src/model/entry.js';
-import { formatTotal } from '../../../src/model/policies/counter.js';
+import { formatTotal } from '../../../src/model/policies/counter-total.js';
 import { createStamp } from '../../../src/model/timestamp.js';
 import { openStore } from '../../../src/storage/open-store.js';
 

@@ -1,4 +1,4 @@
-import { isId, type WriterId } from '../base/ids.js';
+import type { WriterId } from '../base/ids.js';
 import { type Cell, LARGE_CELL_ENTRIES } from '../cell.js';
 import { type Entry, compareWrites } from '../entry.js';
 import { hasValue, findLastExpiry } from '../ttl.js';
@@ -24,125 +24,53 @@ import {
   rewriteCausalEntry,
 } from './causal-merge.js';
 import { greatestStamp } from './client-causal-context.js';
+import {
+  listDeletedTotals,
+  preparePinnedCopy,
+  readDeletedTotals,
+  subtractDeleted,
+} from './counter-deletes.js';
+import {
+  continuesTotal,
+  type CounterTotal,
+  formatTotal,
+  listRunningTotals,
+  parseTotal,
+  readTotal,
+  RESTORE_WRITER,
+  type RunningTotal,
+  ZERO,
+} from './counter-total.js';
 
-/**
- * The content of one counter write. Its JSON form is `[total, base]`. If `takenOver` is not empty, it is
- * added as a third item: `[[writerId, seq, total], ...]`. `offsets` is a fourth item of the same form.
- */
-export interface CounterTotal {
-  /** The sum of all increments to the key under the writer id of this write, by any of its holders. */
-  readonly total: number;
-  /** The part of `total` that was counted before the store was opened. */
-  readonly base: number;
-  /**
-   * The totals carried over from this store's previous writer ids. A total is added to this list when the
-   * store detects that its writer id was reused.
-   */
-  readonly takenOver: readonly WriterTotal[];
-  /** The totals that a restore has replaced. Only what their writers have added since then counts. */
-  readonly offsets?: readonly WriterTotal[];
-}
-
-/**
- * The value that a restore sets is a total of this writer id, which no peer has. It is listed in `takenOver`.
- * Only the latest total of a writer id counts, so concurrent restores do not add up.
- */
-const RESTORE_WRITER = '-restored-from-backup' as WriterId;
 /** A restore can offset this many current totals, and as many from its backup, within `MAX_TOTAL_LENGTH`. */
 export const MAX_RESET_TOTALS = 100;
 
-const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
-/**
- * The maximum length of the JSON text of a stored counter total. Longer text is not parsed. Real totals stay
- * far below this length, even after a hundred restores from backup.
- */
-const MAX_TOTAL_LENGTH = 16_384;
-/** The lengths of the JSON forms of a `CounterTotal` and of a `WriterTotal`. */
-const MAX_TOTAL_ITEMS = 4;
-const WRITER_TOTAL_ITEMS = 3;
-
-export function formatTotal({ total, base, takenOver, offsets }: CounterTotal): string {
-  if (offsets) return JSON.stringify([total, base, takenOver.map(toItem), offsets.map(toItem)]);
-  if (takenOver.length > 0) return JSON.stringify([total, base, takenOver.map(toItem)]);
-  return JSON.stringify([total, base]);
-}
-
-const toItem = ({ writerId, seq, total }: WriterTotal): unknown[] => [writerId, seq, total];
-
-/** Parses a total. Values from other peers may be malformed. Every peer treats a malformed value as 0. */
-export function parseTotal(value: string): CounterTotal {
-  if (value.length > MAX_TOTAL_LENGTH) return ZERO;
-  const list = parseJson(value);
-  if (!Array.isArray(list) || list.length > MAX_TOTAL_ITEMS) return ZERO;
-  const [total, base, takenOverItems = [], offsetItems] = list as unknown[];
-  const takenOver = parseWriterTotals(takenOverItems);
-  if (!isSafe(total) || !isSafe(base) || !takenOver) return ZERO;
-  if (offsetItems === undefined) return { total, base, takenOver };
-  const offsets = parseWriterTotals(offsetItems);
-  return offsets ? { total, base, takenOver, offsets } : ZERO;
-}
-
-function parseWriterTotals(items: unknown): WriterTotal[] | undefined {
-  if (!Array.isArray(items)) return undefined;
-  const totals = items.map(parseWriterTotal);
-  return totals.every((total) => total !== undefined) ? totals : undefined;
-}
-
-function parseWriterTotal(item: unknown): WriterTotal | undefined {
-  if (!Array.isArray(item) || item.length !== WRITER_TOTAL_ITEMS) return undefined;
-  const [writerId, seq, total] = item as unknown[];
-  if (!isId(writerId) || !isSafe(seq) || !isSafe(total)) return undefined;
-  return { writerId: writerId as WriterId, seq, total };
-}
-
-const isSafe = (item: unknown): item is number => Number.isSafeInteger(item);
-
-function parseJson(value: string): unknown {
-  try {
-    return JSON.parse(value);
-  } catch {
-    // The caller treats invalid JSON as a zero total.
-    return undefined;
-  }
-}
-
-const readTotal = (entry: Entry | undefined): CounterTotal => (entry?.value ? parseTotal(entry.value) : ZERO);
-
-type TotalsByWriter = Map<WriterId, WriterTotal>;
+type TotalsByWriter = Map<WriterId, RunningTotal>;
 
 interface CounterState {
   /** The latest total of each writer id, including the totals listed in `takenOver`. */
   readonly totals: TotalsByWriter;
-  /** The latest offset of each writer id. Absent unless the counter was restored. */
+  /** The latest offset of each writer id. Absent unless the counter was restored or deleted. */
   readonly offsets: TotalsByWriter | undefined;
 }
 
-/** One stored write: its own total followed by those that it has taken over, and its offsets. */
-interface WriteTotals extends Pick<CounterTotal, 'offsets'> {
-  readonly totals: readonly WriterTotal[];
-}
-
 /** The store reuses large cells and their entries. These caches save a disk read for each past writer. */
-const cachedWrites = new WeakMap<Entry, WriteTotals>();
+const cachedWrites = new WeakMap<Entry, CounterTotal>();
 const cachedValues = new WeakMap<Cell, number>();
 
-function readWrite(entry: Entry): WriteTotals {
-  const { total, takenOver, offsets } = readTotal(entry);
-  const own = { writerId: entry.writerId, seq: entry.seq, total };
-  return { totals: [own].concat(takenOver), ...(offsets && { offsets }) };
-}
-
-function readState(cell: Cell): CounterState {
-  const isLarge = cell.length > LARGE_CELL_ENTRIES;
+function readState(visible: Cell, cell: Cell): CounterState {
+  const isLarge = visible.length > LARGE_CELL_ENTRIES;
+  const deleted = readDeletedTotals(cell);
   const totals: TotalsByWriter = new Map();
   let offsets: TotalsByWriter | undefined;
-  for (const entry of cell) {
+  for (const entry of visible) {
     if (!hasValue(entry)) continue;
-    const stored = isLarge ? getOrCreate(cachedWrites, entry, () => readWrite(entry)) : readWrite(entry);
-    keepLatest(totals, stored.totals, isLater);
-    if (!stored.offsets) continue;
+    const stored = isLarge ? getOrCreate(cachedWrites, entry, () => readTotal(entry)) : readTotal(entry);
+    const content = subtractDeleted(entry, stored, deleted);
+    keepLatest(totals, listRunningTotals(entry, content), isLater);
+    if (!content.offsets) continue;
     offsets ??= new Map();
-    keepLatest(offsets, stored.offsets, isLaterOffset);
+    keepLatest(offsets, content.offsets, isLaterOffset);
   }
   return { totals, offsets };
 }
@@ -160,18 +88,23 @@ function keepLatest(
 
 function exactSum({ totals, offsets }: CounterState): bigint {
   let sum = 0n;
-  for (const { writerId, seq, total } of totals.values()) {
+  for (const running of totals.values()) {
+    const { writerId, seq, total } = running;
     const offset = offsets?.get(writerId);
-    if (!offset) sum += BigInt(total);
+    if (!offset || !continuesTotal(running, offset)) sum += BigInt(total);
     else if (seq > offset.seq) sum += BigInt(total) - BigInt(offset.total);
   }
   return sum;
 }
 
 /** Returns the latest total of each writer id. */
-export const listTotals = (visible: Cell): WriterTotal[] => [...readState(visible).totals.values()];
+export function listTotals(visible: Cell): WriterTotal[] {
+  return Array.from(readState(visible, visible).totals.values(), toWriterTotal);
+}
 
-/** With equal sequence numbers, the offset 0 of `markRestart` wins, because it follows that total. */
+const toWriterTotal = ({ writerId, seq, total }: WriterTotal): WriterTotal => ({ writerId, seq, total });
+
+/** With equal sequence numbers, the offset 0 wins. Totals without a `start` mark a restart in that way. */
 function isLaterOffset(a: WriterTotal, b: WriterTotal): boolean {
   if (a.seq !== b.seq) return a.seq > b.seq;
   return a.total === 0;
@@ -194,7 +127,9 @@ function isLater(a: WriterTotal, b: WriterTotal): boolean {
  * number.
  *
  * A delete removes the totals that the deleting peer has seen. If a total is incremented concurrently with
- * the delete, the whole total survives. A total may have a TTL. Once the total expires, it is left out of the
+ * the delete, only the amount of that increment survives.
+ *
+ * A total may have a TTL. Once the total expires, it is left out of the
  * sum, and that writer's next increment starts from zero.
  */
 export const counter: Policy = {
@@ -203,14 +138,15 @@ export const counter: Policy = {
   features: new Set(['counters']),
   canExpire: true,
   aggregate: {
-    combine: (current) => String(counterValue(current)),
+    combine: (visible, cell) => String(counterValue(visible, cell)),
     decodeWrite: (value) => String(parseTotalValue(value)),
   },
   superseder: 'newer',
   admit: createAdmit(supersedes),
   findConcurrent,
   prepare(cell, op, writer, visible = cell) {
-    if (!('increment' in op)) return remove(cell, asPut(op));
+    if ('pins' in op) return preparePinnedCopy(cell, op.pins);
+    if (!('increment' in op)) return remove(cell, asPut(op), writer);
     const values = visible.filter(hasValue);
     return op.resets ? reset(cell, values, op, writer) : increment(cell, values, op, writer);
   },
@@ -221,9 +157,10 @@ export const counter: Policy = {
  * Returns the value of the counter, or 0 if it has no totals. Concurrent increments can push the value beyond
  * the safe integer range.
  * @param visible the key's stored entries, excluding expired totals
+ * @param cell all stored entries of the key, if `visible` lacks its tombstones
  */
-export function counterValue(visible: Cell): number {
-  const sum = (): number => Number(exactSum(readState(visible)));
+export function counterValue(visible: Cell, cell = visible): number {
+  const sum = (): number => Number(exactSum(readState(visible, cell)));
   return visible.length > LARGE_CELL_ENTRIES ? getOrCreate(cachedValues, visible, sum) : sum();
 }
 
@@ -270,16 +207,16 @@ function comesAfter(later: Entry, earlier: Entry): boolean {
 
 function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterState): WriteContent {
   const { key, expiresAt } = op;
-  const state = readState(visible);
-  const sum = exactSum(state);
+  const sum = exactSum(readState(visible, cell));
   const by = resolveIncrement(op, Number(sum));
   const previous = findOwnTotal(visible, writer.writerId);
-  const before = readTotal(previous);
+  // The new total stores the deleted amount as an offset, so it does not need the tombstone.
+  const before = previous
+    ? subtractDeleted(previous, readTotal(previous), readDeletedTotals(cell))
+    : startFromZero(cell, writer);
   const isWrittenSinceOpen = previous !== undefined && previous.seq >= writer.firstSeq;
   const base = isWrittenSinceOpen ? before.base : before.total;
   const next = { ...before, total: before.total + by, base };
-  // This writer starts again from zero, so the offset of its former total must no longer apply.
-  if (!previous && state.offsets?.has(writer.writerId)) next.offsets = [markRestart(cell, writer)];
   const areTotalsSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
   if (!areTotalsSafe || !isSafeSum(sum + BigInt(by))) {
     throw new RumeurError(
@@ -300,7 +237,7 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
 
 /**
  * Sets the counter to a restored value. Any number of peers may do that concurrently, because the value and
- * each offset count once. Unlike after a delete, a concurrent increment adds only its own amount.
+ * each offset count once. A concurrent increment adds only its own amount.
  */
 function reset(
   cell: Cell,
@@ -310,7 +247,7 @@ function reset(
 ): WriteContent {
   // `replaced` becomes the new offsets. It starts with the current totals, and gains those in transit and the
   // earlier offsets.
-  const { totals: replaced, offsets: earlier } = readState(visible);
+  const { totals: replaced, offsets: earlier } = readState(visible, cell);
   // A received total is either current or deleted. After a delete, its writer starts again from zero.
   const inTransit = resets.filter((total) => !writer.vector.covers(total));
   keepLatest(replaced, inTransit, isLaterOffset);
@@ -320,21 +257,21 @@ function reset(
   replaced.delete(writer.writerId);
   const others = [...replaced.values()].slice(0, 2 * MAX_RESET_TOTALS);
   const next = {
-    ...ZERO,
+    ...startFromZero(cell, writer),
     takenOver: [{ writerId: RESTORE_WRITER, seq: lastRound + 1, total: value }],
-    offsets: [markRestart(cell, writer), ...others],
+    offsets: others.map(toWriterTotal),
   };
   const context = findOwnTotal(cell, writer.writerId)?.context;
   const meta = buildMeta(expiresAt);
   return { value: formatTotal(next), ...(context && { context }), ...(meta && { meta }) };
 }
 
-/** Returns the offset that replaces all earlier offsets of this writer, whose total starts again from zero. */
-function markRestart(cell: Cell, { writerId, vector }: WriterState): WriterTotal {
+/** Returns an empty total, to which no earlier offset of this writer applies. */
+function startFromZero(cell: Cell, { writerId, vector }: WriterState): CounterTotal {
   // The vector does not include the writes of the current commit yet.
   const stored = cell.filter((entry) => entry.writerId === writerId).map(({ seq }) => seq);
   const lastSeq = Math.max(highest(vector.get(writerId)), ...stored);
-  return { writerId, seq: lastSeq, total: 0 };
+  return { ...ZERO, start: lastSeq };
 }
 
 /**
@@ -368,7 +305,7 @@ function listOldTotals(cell: Cell): Cell {
   return cell.slice(0, end);
 }
 
-function remove(cell: Cell, op: PutOp): WriteContent | undefined {
+function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | undefined {
   if (op.value !== null) {
     throw new RumeurError('UNSUPPORTED_BY_POLICY', `'${op.key}' is a counter and cannot be set to a value`, {
       hint: 'use incr and decr',
@@ -382,7 +319,9 @@ function remove(cell: Cell, op: PutOp): WriteContent | undefined {
     dots.add(writerId, 1, seq);
     if (context) dots.merge(context);
   }
-  return buildContent(op, { dots, stamp: greatestStamp(cell) });
+  const content = buildContent(op, { dots, stamp: greatestStamp(cell) });
+  const deletedTotals = listDeletedTotals(removed, writer.writerId);
+  return deletedTotals.length > 0 ? { ...content, meta: { deletedTotals } } : content;
 }
 
 /**
@@ -394,16 +333,17 @@ function remove(cell: Cell, op: PutOp): WriteContent | undefined {
  * total arrives for the old writer id.
  */
 function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
-  if (!hasValue(entry)) return rewriteCausalEntry(entry, writer);
+  if (!hasValue(entry))
+    return { ...rewriteCausalEntry(entry, writer), ...(entry.meta && { meta: entry.meta }) };
   const context = contextWithoutOwn(entry, writer);
-  const { total, base, takenOver, offsets } = readTotal(entry);
+  const { total, base, takenOver, offsets, start } = readTotal(entry);
   const seqAtOpen = writer.firstSeq - 1;
   // At other peers, the reused sequence numbers name other totals.
   const isReused = ({ writerId, seq }: WriterTotal): boolean =>
     writerId === entry.writerId && seq > seqAtOpen;
   const kept = offsets?.filter((offset) => !isReused(offset));
   if (seqAtOpen > 0) context.add(entry.writerId, 1, seqAtOpen);
-  const former: WriterTotal = { writerId: entry.writerId, seq: seqAtOpen, total: base };
+  const former: RunningTotal = { writerId: entry.writerId, seq: seqAtOpen, total: base, start };
   const rewritten: CounterTotal = {
     total: total - base,
     base: 0,

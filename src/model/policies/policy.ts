@@ -41,7 +41,8 @@ export interface PolicyCapabilities {
    * Set if readers see a single value that is computed from all current writes of the key. `combine` and
    * `decodeWrite` both return JSON text.
    */
-  readonly aggregate: { combine(current: Cell): string; decodeWrite(value: string): string } | undefined;
+  readonly aggregate:
+    { combine(visible: Cell, cell: Cell): string; decodeWrite(value: string): string } | undefined;
 }
 
 /** The capabilities of a policy that stores plain values. Other policies override individual fields. */

@@ -1,7 +1,13 @@
 import { isId } from '../../model/base/ids.js';
 import { isIntervals } from '../../model/base/intervals.js';
 import { MAX_DEPENDENCIES } from '../../model/causal-dependencies.js';
-import { type EntryMeta, formatMeta, MAX_META_LENGTH } from '../../model/entry-metadata.js';
+import {
+  type EntryMeta,
+  formatMeta,
+  MAX_DELETED_TOTALS_LENGTH,
+  MAX_PINS,
+  MAX_META_LENGTH,
+} from '../../model/entry-metadata.js';
 import { stampFromText } from '../../model/timestamp.js';
 import { malformed } from './layout.js';
 
@@ -34,6 +40,8 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   fromBackup: (value) => value === true,
   after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
   inherited: isPositiveInteger,
+  deletedTotals: areDeletedTotals,
+  pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
 };
 const FIELDS = Object.entries(VALIDATORS);
 
@@ -119,4 +127,22 @@ function isVersionRef(value: unknown): boolean {
     isId(writerId) &&
     isPositiveInteger(seq)
   );
+}
+
+function areDeletedTotals(value: unknown): boolean {
+  if (!Array.isArray(value) || !value.every(isDeletedTotal)) return false;
+  return JSON.stringify(value).length <= MAX_DELETED_TOTALS_LENGTH;
+}
+
+function isDeletedTotal(value: unknown): boolean {
+  if (!Array.isArray(value)) return false;
+  const [writerId, seq, total, ...expiry] = value as unknown[];
+  if (expiry.length > 1 || !expiry.every(isPositiveInteger)) return false;
+  return isId(writerId) && isPositiveInteger(seq) && Number.isSafeInteger(total);
+}
+
+function isPin(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== 2) return false;
+  const [writerId, seq] = value as unknown[];
+  return isId(writerId) && isPositiveInteger(seq);
 }

@@ -213,7 +213,7 @@ export class LocalWriter {
       const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
       if ('increment' in op) {
         const visible = this.#filterVisible(turn, result.cell);
-        results[i] = { ...result, sum: counterValue(visible) };
+        results[i] = { ...result, sum: counterValue(visible, result.cell) };
       } else {
         results[i] = result;
       }

@@ -3,6 +3,7 @@ import type { Cell } from '../../model/cell.js';
 import { listTotals, MAX_RESET_TOTALS } from '../../model/policies/counter.js';
 import type { Policy } from '../../model/policies/policy.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
+import { filterVisible, type ReadClock } from '../../model/ttl.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { LocalOp, WriteContext } from '../../model/write-op.js';
 import type { RestoreEntry, RestoreOutcome } from '../../contract/types/restore.js';
@@ -18,20 +19,22 @@ interface KeyPlan {
 const EMPTY_CONTEXT: WriteContext = { dots: new VersionVector(), stamp: STAMP_ZERO };
 
 /**
- * @param visible the key's current values
+ * @param cell the key's stored entries
  * @param wanted the key's values in the backup; empty if the backup lacks the key
  * @returns `undefined` if there is nothing to write or report
  */
 export function planKey(
   policy: Policy,
-  visible: Cell,
+  cell: Cell,
   wanted: readonly RestoreEntry[],
   replace: boolean,
+  now: ReadClock,
 ): KeyPlan | undefined {
+  const visible = filterVisible(cell, now);
   // An ephemeral key belongs to a live client, so a restore neither replaces nor deletes it.
   const isEphemeral = visible[0]?.meta?.owner !== undefined;
   if (isEphemeral) return wanted.length > 0 ? { outcome: 'ephemeral' } : undefined;
-  const current = toRestoreEntries(policy, visible);
+  const current = toRestoreEntries(policy, visible, cell);
   const [firstCurrent] = current;
   const [firstWanted] = wanted;
   if (!firstCurrent) {
@@ -48,8 +51,7 @@ export function planKey(
   const remove = { key: firstCurrent.key, value: null };
   if (!firstWanted) return { outcome: 'deleted', ops: [remove] };
   if (!policy.aggregate) return { outcome: 'replaced', ops: toOps(policy, wanted) };
-  // Avoid deleting a counter, because a concurrent increment at another peer would bring back that peer's
-  // whole total. A delete is still needed to change the expiry.
+  // The restored value offsets the current totals. A delete is needed to change the expiry.
   const ops = toOps(policy, wanted);
   if (firstWanted.expiresAt !== firstCurrent.expiresAt) return { outcome: 'replaced', ops: [remove, ...ops] };
   if (listTotals(visible).length <= MAX_RESET_TOTALS) return { outcome: 'replaced', ops };

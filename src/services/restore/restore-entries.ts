@@ -10,14 +10,18 @@ import { findLastExpiry } from '../../model/ttl.js';
 import type { RestoreLimits, RestoreEntry } from '../../contract/types/restore.js';
 
 /** Converts the visible writes of a key to what a reader sees: each sibling, or the sum of a counter. */
-export function toRestoreEntries({ aggregate, keepsSiblings }: Policy, visible: Cell): RestoreEntry[] {
+export function toRestoreEntries(
+  { aggregate, keepsSiblings }: Policy,
+  visible: Cell,
+  cell: Cell,
+): RestoreEntry[] {
   const [first] = visible;
   if (!first) return [];
   if (aggregate) {
     const expiry = findLastExpiry(visible);
     const expiresAt = expiry < Infinity ? expiry : undefined;
     const totals = listTotals(visible);
-    return [{ key: first.key, value: aggregate.combine(visible), expiresAt, totals }];
+    return [{ key: first.key, value: aggregate.combine(visible, cell), expiresAt, totals }];
   }
   // A member of a set has one write for each peer that has added it concurrently. One of them is enough.
   const writes = keepsSiblings ? withoutRestoredCopies(visible) : visible.slice(-1);

@@ -11,7 +11,6 @@ import type { LeaderOp } from '../../model/consensus/leader-command-types.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
 import type { IndexRange } from '../../model/key-range.js';
 import { MAX_RESET_TOTALS } from '../../model/policies/counter.js';
-import { filterVisible } from '../../model/ttl.js';
 import type { LocalOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { StoreView } from '../../replica/state/store-interface.js';
@@ -169,8 +168,7 @@ export class RestoreService {
       const outcomes: RestoreReport = {};
       const groups: (readonly LocalOp[])[] = [];
       for (const [key, entries] of wanted) {
-        const visible = filterVisible(view.get(name, key), ephemeral.clock);
-        const plan = planKey(policy, visible, entries, replace);
+        const plan = planKey(policy, view.get(name, key), entries, replace, ephemeral.clock);
         if (plan) addOutcome(outcomes, plan.outcome, [key]);
         if (!plan?.ops) continue;
         for (const entry of entries) checkMissingTotals(bucket, entry);

@@ -13,17 +13,17 @@ const BACKUP = [{ key, value: '100' }];
 function start(size = 3) {
   const world = new ModelCluster(counter, size);
   const at = (peer: number): ModelReplica => world.replicas[peer] as ModelReplica;
-  const readCell = (peer: number) => world.cell(at(peer), key).filter(isLive);
+  const readCell = (peer: number) => world.cell(at(peer), key);
   return {
     incr: (peer: number, increment: number) => world.write(at(peer), { key, increment }),
     remove: (peer: number) => world.write(at(peer), { key, value: null }),
     sync: (from: number, to: number) => world.sync(at(from), at(to), Infinity),
     heal: () => world.heal(),
     read: (peer: number) => counterValue(readCell(peer)),
-    backUp: (peer: number) => toRestoreEntries(counter, readCell(peer)),
+    backUp: (peer: number) => toRestoreEntries(counter, readCell(peer).filter(isLive), readCell(peer)),
     restore(peer: number, backup: readonly RestoreEntry[] = BACKUP): void {
       const replace = true;
-      const plan = planKey(counter, readCell(peer), backup, replace);
+      const plan = planKey(counter, readCell(peer), backup, replace, Date.now);
       for (const op of plan?.ops ?? []) world.write(at(peer), op);
     },
   };
@@ -98,4 +98,28 @@ test('a counter with more writers than a write can offset gets its value', () =>
   }
   cluster.restore(0);
   expect(cluster.read(0)).toBe(100);
+});
+
+test('a restore does not offset a total that has concurrently started again from zero', () => {
+  const cluster = start();
+  cluster.incr(0, 10);
+  cluster.heal();
+  cluster.restore(1);
+  cluster.remove(0);
+  cluster.incr(0, 1);
+  cluster.heal();
+  expect(cluster.read(2)).toBe(101);
+});
+
+test('an increment does not bring back a restored value that was concurrently deleted', () => {
+  const cluster = start();
+  cluster.restore(0);
+  cluster.heal();
+  cluster.remove(1);
+  cluster.incr(0, 1);
+  cluster.heal();
+  expect(cluster.read(2)).toBe(1);
+  expect(cluster.backUp(2)).toMatchObject([{ value: '1' }]);
+  cluster.restore(2);
+  expect(cluster.read(2)).toBe(100);
 });

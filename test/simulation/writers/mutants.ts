@@ -18,9 +18,40 @@ const REUSE = 'replica/writer-ids/writer-reuse';
 const BORROWER = 'replica/writer-ids/borrower';
 const GATE = 'replica/writer-ids/write-gate';
 const DETECTOR = 'replica/writes/rollback-detector';
+const TOMBSTONES = 'replica/membership/counter-tombstones';
 const OWN = 'replica/core/own-writer-id';
 
 export const MUTANTS: readonly WriterMutant[] = [
+  mutant('deleted counters: readers subtract nothing', /total/, [
+    'model/policies/counter-deletes',
+    'if (!deleted) return stored;',
+    'return stored;',
+  ]),
+  mutant('deleted counters: a restart from zero is ignored', /total/, [
+    'model/policies/counter-total',
+    'earlier.seq > start',
+    'true',
+  ]),
+  mutant('deleted counters: a survivor does not keep the tombstone', /total/, [
+    TOMBSTONES,
+    'if (hasSurvivors) return true;',
+    '',
+  ]),
+  mutant('deleted counters: no peer writes a pinned copy', /total/, [
+    TOMBSTONES,
+    'if (lacksPin(turn, bucket, tombstone))',
+    'if (false)',
+  ]),
+  mutant('deleted counters: a pinned copy does not wait', /total/, [
+    TOMBSTONES,
+    '!bucket.vector.covers(pin)',
+    'false',
+  ]),
+  mutant('deleted counters: there is no grace period', /total/, [
+    TOMBSTONES,
+    'return isInGracePeriod(core, members, turn, tombstone);',
+    'return false;',
+  ]),
   mutant('one holder: a lender keeps the id', /reused/, [
     POOL,
     'this.#discard((held) => held === writer);',

@@ -4,10 +4,11 @@ import { PARTITION_MODES } from '../../../simulator/sim-network.js';
 import { CATALOG_BUCKET } from '../../../src/model/base/ids.js';
 import type { BucketChange } from '../../../src/model/placement/placement-view.js';
 import type { WriteChecks } from './write-checks.js';
-import { POLICIES, WriterWorld } from './writer-world.js';
+import { COUNTS, POLICIES, WriterWorld } from './writer-world.js';
 
 const STEPS = 80;
 const TEMPORARY_PEERS = 4;
+const DELETE_SHARE = 0.05;
 const FAULT_SHARE = 0.25;
 /** Within the allowed clock drift, but longer than the time between two holders of an id. */
 const MAX_SKEW_MS = 10_000;
@@ -60,6 +61,9 @@ class FaultRun {
     } else {
       world.writeAll(pod);
       world.writeAll(this.#pick([...this.#holders, this.#replaced]));
+    }
+    if (world.random.float() < DELETE_SHARE) {
+      this.#pick(this.#holders).write(COUNTS, { key: 'key', value: null });
     }
     world.advance(this.#pick([5, 30, 300]));
     if (world.random.float() < FAULT_SHARE) this.#injectFault();

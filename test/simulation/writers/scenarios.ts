@@ -103,6 +103,8 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     world.advance(SETTLE_MS);
     deleter.write(COUNTS, { key: 'key', value: null });
     world.finishWrites(deleter);
+    // These peers collect the tombstone without a grace period.
+    for (const peer of [lender, deleter]) peer.take({ kind: 'memory', state: 'full' });
     world.network.heal();
     world.advance(60_000);
     deploy(world, pod);

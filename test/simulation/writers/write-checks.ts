@@ -1,13 +1,47 @@
 import type { SimObserver, SimPeer } from '../../../simulator/sim-peer.js';
 import { getOrCreate } from '../../../src/model/base/collections.js';
 import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
+import { without } from '../../../src/model/cell.js';
 import type { Entry } from '../../../src/model/entry.js';
 import { counterValue, parseTotalValue } from '../../../src/model/policies/counter.js';
-import type { Effects, LocalWrite, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
+import type { Dot } from '../../../src/model/vector/dot.js';
+import type { VersionVector } from '../../../src/model/vector/version-vector.js';
+import type {
+  Effects,
+  LocalWrite,
+  ReplicaInput,
+  WriteOutcome,
+} from '../../../src/replica/core/inputs-and-effects.js';
+import type { CellChange } from '../../../src/replica/state/store-interface.js';
 import { Violation } from '../violation.js';
 
-/** The sequence numbers of the increments of one counter, by writer id. Each increment adds 1. */
-type Increments = Map<WriterId, number[]>;
+/** One increment by 1, and the total of its writer id afterwards. */
+interface Increment extends Dot {
+  readonly total: number;
+}
+
+interface CounterHistory {
+  readonly increments: Map<WriterId, Increment[]>;
+  readonly deletes: Entry[];
+}
+
+const isDeleted = (increment: Increment, deletes: readonly Entry[]): boolean =>
+  deletes.some(({ context }) => context?.covers(increment));
+
+/** Counts the increments in the latest totals within `vector` that none of these deletes has seen. */
+function countIncrements(
+  { increments }: CounterHistory,
+  vector: VersionVector,
+  deletes: readonly Entry[],
+): number {
+  let count = 0;
+  for (const ofWriter of increments.values()) {
+    const end = ofWriter.findLastIndex((increment) => vector.covers(increment)) + 1;
+    const total = ofWriter[end - 1]?.total ?? 0;
+    count += ofWriter.slice(end - total, end).filter((increment) => !isDeleted(increment, deletes)).length;
+  }
+  return count;
+}
 
 /** Compares every local write with all earlier writes of its writer id, at whichever peer they were made. */
 export class WriteChecks implements SimObserver {
@@ -15,7 +49,8 @@ export class WriteChecks implements SimObserver {
   writes = 0;
   loans = 0;
   readonly #lastWrites = new Map<string, Pick<Entry, 'seq' | 'stamp'>>();
-  readonly #counters = new Map<BucketName, Map<string, Increments>>();
+  readonly #counters = new Map<BucketName, Map<string, CounterHistory>>();
+  readonly #pinnedCopies = new Set<string>();
   readonly #unanswered = new Map<SimPeer, (readonly LocalWrite[])[]>();
 
   started(peer: SimPeer): void {
@@ -26,7 +61,7 @@ export class WriteChecks implements SimObserver {
     return this.#unanswered.get(peer)?.length !== 0;
   }
 
-  handled(peer: SimPeer, input: ReplicaInput, { writeOutcomes, logEvents }: Effects): void {
+  handled(peer: SimPeer, input: ReplicaInput, { writeOutcomes, logEvents, persist }: Effects): void {
     const unanswered = this.#unanswered.get(peer) ?? [];
     if (input.kind === 'writes') unanswered.push(input.writes);
     for (const { level, event, message } of logEvents) {
@@ -34,12 +69,28 @@ export class WriteChecks implements SimObserver {
       if (event === 'writer-id-changed' && level === 'warn') throw new Violation('reused version', message);
       if (level === 'error') throw new Violation(`logged ${event}`, message);
     }
-    if (!writeOutcomes) return;
-    const writes = unanswered.shift() ?? [];
+    if (writeOutcomes) this.#checkOutcomes(peer, unanswered.shift() ?? [], writeOutcomes);
+    for (const put of persist?.puts ?? []) this.#checkPinnedCopies(peer, put);
+  }
+
+  /** A peer writes a pinned copy of a tombstone without a caller. */
+  #checkPinnedCopies(peer: SimPeer, { bucket, before, after }: CellChange): void {
+    for (const entry of without(after, before)) {
+      if (!entry.meta?.pinnedTo) continue;
+      const id = `${bucket} ${entry.writerId} ${entry.stamp}`;
+      if (this.#pinnedCopies.has(id)) continue;
+      this.#pinnedCopies.add(id);
+      this.#checkWrite(peer, bucket, entry);
+    }
+  }
+
+  #checkOutcomes(peer: SimPeer, writes: readonly LocalWrite[], writeOutcomes: readonly WriteOutcome[]): void {
     for (const [i, outcome] of writeOutcomes.entries()) {
       const { bucket } = writes[i] as LocalWrite;
       if (!(outcome instanceof Error)) {
-        this.#checkWrite(peer, bucket, outcome[0]?.entry as Entry);
+        // The delete of an absent counter writes nothing.
+        const entry = outcome[0]?.entry;
+        if (entry) this.#checkWrite(peer, bucket, entry);
       } else if (peer.replica.core.buckets.get(bucket)?.copy === 'serving') {
         throw new Violation('refused', outcome.message);
       }
@@ -59,30 +110,38 @@ export class WriteChecks implements SimObserver {
     if (peer.getBucket(bucket).policy.name === 'counter') this.#checkTotal(bucket, entry);
   }
 
-  /** Assumes that no increment is concurrent with a delete. */
-  #checkTotal(bucket: BucketName, { key, writerId, seq, value }: Entry): void {
-    const counters = getOrCreate(this.#counters, bucket, () => new Map<string, Increments>());
+  /** A total must continue the previous total of its writer id, unless a delete has seen that one. */
+  #checkTotal(bucket: BucketName, entry: Entry): void {
+    const { key, writerId, seq, value } = entry;
+    const counters = getOrCreate(this.#counters, bucket, () => new Map<string, CounterHistory>());
+    const history = getOrCreate(counters, key, (): CounterHistory => ({
+      increments: new Map(),
+      deletes: [],
+    }));
     if (value === null) {
-      counters.delete(key);
+      history.deletes.push(entry);
       return;
     }
-    const increments = getOrCreate(counters, key, (): Increments => new Map());
-    const seqs = getOrCreate(increments, writerId, () => []);
-    seqs.push(seq);
-    if (parseTotalValue(value) === seqs.length) return;
-    throw new Violation('total', `${writerId} has incremented '${key}' ${seqs.length} times, not ${value}`);
+    const increments = getOrCreate(history.increments, writerId, () => []);
+    const previous = increments.at(-1);
+    const total = parseTotalValue(value);
+    increments.push({ writerId, seq, total });
+    const expected = (previous?.total ?? 0) + 1;
+    if (total === expected) return;
+    if (total === 1 && previous && isDeleted(previous, history.deletes)) return;
+    throw new Violation('total', `${writerId} has incremented '${key}' ${expected} times, not ${value}`);
   }
 
-  /** Each counter must count, for each writer id, the increments up to the last one that the peer has. */
+  /** Each counter must count the increments that the peer has, and that no delete has seen. */
   checkCounters(peer: SimPeer, bucket: BucketName): void {
     const { vector } = peer.getBucket(bucket);
-    for (const [key, increments] of this.#counters.get(bucket) ?? []) {
-      let expected = 0;
-      for (const [writerId, seqs] of increments) {
-        expected += seqs.findLastIndex((seq) => vector.covers({ writerId, seq })) + 1;
-      }
+    for (const [key, history] of this.#counters.get(bucket) ?? []) {
+      const received = history.deletes.filter((entry) => vector.covers(entry));
+      const most = countIncrements(history, vector, received);
+      // A delete that a crash has lost may have taken effect through a later write.
+      const least = countIncrements(history, vector, history.deletes);
       const actual = counterValue(peer.view.get(bucket, key));
-      if (actual !== expected) throw new Violation('total', `'${key}' is ${actual}, not ${expected}`);
+      if (actual < least || actual > most) throw new Violation('total', `'${key}' is ${actual}, not ${most}`);
     }
   }
 }

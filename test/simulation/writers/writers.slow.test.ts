@@ -6,6 +6,7 @@ import { isLong, longTest } from '../../tools/long.js';
 import { patchSources } from '../source-patches.js';
 import { MUTANTS } from './mutants.js';
 import { runChurn } from './run-churn.js';
+import { COUNTER_SCENARIOS } from './counter-scenarios.js';
 import { FORGERY_SCENARIOS } from './forgery-scenarios.js';
 import { runFaults } from './run-faults.js';
 import { SCENARIOS } from './scenarios.js';
@@ -14,9 +15,12 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 200 : 1;
 const TIMEOUT_MS = 1_200_000;
 
-test.each(Object.entries({ ...SCENARIOS, ...FORGERY_SCENARIOS }))('%s', (_name, run) => {
-  expect(run).not.toThrow();
-});
+test.each(Object.entries({ ...SCENARIOS, ...COUNTER_SCENARIOS, ...FORGERY_SCENARIOS }))(
+  '%s',
+  (_name, run) => {
+    expect(run).not.toThrow();
+  },
+);
 
 test('only a crash uses up a writer id', () => {
   const { writerIds, crashes } = runChurn(50);

@@ -31,7 +31,7 @@ export function readVisibleValue(policy: Policy, cell: Cell, now: ReadClock): Vi
   if (!entry) return undefined;
   if (policy.aggregate) {
     return {
-      value: policy.aggregate.combine(visible),
+      value: policy.aggregate.combine(visible, cell),
       entry,
       siblings: 1,
       expiresAt: findLastExpiry(visible),

@@ -3,13 +3,8 @@ import fc from '../../../tools/properties.js';
 import type { WriterId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
-import {
-  counter,
-  counterValue,
-  parseTotalValue,
-  formatTotal,
-  parseTotal,
-} from '../../../../src/model/policies/counter.js';
+import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.js';
+import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.js';
 import { type Stamp, STAMP_ZERO } from '../../../../src/model/timestamp.js';
 import { VersionVector } from '../../../../src/model/vector/version-vector.js';
 import { fold, type ModelReplica, ModelCluster } from './world.js';
@@ -87,7 +82,7 @@ describe('a counter', () => {
     expect(fold(counter, [second, first, removed])).toEqual([removed]);
   });
 
-  test('a total that is incremented concurrently with a delete survives in full', () => {
+  test('an increment that is concurrent with a delete keeps only its own amount', () => {
     const world = new ModelCluster(counter, 2);
     const [a, b] = world.replicas as [ModelReplica, ModelReplica];
     world.write(a, incrementBy(5));
@@ -95,7 +90,7 @@ describe('a counter', () => {
     world.write(b, { key: 'k', value: null });
     world.write(a, incrementBy(1));
     world.heal();
-    expect(readOnAllReplicas(world)).toEqual([6, 6]);
+    expect(readOnAllReplicas(world)).toEqual([1, 1]);
     world.write(a, { key: 'k', value: null });
     expect(world.write(a, { key: 'k', value: null })).toBeUndefined();
     world.write(a, incrementBy(2));
@@ -144,7 +139,8 @@ describe('a counter', () => {
     );
     for (const text of hostile) {
       expect(counterValue([total(text)])).toBe(0);
-      expect(counter.prepare([total(text)], incrementBy(1), STATE)?.value).toEqual('[1,0]');
+      const next = counter.prepare([total(text)], incrementBy(1), STATE)?.value ?? '';
+      expect(parseTotal(next)).toMatchObject({ total: 1, base: 0, takenOver: [] });
     }
     fc.assert(
       fc.property(fc.string(), (text) => {

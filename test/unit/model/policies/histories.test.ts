@@ -5,7 +5,7 @@ import { compareEntries, compareWrites, type Entry } from '../../../../src/model
 import { counterValue } from '../../../../src/model/policies/counter.js';
 import { getPolicy } from '../../../../src/model/policies/get-policy.js';
 import { commands, toIncrement, buildKey, play } from './commands.js';
-import { listDots, fold, type ModelCluster } from './world.js';
+import { listDots, fold, ModelCluster, type ModelReplica } from './world.js';
 
 const numRuns = scaleRuns(40);
 
@@ -132,5 +132,32 @@ test('without deletes the value of a counter is the sum of all increments', () =
       }
     }),
     { numRuns },
+  );
+});
+
+test('the value of a counter is the sum of the increments that no delete has seen', () => {
+  const kind = fc.constantFrom('increment', 'increment', 'delete', 'receive', 'receive');
+  const step = fc.record({ kind, at: fc.nat(2), pick: fc.nat(999) });
+  fc.assert(
+    fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
+      const world = new ModelCluster(getPolicy('counter'), 3);
+      for (const { kind: action, at, pick } of steps) {
+        const replica = world.replicas[at] as ModelReplica;
+        const picked = world.log[pick % world.log.length];
+        // Each subset of these amounts has a sum of its own.
+        if (action === 'increment') world.write(replica, { key: 'k', increment: 2 ** world.log.length });
+        else if (action === 'delete') world.write(replica, { key: 'k', value: null });
+        else if (picked) world.receive(replica, picked);
+      }
+      world.heal();
+      const deletes = world.log.filter((entry) => !isLive(entry));
+      let expected = 0;
+      for (const [i, entry] of world.log.entries()) {
+        const isDeleted = deletes.some((tombstone) => world.getSeenBy(tombstone).has(entry));
+        if (isLive(entry) && !isDeleted) expected += 2 ** i;
+      }
+      for (const replica of world.replicas) expect(counterValue(world.cell(replica, 'k'))).toBe(expected);
+    }),
+    { numRuns: scaleRuns(200) },
   );
 });

@@ -114,7 +114,11 @@ export class ModelCluster {
     return new Set(own.filter((other) => other.key === entry.key && other !== entry));
   }
 
-  issue(replica: ModelReplica, key: string, { value, context, above = 0n as Stamp }: WriteContent): Entry {
+  issue(
+    replica: ModelReplica,
+    key: string,
+    { value, context, meta, above = 0n as Stamp }: WriteContent,
+  ): Entry {
     const seq = ++replica.written;
     const latest = replica.clock > above ? replica.clock : above;
     replica.clock = latest + 1n;
@@ -126,6 +130,7 @@ export class ModelCluster {
       key,
       value,
       ...(context ? { context } : {}),
+      ...(meta ? { meta } : {}),
     });
     this.log.push(entry);
     this.receive(replica, entry);

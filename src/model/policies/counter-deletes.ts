@@ -1,0 +1,131 @@
+/*
+ * An increment that is concurrent with a delete continues a deleted total. Such a write is a survivor. So that
+ * the deleted amount does not return with it, the tombstone lists the totals that it deletes, and readers
+ * subtract them. See "Deleted counters" in docs/internals/replication.md.
+ */
+import type { WriterId } from '../base/ids.js';
+import type { Cell } from '../cell.js';
+import type { Entry } from '../entry.js';
+import { type DeletedTotalRow, MAX_DELETED_TOTALS_LENGTH, MAX_PINS } from '../entry-metadata.js';
+import { getExpiry, hasValue } from '../ttl.js';
+import { type Dot, isSameDot } from '../vector/dot.js';
+import { VersionVector } from '../vector/version-vector.js';
+import type { WriterTotal } from '../write-op.js';
+import { greatestStamp } from './client-causal-context.js';
+import { continuesTotal, type CounterTotal, listRunningTotals, readTotal } from './counter-total.js';
+import type { WriteContent } from './policy.js';
+
+interface DeletedTotal extends WriterTotal {
+  readonly row: DeletedTotalRow;
+  readonly tombstone: Entry;
+}
+
+type DeletedTotals = ReadonlyMap<WriterId, DeletedTotal>;
+
+/** A total from which readers must subtract a row of a tombstone. */
+interface Survivor extends Dot {
+  readonly row: DeletedTotalRow;
+}
+
+/** Returns the latest deleted total of each writer id. Of equal rows, the one in the newest tombstone counts. */
+export function readDeletedTotals(cell: Cell): DeletedTotals | undefined {
+  let latest: Map<WriterId, DeletedTotal> | undefined;
+  for (const tombstone of cell) {
+    if (hasValue(tombstone)) continue;
+    for (const row of tombstone.meta?.deletedTotals ?? []) {
+      const [writerId, seq, total] = row;
+      latest ??= new Map();
+      const latestSeq = latest.get(writerId)?.seq ?? 0;
+      if (seq >= latestSeq) latest.set(writerId, { writerId, seq, total, row, tombstone });
+    }
+  }
+  return latest;
+}
+
+/** Lists the deleted totals that the write continues, and that are not among its own offsets yet. */
+function findUnsubtracted(entry: Entry, stored: CounterTotal, deleted: DeletedTotals): DeletedTotal[] {
+  return listRunningTotals(entry, stored).flatMap((running) => {
+    const earlier = deleted.get(running.writerId);
+    if (!earlier || !continuesTotal(running, earlier)) return [];
+    // Only a context deletes the write itself. A forged row could otherwise hide all future increments.
+    if (earlier.writerId === entry.writerId && earlier.seq >= entry.seq) return [];
+    const offset = stored.offsets?.find(({ writerId }) => writerId === earlier.writerId);
+    return offset && offset.seq >= earlier.seq ? [] : [earlier];
+  });
+}
+
+/** Returns the content of a write, with an offset for each deleted total that it continues. */
+export function subtractDeleted(
+  entry: Entry,
+  stored: CounterTotal,
+  deleted: DeletedTotals | undefined,
+): CounterTotal {
+  if (!deleted) return stored;
+  const added = findUnsubtracted(entry, stored, deleted);
+  if (added.length === 0) return stored;
+  const writerIds = new Set(added.map(({ writerId }) => writerId));
+  const others = stored.offsets?.filter(({ writerId }) => !writerIds.has(writerId)) ?? [];
+  // Each increment repeats `takenOver`, so a delete of the write's own total has deleted those amounts too.
+  const takenOver = writerIds.has(entry.writerId) ? [] : stored.takenOver;
+  return { ...stored, takenOver, offsets: [...others, ...added] };
+}
+
+/**
+ * Returns the rows of a tombstone that supersedes these entries. If they do not all fit, it returns those of the
+ * newest writes, whose writers are the most likely to continue.
+ */
+export function listDeletedTotals(removed: Cell, deleter: WriterId): DeletedTotalRow[] {
+  const latest = new Map<WriterId, DeletedTotalRow>();
+  // The opening bracket of the list.
+  let length = 1;
+  for (const entry of removed.toReversed()) {
+    const rows = hasValue(entry) ? [toRow(entry)] : (entry.meta?.deletedTotals ?? []);
+    for (const row of rows) {
+      const [writerId, seq] = row;
+      // The next increment of the deleter follows the delete.
+      if (writerId === deleter) continue;
+      const [, latestSeq = 0] = latest.get(writerId) ?? [];
+      if (seq <= latestSeq) continue;
+      length += JSON.stringify(row).length + 1;
+      if (length > MAX_DELETED_TOTALS_LENGTH) return [...latest.values()];
+      latest.set(writerId, row);
+    }
+  }
+  return [...latest.values()];
+}
+
+function toRow(entry: Entry): DeletedTotalRow {
+  const row = [entry.writerId, entry.seq, readTotal(entry).total] as const;
+  const expiresAt = getExpiry(entry);
+  return expiresAt < Infinity ? [...row, expiresAt] : row;
+}
+
+/** Lists the totals whose deleted amounts would return without this tombstone, at most one for each row. */
+export function findSurvivors(cell: Cell, tombstone: Dot): Survivor[] {
+  const deleted = readDeletedTotals(cell);
+  if (!deleted) return [];
+  const survivors = new Map<DeletedTotalRow, Survivor>();
+  for (const entry of cell.filter(hasValue)) {
+    for (const earlier of findUnsubtracted(entry, readTotal(entry), deleted)) {
+      if (!isSameDot(earlier.tombstone, tombstone)) continue;
+      survivors.set(earlier.row, { writerId: entry.writerId, seq: entry.seq, row: earlier.row });
+    }
+  }
+  return [...survivors.values()];
+}
+
+/** Returns the survivors that a tombstone is pinned to. */
+export const listPins = ({ meta }: Entry): Dot[] =>
+  meta?.pinnedTo?.map(([writerId, seq]) => ({ writerId, seq })) ?? [];
+
+/** Returns a copy of the rows of a tombstone that is pinned to their survivors. It deletes nothing new. */
+export function preparePinnedCopy(cell: Cell, tombstone: Dot): WriteContent | undefined {
+  const survivors = findSurvivors(cell, tombstone).slice(0, MAX_PINS);
+  if (survivors.length === 0) return undefined;
+  const deletedTotals = survivors.map(({ row }) => row);
+  const pinnedTo = survivors.map(({ writerId, seq }) => [writerId, seq] as const);
+  // With this context, only a delete that has the same or later rows can supersede the copy.
+  const context = new VersionVector();
+  for (const [writerId, seq] of deletedTotals) context.add(writerId, 1, seq);
+  return { value: null, context, meta: { deletedTotals, pinnedTo }, above: greatestStamp(cell) };
+}

@@ -1,0 +1,62 @@
+/* When the tombstone of a counter outlives GC consent. See "Deleted counters" in docs/internals/replication.md. */
+import type { Entry } from '../../model/entry.js';
+import { findSurvivors, listPins } from '../../model/policies/counter-deletes.js';
+import { stampMillis } from '../../model/timestamp.js';
+import { isSameDot } from '../../model/vector/dot.js';
+import type { BucketState } from '../core/bucket-state.js';
+import { getClockOffset } from '../core/clock-offset.js';
+import type { ReplicaCore } from '../core/replica-core.js';
+import type { Turn } from '../core/turn.js';
+import type { MemberTable } from './member-table.js';
+
+/**
+ * Returns whether readers need the deleted totals of this tombstone, now or for an increment that may still
+ * arrive. It may write a pinned copy, which then replaces the tombstone.
+ */
+export function mustKeepCounterTombstone(
+  core: ReplicaCore,
+  members: MemberTable,
+  turn: Turn,
+  bucket: BucketState,
+  tombstone: Entry,
+): boolean {
+  if (!tombstone.meta?.deletedTotals) return false;
+  if (lacksPin(turn, bucket, tombstone)) {
+    // Other peers may have collected the tombstone before the survivor arrived. The copy reaches them again.
+    const op = { key: tombstone.key, value: null, pins: tombstone };
+    turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
+  }
+  const hasSurvivors = findSurvivors(turn.get(bucket, tombstone.key), tombstone).length > 0;
+  if (hasSurvivors) return true;
+  // A pinned copy can arrive before its survivors.
+  if (listPins(tombstone).some((pin) => !bucket.vector.covers(pin))) return true;
+  return isInGracePeriod(core, members, turn, tombstone);
+}
+
+/** Whether the tombstone has a survivor that it is not pinned to. */
+function lacksPin(turn: Turn, bucket: BucketState, tombstone: Entry): boolean {
+  const pins = listPins(tombstone);
+  const survivors = findSurvivors(turn.get(bucket, tombstone.key), tombstone);
+  return survivors.some((survivor) => !pins.some((pin) => isSameDot(pin, survivor)));
+}
+
+/**
+ * GC consent proves that the members have stopped continuing their deleted totals. Any other writer may be
+ * partitioned, so it gets as much time as a member has before its eviction.
+ */
+function isInGracePeriod(
+  core: ReplicaCore,
+  members: MemberTable,
+  turn: Turn,
+  { stamp, meta }: Entry,
+): boolean {
+  // Deleting keys must remain a way out of `MEMORY_FULL`.
+  if (core.memory === 'full' || core.memory === 'critical') return false;
+  const now = turn.wall + getClockOffset(core, turn);
+  if (now > stampMillis(stamp) + core.options.evictAfterMs) return false;
+  const memberIds = new Set(members.listActive().map(({ writerIds }) => writerIds[0]));
+  for (const [writerId, , , expiresAt = Infinity] of meta?.deletedTotals ?? []) {
+    if (!memberIds.has(writerId) && expiresAt > now) return true;
+  }
+  return false;
+}
