@@ -4,11 +4,11 @@
  * key, and signs the TLS channel binding with that key. docs/internals/security.md explains the design.
  */
 import * as z from 'zod';
-import { findClientPath } from '../model/security/admission-paths.js';
+import { findClientPath, getClientCutoff } from '../model/security/admission-paths.js';
 import { computeCheckpointId, isNewerCheckpoint, toCheckpointHead } from '../model/security/checkpoint.js';
 import { computeFingerprint, DIGEST, type Signer } from '../model/security/key-fingerprint.js';
 import type { TrustState } from '../model/security/trust-state.js';
-import { failFastList, parseAs } from '../model/security/trust-statement-schemas.js';
+import { failFastList, parseAs, type StatementOf } from '../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../model/security/trust-store.js';
 import { type Eviction, formatEvictionPin, isPinOfKey, resolveEvictionPin } from './eviction-pin.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
@@ -87,12 +87,16 @@ export function buildMembershipProof(trustStore: TrustStore, anchor: string, bin
 }
 
 function listProofEvictions(state: TrustState, anchor: string): Eviction[] {
-  const evictions: Eviction[] = [];
+  const isAnchorBehind = getClientCutoff(state, anchor) < state.cutoff;
+  const evictions = isAnchorBehind ? listEvictionsOfForgottenKeys(state) : [];
+  const forgotten = new Set(evictions.map(({ subject }) => subject));
   for (const signed of state.evictions) {
     const { subject, kept } = signed;
+    // The ban of such a key would void the old admissions that its eviction keeps.
+    if (forgotten.has(subject)) continue;
     evictions.push({ subject, kept });
     // A client with an older fingerprint has no pin that masks the unknown keys.
-    const known = state.listKnownKept(signed);
+    const known = listUsableKept(state, signed);
     if (known.length < kept.length) evictions.push({ subject, kept: known });
   }
   // The fingerprint lists the bans of the anchor's checkpoint, which this peer may not have adopted yet.
@@ -101,6 +105,19 @@ function listProofEvictions(state: TrustState, anchor: string): Eviction[] {
     for (const { key } of ofAnchor.banned) evictions.push({ subject: key, kept: [] });
   }
   return evictions;
+}
+
+function listEvictionsOfForgottenKeys(state: TrustState): Eviction[] {
+  const keys = new Set(state.all('evict').map(({ statement }) => statement.subject));
+  const records = [...keys].flatMap((key) => state.listForgottenEvictions(key));
+  return records.map(({ statement: { subject, kept } }) => ({ subject, kept }));
+}
+
+/** Lists the known items of `kept`, and the forgotten keys that a chain of old admissions may pass through. */
+function listUsableKept(state: TrustState, signed: StatementOf<'evict'>): string[] {
+  const usable = new Set(state.listKnownKept(signed));
+  for (const { statement } of state.listOldAdmissionsBy(signed.subject)) usable.add(statement.subject);
+  return signed.kept.filter((key) => usable.has(key));
 }
 
 /**

@@ -1,4 +1,5 @@
 import { getOrCreate } from '../base/collections.js';
+import { getClientCutoff } from './admission-paths.js';
 import {
   type CheckpointContent,
   type CheckpointStatement,
@@ -8,6 +9,7 @@ import {
 } from './checkpoint.js';
 import type { KeyActivity } from './key-activity.js';
 import { computeDigest } from './key-fingerprint.js';
+import { findProofRecords } from './proof-records.js';
 import { findOldestRoot } from './seniority.js';
 import type { RecordOf, SignedRecord } from './signed-record.js';
 import { BY_CHECKPOINT, type TrustState } from './trust-state.js';
@@ -51,14 +53,13 @@ export class CheckpointDraft {
     const root = adopted?.root ?? findCommonestRoot(roots);
     if (!root) return undefined;
     const clusters = new Set([...(adopted?.clusters ?? []), ...roots.map(({ key }) => computeDigest(key))]);
+    const records = new Set([...this.#listInherited(), ...this.#listConnectingAdmissions()]);
     const content: CheckpointContent = {
       cutoff: this.#cutoff,
       root,
       clusters: [...clusters].sort(),
       keys: this.#listKeys(root),
-      records: this.#listInherited()
-        .map(({ id }) => id)
-        .sort(),
+      records: [...records].map(({ id }) => id).sort(),
       banned: this.#listBanned(),
       previous: this.#listPrevious(),
     };
@@ -74,9 +75,13 @@ export class CheckpointDraft {
       return false;
     }
     const state = this.#state;
-    if (!includesAll(proposal.records, own.records)) return false;
+    // The connecting admissions are optional, because they depend on the proposer's last checkpoint.
+    const required = this.#listInherited().map(({ id }) => id);
+    if (!includesAll(proposal.records, required)) return false;
     // An unknown id could belong to a record that the proposer withholds until after its eviction.
-    const inheritable = this.#listInheritable().map(({ id }) => id);
+    const inheritable = [...this.#listInheritable(), ...this.#listOldAdmissionsOfRetained()].map(
+      ({ id }) => id,
+    );
     if (!includesAll([...inheritable, ...(state.checkpoint?.records ?? [])], proposal.records)) return false;
     const bans = new Map(proposal.banned.map(({ key, until }) => [key, until]));
     if (own.banned.some(({ key, until }) => (bans.get(key) ?? -1) < until)) return false;
@@ -127,6 +132,44 @@ export class CheckpointDraft {
   #listSettledAdmissions(): RecordOf<'admit'>[] {
     return this.#activity.admissions.filter(({ by, statement: { at = 0 } }) => {
       return by === BY_CHECKPOINT || at <= this.#cutoff || this.forgotten.has(by);
+    });
+  }
+
+  #listOldAdmissionsOfRetained(): RecordOf<'admit'>[] {
+    // A temporary peer includes its own admissions, because the proposer may have received one.
+    const admissions = this.#state.listValidAdmissions();
+    return admissions.filter(({ by, statement: { at = 0 } }) => at <= this.#cutoff && this.#retains(by));
+  }
+
+  /**
+   * Lists the replaced admissions that may connect two retained keys. If a later eviction voided one, it would
+   * cut off the peers that lack this checkpoint, and their clients.
+   */
+  #listConnectingAdmissions(): SignedRecord[] {
+    const state = this.#state;
+    const connecting = this.#listOldAdmissionsOfRetained().filter(
+      ({ by, statement: { subject, at = 0 } }) => {
+        if (at <= state.cutoff) return false;
+        if (this.#retains(subject)) return true;
+        return state.listAdmissionsBy(subject).some(({ statement }) => statement.subject !== by);
+      },
+    );
+    return [...connecting, ...this.#listEarlierConnecting()];
+  }
+
+  /** Lists the admissions in the adopted checkpoint that a peer without that checkpoint still needs. */
+  #listEarlierConnecting(): SignedRecord[] {
+    const state = this.#state;
+    // A `member` that never adopts a checkpoint must not keep more than its own chain.
+    const admins = [...state.presences.keys()].filter(
+      (key) => this.#retains(key) && state.getRole(key) === 'admin',
+    );
+    const oldestCutoff = Math.min(...admins.map((key) => getClientCutoff(state, key)));
+    const inChains = findProofRecords(state);
+    return state.all('admit').filter((record) => {
+      if (!state.isInherited(record) || !this.#retains(record.by)) return false;
+      const { at = 0 } = record.statement;
+      return at > oldestCutoff || inChains.has(record);
     });
   }
 

@@ -1,6 +1,7 @@
 /** Finds the records that have no effect, and that would have none if an old peer sent them again. */
 import { getOrCreate } from '../base/collections.js';
 import { isNewerCheckpoint } from './checkpoint.js';
+import { findProofRecords } from './proof-records.js';
 import { compareNewestFirst, hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
 import { getTokenSerial } from './token-table.js';
 import type { TrustState } from './trust-state.js';
@@ -17,12 +18,19 @@ export function listDeadRecords(store: TrustStore): SignedRecord[] {
   const hasAllKeys = state.checkpoint !== undefined && store.offeredCheckpoint === undefined;
   const orphaned = hasAllKeys ? records.filter((record) => isOrphaned(state, record)) : [];
   return [
-    ...replaced,
-    ...orphaned,
+    ...omitProofRecords(state, [...replaced, ...orphaned]),
     ...state.tokenTable.listRedundantPurges(),
     ...listOldPeerIds(state),
     ...listUnusedCheckpoints(state),
   ];
+}
+
+/** Removes the records from a list that are stored only for membership proofs. */
+export function omitProofRecords(state: TrustState, records: SignedRecord[]): SignedRecord[] {
+  const mayHaveAny = records.some((record) => hasKind(record, 'admit') || hasKind(record, 'evict'));
+  if (!mayHaveAny) return records;
+  const needed = findProofRecords(state);
+  return records.filter((record) => !needed.has(record));
 }
 
 export function listOldPeerIds(state: TrustState): SignedRecord[] {
@@ -36,7 +44,11 @@ export function isReplaced(state: TrustState, record: SignedRecord): boolean {
   const { checkpoint, tokenTable, presences } = state;
   if (hasKind(record, 'presence')) return compareNewestFirst(presences.get(record.by) ?? record, record) < 0;
   const { by, statement } = record;
-  if (statement.kind === 'admit') return checkpoint?.replaces(by, statement) ?? false;
+  if (statement.kind === 'admit') {
+    // An admission that the checkpoint lists stays stored, so that an eviction of its signer can keep it.
+    const isListed = state.isInherited(record);
+    return !isListed && (checkpoint?.replaces(by, statement) ?? false);
+  }
   if (statement.kind === 'token') {
     // A token that the checkpoint lists stays stored, which shows that its purge is still needed.
     if (state.isInherited(record)) return false;
@@ -71,11 +83,14 @@ const hasInheritedToken = (state: TrustState, issuer: string): boolean =>
 function listUnusedCheckpoints(state: TrustState): SignedRecord[] {
   const ofAdmins = [...state.presences.values()].filter(({ by }) => state.getRole(by) === 'admin');
   const adopted = new Set(ofAdmins.map(({ statement }) => statement.checkpoint));
+  const predecessors = new Set([...adopted].flatMap((id = '') => state.checkpoints.get(id)?.previous ?? []));
   const all = state.all('checkpoint');
   return all.filter((record) => {
     const { by, statement } = record;
     if (state.checkpoint?.includes(statement.subject) || adopted.has(statement.subject)) return false;
     if (!isNewerCheckpoint(statement, state.checkpoint?.statement) || !state.isValid(record)) return true;
+    // A peer that has missed this checkpoint needs it to check the next one.
+    if (predecessors.has(statement.subject)) return false;
     // Each admin has at most one open proposal.
     return all.some((other) => other.by === by && isNewerCheckpoint(other.statement, statement));
   });

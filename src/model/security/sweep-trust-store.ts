@@ -6,12 +6,12 @@ import { adoptCheckpoint } from './adopt-checkpoint.js';
 import { buildPurges } from './build-purges.js';
 import { type CheckpointStatement, findNewestCheckpoint, isNewerCheckpoint } from './checkpoint.js';
 import { CheckpointDraft } from './checkpoint-draft.js';
-import { listDeadRecords } from './dead-records.js';
+import { listDeadRecords, omitProofRecords } from './dead-records.js';
 import { KeyActivity } from './key-activity.js';
 import { computeDigest } from './key-fingerprint.js';
 import { getProbationMs, getRenewalIntervalMs, type SweepContext } from './retention.js';
-import type { SignedRecord } from './signed-record.js';
-import type { TrustState } from './trust-state.js';
+import { hasKind, type SignedRecord } from './signed-record.js';
+import { TrustState } from './trust-state.js';
 import type { OldRecords } from './trust-statement-schemas.js';
 import type { TrustStore } from './trust-store.js';
 
@@ -71,15 +71,36 @@ function renewPresence(store: TrustStore, activity: KeyActivity, context: SweepC
   else if (isDue) store.renewPresence({ at: now });
 }
 
-/** Lists the late records that arrived after the local presence record. The order of arrival survives a restart. */
+/**
+ * Lists the late records that arrived, or became valid, after the local presence record. The order of arrival
+ * survives a restart.
+ */
 function listLateRecords(
   { records, state, self }: TrustStore,
   activity: KeyActivity,
   context: SweepContext,
 ): SignedRecord[] {
   const presence = state.presences.get(self);
-  const arrived = presence ? records.slice(records.indexOf(presence) + 1) : records;
-  return arrived.filter((record) => isLate(state, activity, record, context));
+  const firstNew = presence ? records.indexOf(presence) + 1 : 0;
+  const arrived = records.slice(firstNew);
+  const mayChangeAdmins = arrived.some((record) => hasKind(record, 'admit') || hasKind(record, 'evict'));
+  const validated = mayChangeAdmins ? listNewlyValid(state, self, records.slice(0, firstNew)) : [];
+  const late = [...arrived, ...validated].filter((record) => isLate(state, activity, record, context));
+  return omitProofRecords(state, late);
+}
+
+/**
+ * Lists the admissions and evictions among `earlier` that only later records have made valid. A stolen key could
+ * plant backdated records of a second key, and make that key an admin once their probation has ended.
+ */
+function listNewlyValid(state: TrustState, self: string, earlier: readonly SignedRecord[]): SignedRecord[] {
+  const validBefore = new Set(listValidKeyRecords(new TrustState(self, earlier)));
+  const validNow = new Set(listValidKeyRecords(state));
+  return earlier.filter((record) => validNow.has(record) && !validBefore.has(record));
+}
+
+function listValidKeyRecords(state: TrustState): SignedRecord[] {
+  return [...state.listValidAdmissions(), ...state.evictionRecords];
 }
 
 /**

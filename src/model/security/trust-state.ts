@@ -58,6 +58,8 @@ export class TrustState {
   readonly #byKind = new Map<string, SignedRecord[]>();
   readonly #admissionsOfSelf: AdmissionRecord[] = [];
   readonly #admissionsBy = new Map<string, AdmissionRecord[]>();
+  readonly #oldAdmissionsBy = new Map<string, AdmissionRecord[]>();
+  readonly #forgottenEvictions = new Map<string, EvictionRecord[]>();
   /** For each evicted key, the ids of its records that stay valid. */
   readonly #kept = new Map<string, ReadonlySet<string>>();
   /**
@@ -88,6 +90,7 @@ export class TrustState {
     this.root = this.checkpoint?.statement.root ?? findOldestRoot(ownRoots);
     this.#everAdmitted = this.#walk();
     this.#everAdmins = this.#listAdmins(this.#everAdmitted);
+    this.#indexOldRecords();
     const banned = [...(this.checkpoint?.banned ?? [])];
     const bans = banned.map((subject): StatementOf<'evict'> => ({ kind: 'evict', subject, kept: [] }));
     for (const ban of bans) this.#evict(ban);
@@ -168,6 +171,32 @@ export class TrustState {
     return admissions;
   }
 
+  #indexOldRecords(): void {
+    for (const record of this.all('admit')) {
+      const { at = 0 } = record.statement;
+      if (at <= this.cutoff) getOrCreate(this.#oldAdmissionsBy, record.by, () => []).push(record);
+    }
+    for (const record of this.all('evict')) {
+      if (this.#isCurrent(record)) continue;
+      getOrCreate(this.#forgottenEvictions, record.statement.subject, () => []).push(record);
+    }
+  }
+
+  /** An old eviction of a forgotten key has no effect, because other peers may have discarded it. */
+  #isCurrent({ statement: { subject, at = 0 } }: EvictionRecord): boolean {
+    return at > this.cutoff || this.wasAdmitted(subject);
+  }
+
+  /** Lists the stored admissions by a key that are dated up to the cutoff. Membership proofs may need them. */
+  listOldAdmissionsBy(key: string): readonly AdmissionRecord[] {
+    return this.#oldAdmissionsBy.get(key) ?? [];
+  }
+
+  /** Lists the stored evictions of a forgotten key. Only membership proofs use them. */
+  listForgottenEvictions(key: string): readonly EvictionRecord[] {
+    return this.#forgottenEvictions.get(key) ?? [];
+  }
+
   /**
    * A digest of the members and the tokens, and of the admissions, evictions and bucket statements that the
    * current admins have signed. It is equal at peers that are in sync.
@@ -185,10 +214,7 @@ export class TrustState {
 
   /** The bans and the valid evictions that clients must apply, together with `listKnownKept`. */
   get evictions(): StatementOf<'evict'>[] {
-    const all = this.evictionRecords.map(({ statement }) => statement);
-    // The next sweep discards an old eviction of a forgotten key, so no cluster fingerprint may require it.
-    const lasting = all.filter(({ subject, at = 0 }) => at > this.cutoff || this.wasAdmitted(subject));
-    return [...this.#bans, ...lasting];
+    return [...this.#bans, ...this.evictionRecords.map(({ statement }) => statement)];
   }
 
   /** The cutoff of the adopted checkpoint, or -1. New admissions and evictions must have a later date. */
@@ -281,7 +307,7 @@ export class TrustState {
     return rankAdmins(known, this.#admissionsBy);
   }
 
-  /** Whether the checkpoint keeps a record of a forgotten key valid. */
+  /** Whether the checkpoint lists a record: one of a forgotten key that stays valid, or a replaced admission. */
   isInherited({ id }: Pick<SignedRecord, 'id'>): boolean {
     return this.checkpoint?.records.has(id) ?? false;
   }
@@ -322,9 +348,19 @@ export class TrustState {
         kept.add(by);
       }
     }
+    // Peers and clients that lack the checkpoint still need the admissions that it lists. Others may be backdated.
+    const listed = this.listOldAdmissionsBy(subject).filter((admission) => this.isInherited(admission));
+    for (const { statement } of listed.filter(admitsAdmin)) kept.add(statement.subject);
     const records = this.#records.filter((record) => record.by === subject && this.isValid(record));
     const at = Math.max(now, this.cutoff + 1);
     return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id), at };
+  }
+
+  /** Whether the adoption of a checkpoint by `key` survives the evictions of that key, if there are any. */
+  keepsAdoption(key: string, checkpointId: string): boolean {
+    if (!this.isEvicted(key)) return true;
+    const isKnown = this.checkpoint?.includes(checkpointId) ?? false;
+    return isKnown && this.#keepsAdmin(key, checkpointId);
   }
 
   /**
@@ -342,8 +378,9 @@ export class TrustState {
 
   /** Applies the evictions, beginning with the most senior signer, and returns the valid ones. */
   #applyEvictions(): EvictionRecord[] {
+    const current = this.all('evict').filter((record) => this.#isCurrent(record));
     // Any key may evict itself, but only an admin may evict another key.
-    const all = this.all('evict').filter((record) =>
+    const all = current.filter((record) =>
       isRetirement(record) ? this.#everAdmitted.has(record.by) : this.#everAdmins.has(record.by),
     );
     if (all.length === 0) return [];

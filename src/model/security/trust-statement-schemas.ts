@@ -144,7 +144,10 @@ const statement = z.discriminatedUnion('kind', [
     /** The digests of the root keys of this cluster, and of the clusters that have merged with it. */
     clusters: digests,
     keys: failFastList(settledKey),
-    /** The ids of the records that stay valid although their signers are forgotten. */
+    /**
+     * The ids of the records that stay valid although their signers are forgotten, and of the replaced admissions
+     * that a later eviction of their signer must keep.
+     */
     records: digests,
     /** The forgotten keys that `cutoff` alone does not keep out, each until the cutoff reaches `until`. */
     banned: failFastList(z.object({ key: digest, until: epochMs })),

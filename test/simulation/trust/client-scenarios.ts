@@ -10,6 +10,7 @@ import {
   verifyMembershipProof,
 } from '../../../src/protocol/membership-proof.js';
 import { setUp } from './scenarios.js';
+import { TrustCluster } from './trust-cluster.js';
 
 /** Returns a client that has the current cluster fingerprint of `anchor`. */
 export function createClient(anchor: TrustStore): (server: TrustStore, forgery?: object) => boolean {
@@ -27,7 +28,129 @@ export function createClient(anchor: TrustStore): (server: TrustStore, forgery?:
   };
 }
 
+/** Replaces an admin with one that it invites. */
+function replace(cluster: TrustCluster, old: TrustStore): TrustStore {
+  const successor = cluster.join(old);
+  cluster.evict(successor, old);
+  cluster.sync();
+  return successor;
+}
+
 export const CLIENT_SCENARIOS: Readonly<Record<string, () => void>> = {
+  'a lagging anchor verifies the peers, also once it is evicted'() {
+    const { cluster, a, b, c } = setUp();
+    const accepts = createClient(a);
+    cluster.prepareCheckpoint();
+    cluster.passDays(2, [b, c]);
+    assert(b.state.checkpoint);
+    assert(accepts(b));
+    assert(accepts(c));
+    cluster.evict(c, a);
+    assert(accepts(c));
+  },
+
+  'a lagging anchor verifies the peers through forgotten keys, at each checkpoint'() {
+    const cluster = new TrustCluster();
+    const anchor = cluster.root;
+    let server = cluster.join();
+    for (let round = 0; round < 3; round++) {
+      const gone = replace(cluster, server);
+      server = replace(cluster, gone);
+      const accepts = createClient(anchor);
+      cluster.prepareCheckpoint();
+      cluster.passDays(2, [server]);
+      assert(!server.state.wasAdmitted(gone.self));
+      assert(accepts(server));
+      assert(!accepts(gone, { cutoff: cluster.now }));
+      assert.equal(cluster.meet(gone, server, 'secret'), 'forgotten');
+      const newcomer = cluster.join(server);
+      cluster.sweep([newcomer]);
+      assert(accepts(newcomer));
+      cluster.online.delete(newcomer);
+      cluster.passDays(5);
+      assert(accepts(server));
+      assert(!server.records.some(({ by }) => by === gone.self), 'the chain must go once the anchor adopts');
+    }
+  },
+
+  'a lagging anchor verifies the peers through an evicted key that has admitted a forgotten one'() {
+    const { cluster, a, b, c } = setUp();
+    const server = replace(cluster, c);
+    cluster.prepareCheckpoint();
+    cluster.evict(a, b);
+    cluster.sync();
+    const accepts = createClient(a);
+    cluster.passDays(2, [server]);
+    assert(!server.state.wasAdmitted(c.self));
+    assert(accepts(server));
+  },
+
+  'a lagging anchor verifies the peers through a banned key'() {
+    const { cluster, a, b, c } = setUp();
+    c.listedKeys = [b.self];
+    cluster.evict(c, b);
+    cluster.prepareCheckpoint();
+    const accepts = createClient(a);
+    cluster.passDays(2, [c]);
+    assert(c.state.checkpoint?.banned.has(b.self));
+    assert(accepts(c));
+    assert(!accepts(b, { cutoff: cluster.now }));
+    assert(createClient(c)(c));
+  },
+
+  'a later eviction cuts off neither a lagging anchor nor its clients'() {
+    for (const missesTwo of [false, true]) {
+      const { cluster, a, b, c } = setUp();
+      const shop = cluster.join(b, 'member');
+      const server = replace(cluster, c);
+      const running = [server, cluster.join(server)];
+      cluster.admitVanishing(a, 40);
+      cluster.passDays(5);
+      cluster.admitVanishing(a, 64);
+      cluster.passDays(5);
+      cluster.admitVanishing(a, 64);
+      cluster.passDays(5);
+      const accepts = createClient(a);
+      cluster.passDays(2, running);
+      if (missesTwo) cluster.passDays(5, running);
+      assert.equal(server.state.checkpoint?.statement.previous.length, missesTwo ? 1 : 0);
+      cluster.evict(server, b);
+      assert(accepts(server));
+      cluster.sync();
+      assert(a.state.isMember(server.self));
+      assert(a.state.isMember(shop.self));
+      cluster.passDays(5);
+      assert.equal(a.state.hash, server.state.hash);
+    }
+  },
+
+  'the chain of a lagging anchor avoids void admissions, and starts no probation'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.evict(c, b);
+    const server = replace(cluster, c);
+    const accepts = createClient(a);
+    const shortcut = { kind: 'admit', subject: server.self, name: 'server', at: cluster.now } as const;
+    cluster.prepareCheckpoint();
+    cluster.passDays(2, [server]);
+    server.add(b.declare(shortcut));
+    cluster.sweep([server]);
+    assert(accepts(server));
+    server.add(a.declare(shortcut));
+    cluster.sweep([server]);
+    assert.notEqual(server.state.presences.get(server.self)?.statement.lateAt, cluster.now);
+  },
+
+  'the eviction of a lagging anchor keeps no backdated key'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.prepareCheckpoint();
+    cluster.passDays(2, [b, c]);
+    const admission = { kind: 'admit', subject: cluster.createStore().self, name: 'hidden' } as const;
+    b.add(a.declare({ ...admission, at: 1 }));
+    cluster.evict(b, a);
+    b.add(a.declare({ ...admission, at: cluster.now }));
+    assert(!b.state.isMember(admission.subject));
+  },
+
   'a cluster fingerprint outlasts checkpoints, and accepts no forgotten key'() {
     const { cluster, a, b, c } = setUp();
     cluster.evict(a, b);

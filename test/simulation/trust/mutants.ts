@@ -135,7 +135,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'check: ignores missing records',
     scenario: 'differs',
-    patch: ['model/security/checkpoint-draft', '!includesAll(proposal.records, own.records)', 'false'],
+    patch: ['model/security/checkpoint-draft', '!includesAll(proposal.records, required)', 'false'],
   },
   {
     name: 'check: ignores unknown records',
@@ -387,5 +387,80 @@ export const MUTANTS: readonly TrustMutant[] = [
     name: 'majority: an evicted admin never counts',
     scenario: 'against a majority',
     patch: ['model/security/sweep-trust-store', 'at <= activity.establishedBy', 'true'],
+  },
+  {
+    name: 'chain: is discarded',
+    scenario: 'through forgotten keys',
+    patch: ['model/security/dead-records', '!needed.has(record)', 'true'],
+  },
+  {
+    name: 'chain: stays for forgotten anchors',
+    scenario: 'through forgotten keys',
+    patch: ['model/security/proof-records', ' && state.wasAdmitted(key)', ''],
+  },
+  {
+    name: 'chain: loses its evictions',
+    scenario: 'through forgotten keys',
+    patch: ['model/security/proof-records', 'needed.add(eviction)', 'void eviction'],
+  },
+  {
+    name: 'chain: has void admissions',
+    scenario: 'avoids void',
+    patch: ['model/security/admission-paths', 'statement.kept.includes(record.statement.subject)', 'true'],
+  },
+  {
+    name: 'chain: starts a probation',
+    scenario: 'avoids void',
+    patch: ['model/security/sweep-trust-store', 'omitProofRecords(state, late)', 'late'],
+  },
+  {
+    name: 'chain: the proof masks its keys',
+    scenario: 'admitted a forgotten one',
+    patch: ['protocol/membership-proof', 'usable.add(statement.subject)', 'void statement'],
+  },
+  {
+    name: 'eviction: keeps no old admission',
+    scenario: 'later eviction',
+    patch: ['model/security/trust-state', 'this.isInherited(admission)', 'false'],
+  },
+  {
+    name: 'eviction: keeps each old admission',
+    scenario: 'no backdated key',
+    patch: ['model/security/trust-state', 'this.isInherited(admission)', 'true'],
+  },
+  {
+    name: 'probation: ignores planted records',
+    scenario: 'planted',
+    patch: ['model/security/sweep-trust-store', ', ...validated', ''],
+  },
+  {
+    name: 'probation: ends early',
+    scenario: 'last moment',
+    patch: ['model/security/retention', 'retentionMs / 2', 'retentionMs / 3'],
+  },
+  {
+    name: 'chain: a ban voids it',
+    scenario: 'through a banned key',
+    patch: ['protocol/membership-proof', 'forgotten.has(subject)', 'false'],
+  },
+  {
+    name: 'chain: a later eviction cuts it',
+    scenario: 'later eviction',
+    patch: ['model/security/checkpoint-draft', 'statement.subject !== by', 'false'],
+  },
+  {
+    name: 'chain: a second checkpoint omits it',
+    scenario: 'later eviction',
+    patch: ['model/security/checkpoint-draft', 'at > oldestCutoff', 'false'],
+  },
+  {
+    name: 'checkpoint: its admissions are discarded',
+    scenario: 'later eviction',
+    patch: ['model/security/dead-records', '!isListed && ', ''],
+  },
+  {
+    name: 'check: lacks a missed checkpoint',
+    scenario: 'later eviction',
+    patch: ['model/security/dead-records', 'predecessors.has(statement.subject)', 'false'],
   },
 ];

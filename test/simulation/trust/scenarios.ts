@@ -208,7 +208,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(isAlteredAdopted(() => undefined));
     const second = computeDigest('second key');
     assert(!isAlteredAdopted(({ keys }) => keys.push({ subject: second, name: second })));
-    assert(!isAlteredAdopted(({ records }) => records.pop()));
+    assert(!isAlteredAdopted(({ records }) => records.splice(0)));
     assert(!isAlteredAdopted(({ records }) => records.push(computeDigest('withheld token'))));
     assert(!isAlteredAdopted(({ banned, keys }) => banned.push({ key: keys[0]?.subject ?? '', until: 1 })));
     assert(!isAlteredAdopted(({ previous }) => previous.push(computeDigest('withheld checkpoint'))));
