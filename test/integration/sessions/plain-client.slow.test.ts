@@ -1,6 +1,7 @@
 /** The contract of a remote client that has asked for no session. */
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
+import { LocalEngine } from '../../../src/runtime/local-engine.js';
 import { countRequests, waitForStates } from '../failover/helpers.js';
 import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
 import { capturePackets } from '../../tools/capture-packets.js';
@@ -58,6 +59,25 @@ test.each<[string, (url: string, options: ConnectOptions) => Promise<Database>]>
   expect(await db.bucket('other').get('k')).toBeUndefined();
   expect(onWarning.mock.calls).toMatchObject([[{ code: 'SESSION_BEHIND' }]]);
   expect(await getOutcomeCode(session.get('mine'))).toBe('SESSION_BEHIND');
+});
+
+test('the delete of a set waits for the flush of later writes, on which its client depends', async () => {
+  const peer = await cluster.open('a', [], { buckets: { tags: { policy: 'set' } } });
+  const write = jest.spyOn(LocalEngine.prototype, 'write');
+  await peer.bucket('tags').sadd('k', ['old']);
+  await using db = await connect(peer.url);
+  const [, added = []] = write.mock.lastCall ?? [];
+  write.mockImplementationOnce(async function (this: LocalEngine, bucket, ops, map) {
+    const deleted = await this.write(bucket, ops, map);
+    // The member is added again between the delete and its reply.
+    await this.write(bucket, added, () => undefined);
+    return deleted;
+  });
+
+  await db.bucket('tags').delete('k');
+
+  // A write without ops is the wait for the flush.
+  expect(write).toHaveBeenLastCalledWith(expect.stringMatching(/^tags$/), [], expect.anything());
 });
 
 test('a client stays with one endpoint', async () => {
