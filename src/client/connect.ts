@@ -3,6 +3,9 @@
  *
  * @packageDocumentation
  */
+// With this import, a bundle has Socket.IO first and all of Rumeur in one piece, which compresses better.
+// The braces keep it out of the type declarations.
+import {} from 'socket.io-client';
 import type { Database } from '../contract/database.js';
 import type { ClusterDatabase, EndpointOptions } from './cluster/options.js';
 import type { ConnectOptions } from './connect-options.js';

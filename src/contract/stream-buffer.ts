@@ -134,7 +134,7 @@ export function createOverflowError(message: string, cursor: string | undefined)
     });
   }
   return new RumeurError('WATCH_OVERFLOW', message, {
-    hint: 'watch again with the "since" option set to details.cursor. The resumed stream misses no changes, even with a slow reader',
+    hint: 'watch again with the "since" option set to details.cursor. The resumed stream misses no changes',
     details: { cursor },
   });
 }

@@ -6,6 +6,7 @@
  * The text is `2` (the format) and the cluster. Rows of the form
  * `!bucket.writer.lo.hi` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
+ * The first row of each writer ends with the latest `stamp` of that writer's rows.
  *
  * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and in place of a writer id it has
  * the short ids of its *witnesses*. It covers everything that those writers had written there when the row was
@@ -25,6 +26,8 @@ export const NEW_SESSION_TOKEN = 'new';
 export const MAX_TOKEN_LENGTH = 2000;
 /** The room for rows in such a token. The rest is for the header and the checksum. */
 export const MAX_ROWS_LENGTH = 1970;
+/** The length of `SessionRow.stamp`: a `-` and 12 digits in base 36. `ROW` repeats this format. */
+export const ROW_STAMP_LENGTH = 13;
 /** The maximum length of the token of a call that uses many shards at once. */
 export const MAX_WIRE_TOKEN_LENGTH = 131_072;
 
@@ -43,6 +46,8 @@ export interface SessionRow {
   readonly shards?: number | undefined;
   readonly writerId: WriterId;
   readonly seqs: Intervals;
+  /** No write of the row has a later timestamp. These texts sort in time order. A pruned row has none. */
+  readonly stamp?: string | undefined;
 }
 
 /** A parsed token. It is immutable. */
@@ -58,16 +63,17 @@ type RowId = Pick<SessionRow, 'bucket' | 'writerId'>;
 type SessionHeader = Omit<Session, 'rows'>;
 
 /**
- * Captures the four parts of `bucket~shards.writer.bounds`, such as `carts@k3x.7~16.V1StGXR8_Z5jdHi6B-myT.1.9`:
+ * Captures the parts of `bucket~shards.writer.bounds-stamp`, such as `carts@k3x.7~16.V1StGXR8_Z5jdHi6B-myT.1.9`:
  *
  * 1. The bucket: `*`, or a name that may end with `@*`, `@id` or `@id.shard`.
  * 2. The number of shards, after a `~`. It is optional.
  * 3. The writer id, or the witnesses of a coarse or pruned row.
  * 4. The bounds of the intervals.
+ * 5. The timestamp, which starts with `-`. It is optional.
  */
 const ROW =
-  // bucket name                 bucket suffix                            shards          writer            bounds
-  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.(.+)$/;
+  // bucket name                 bucket suffix                            shards          writer            bounds  stamp
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.([\w.]+)(-\w{12})?$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 
@@ -104,6 +110,10 @@ export function hashText(text: string): string {
   return unsignedHash.toString(36);
 }
 
+const maxStamp = (a: string | undefined, b: string | undefined): string | undefined =>
+  (a ?? '') > (b ?? '') ? a : b;
+
+/** Formats a row without its timestamp. */
 export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): string {
   let text = shards ? `!${bucket}~${shards}.${writerId}` : `!${bucket}.${writerId}`;
   for (const bound of seqs) text += `.${bound.toString(36)}`;
@@ -113,34 +123,41 @@ export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): strin
 /** Formats some rows of a session exactly. The result may have any length. */
 export function formatSession({ cluster }: SessionHeader, rows: readonly SessionRow[]): string {
   if (rows.length === 0) return NEW_SESSION_TOKEN;
-  const text = `2${cluster}${rows.map(formatRow).join('')}`;
+  const stamps = new Map<string, string | undefined>();
+  for (const row of rows) stamps.set(row.writerId, maxStamp(stamps.get(row.writerId), row.stamp));
+  let text = `2${cluster}`;
+  for (const row of rows) {
+    text += formatRow(row) + (stamps.get(row.writerId) ?? '');
+    stamps.delete(row.writerId);
+  }
   return `${text}!${hashText(text)}`;
 }
 
 /** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
   const radix = 36;
-  // Replaces witnesses that do not fit. No peer can confirm it, so calls fail instead of reading stale data.
-  const unknownWitness = '-----';
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;
   // The interval of a coarse row is only an id. Intervals start at 1.
   const id = parseInt(hashText(token), radix) + 1;
   const seqs = [id, id];
-  // Shorten the rows of shards first, so that an unreachable writer delays only its own buckets.
-  const withoutShards = rows.map((row) => {
-    if (!row.shards) return row;
-    // `name@id.shard` becomes `name@*`.
-    return createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs);
-  });
-  const mergedRows = [...addRows(NEW_SESSION, withoutShards).rows.values()];
-  token = formatSession(header, mergedRows);
-  if (token.length <= MAX_TOKEN_LENGTH) return token;
-  // Then replace the rows of all buckets by one.
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
-  token = formatSession(header, [...rows.filter(isPruned), createCoarseRow(ALL_BUCKETS, writers, seqs)]);
-  if (token.length <= MAX_TOKEN_LENGTH) return token;
-  return formatSession(header, [createCoarseRow(ALL_BUCKETS, [unknownWitness], seqs)]);
+  const coarsest = createCoarseRow(ALL_BUCKETS, writers, seqs);
+  const steps: ((row: SessionRow) => SessionRow)[] = [
+    // `name@id.shard` becomes `name@*` first, so that an unreachable writer delays only its own buckets.
+    (row) => (row.shards ? createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs) : row),
+    // With one row for each writer, each keeps its own timestamp.
+    (row) => createCoarseRow(ALL_BUCKETS, listWitnesses(row), seqs),
+    () => coarsest,
+  ];
+  for (const shorten of steps) {
+    const shortened = rows.map((row) => (isPruned(row) ? row : { ...shorten(row), stamp: row.stamp }));
+    token = formatSession(header, [...addRows(NEW_SESSION, shortened).rows.values()]);
+    if (token.length <= MAX_TOKEN_LENGTH) return token;
+  }
+  // Replaces witnesses that do not fit. No peer can confirm it, so calls fail instead of reading stale data.
+  const unconfirmable = createCoarseRow(ALL_BUCKETS, ['-----'], seqs);
+  return formatSession(header, [unconfirmable]);
 }
 
 /** Returns the token of a whole session, by default for a cookie or a header. */
@@ -172,31 +189,35 @@ function parseText(token: string): Session | undefined {
   // The header is the format and the cluster.
   if (!/^2\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
+  const stamps = new Map<string, string | undefined>();
   for (const rowText of texts) {
-    const [, bucket = '', shards, writerId, bounds = ''] = ROW.exec(rowText) ?? [];
+    const [, bucket = '', shards, writerId = '', bounds = '', stamp = stamps.get(writerId)] =
+      ROW.exec(rowText) ?? [];
     const seqs = bounds.split('.').map((bound) => parseInt(bound, radix));
     if (!writerId || !isIntervals(seqs)) return undefined;
-    const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs };
+    stamps.set(writerId, stamp);
+    const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs, stamp };
     rows.set(toRowKey(row), row);
   }
   return { cluster: header.slice(1), rows };
 }
 
-/** Returns the session's writes for the bucket and writer of a row. */
-export const getSeqs = ({ rows }: Session, row: RowId): Intervals =>
-  rows.get(toRowKey(row))?.seqs ?? NO_INTERVALS;
-
 /** Returns the part of a row that the session does not contain. */
-export const findUnseen = (session: Session, row: SessionRow): Intervals =>
-  subtract(row.seqs, getSeqs(session, row));
+export const findUnseen = ({ rows }: Session, row: SessionRow): Intervals =>
+  subtract(row.seqs, rows.get(toRowKey(row))?.seqs ?? NO_INTERVALS);
+
+/** Adds the writes of `row` to a row of the same bucket and writer. */
+export function mergeRow(before: SessionRow | undefined, row: SessionRow): SessionRow {
+  if (!before) return row;
+  return { ...row, seqs: union(before.seqs, row.seqs), stamp: maxStamp(before.stamp, row.stamp) };
+}
 
 /** Returns the session with more writes. */
 export function addRows(session: Session, added: Iterable<SessionRow>): Session {
   const rows = new Map(session.rows);
   for (const row of added) {
     const key = toRowKey(row);
-    const seqs = union(rows.get(key)?.seqs ?? NO_INTERVALS, row.seqs);
-    if (seqs.length > 0) rows.set(key, { ...row, seqs });
+    if (row.seqs.length > 0) rows.set(key, mergeRow(rows.get(key), row));
   }
   return { ...session, rows };
 }

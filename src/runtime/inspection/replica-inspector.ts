@@ -8,8 +8,10 @@ import {
   type WriterId,
   type PeerId,
   TRUST_BUCKET,
+  WRITERS_BUCKET,
   isSystemBucket,
 } from '../../model/base/ids.js';
+import { type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
@@ -21,11 +23,13 @@ import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
+import { describeOwnWriter } from '../../replica/core/own-writer-id.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
+import type { LastSeqs } from '../../replica/state/store-interface.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.js';
 import {
@@ -146,6 +150,21 @@ export class ReplicaInspector {
       const bucket = buckets.get(name);
       return !bucket || isSystemBucket(name) || !writerHistory.isIncomplete(bucket, writerId);
     });
+  }
+
+  /** The latest timestamp of any write that this peer has made or received. */
+  get peakStamp(): Stamp {
+    return this.#replica.core.clock.peak;
+  }
+
+  /** Lists the last sequence numbers of the current writer id, including those of earlier holders. */
+  listOwnLastSeqs(): LastSeqs {
+    return describeOwnWriter(this.#replica.core).lastSeqs;
+  }
+
+  /** Returns the writes of an id in `WRITERS_BUCKET`. */
+  getRecordSeqs(writerId: WriterId): Intervals {
+    return this.#replica.core.buckets.get(WRITERS_BUCKET)?.vector.get(writerId) ?? NO_INTERVALS;
   }
 
   /** Lists the pooled writer ids of which no write is missing. */

@@ -14,7 +14,8 @@ import { isEvicted } from '../../protocol/member-records.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
-import { findDeparture } from './departures.js';
+import { type DepartureRecord, findDeparture, findHandIn } from './departures.js';
+import { toRowStamp } from './row-stamps.js';
 
 /** Whether the vectors of a query are known to include a row's writes in a bucket. */
 export type CoverageCheck = (bucket: BucketName) => boolean;
@@ -72,7 +73,9 @@ export class RowEvidence {
   /** @param askedAt a time before the start of the query, in milliseconds since 1970 */
   createCheck(row: SessionRow, askedAt: number): CoverageCheck {
     if (isPruned(row)) return this.#checkPruned(row, askedAt);
-    const checks = listWitnesses(row).map((id) => this.#writers.get(id) ?? this.#checkDeparted(id));
+    const checks = listWitnesses(row).map(
+      (id) => this.#writers.get(id) ?? this.#checkDeparted(id, row.stamp),
+    );
     return (bucket) => checks.every((check) => check(bucket));
   }
 
@@ -94,10 +97,17 @@ export class RowEvidence {
     return (bucket) => checks.some((check) => check(bucket));
   }
 
-  #checkDeparted(shortId: string): CoverageCheck {
+  #findCoveringHandIn(shortId: string, stamp: string | undefined): DepartureRecord | undefined {
+    if (!stamp) return undefined;
+    const handIn = findHandIn(this.#engine, shortId);
+    // A later row may include writes of the next holder.
+    return handIn && stamp <= toRowStamp(handIn.upTo) ? handIn : undefined;
+  }
+
+  #checkDeparted(shortId: string, stamp?: string): CoverageCheck {
     // The peer may have handed its writes to any member.
     if (!this.#hasAllMembers) return () => false;
-    const departure = findDeparture(this.#engine, shortId);
+    const departure = this.#findCoveringHandIn(shortId, stamp) ?? findDeparture(this.#engine, shortId);
     if (!departure) return () => false;
     const lastSeqs = new Map(departure.lastSeqs);
     return (bucket) => {

@@ -52,6 +52,7 @@ import {
 import { StableWrites, type StableView } from './stable-writes.js';
 import { TokenScope } from './token-scope.js';
 import { ReadCauses } from './read-causes.js';
+import { RowStamps } from './row-stamps.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
@@ -106,14 +107,15 @@ export interface SessionDependencies {
  * bucket, and its reply carries the extended token. A plain client's call extends the session of its connection
  * instead. The service keeps no state for a session.
  *
- * A token is untrusted, and is only compared with the local version vector. It needs no timestamp, because a
- * new write always gets a later timestamp than the stored write that it replaces.
+ * A token is untrusted, and is only compared with the local version vector. It never advances the clock,
+ * because a new write always gets a later timestamp than the stored write that it replaces.
  */
 export class SessionService implements EngineListener {
   readonly #engine: Engine;
   readonly #reads: ReaderProvider;
   readonly #scope: TokenScope;
   readonly #barriers: CoarseBarriers;
+  readonly #stamps: RowStamps;
   readonly #waiters: SessionWaiters;
   readonly #readCauses: ReadCauses;
   readonly #writeCauses: WriteCauses;
@@ -134,6 +136,7 @@ export class SessionService implements EngineListener {
     this.#scope = new TokenScope(engine, status, clusterName);
     this.#barriers = new CoarseBarriers(engine, queryVectors, wallClock);
     this.#stableWrites = new StableWrites(engine, queryVectors, wallClock);
+    this.#stamps = new RowStamps(engine);
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
@@ -271,8 +274,9 @@ export class SessionService implements EngineListener {
     // A random id makes the row unique, so that no peer reuses its cached result for an earlier scan.
     const id = randomInt(1, MAX_COARSE_ID);
     const row = createCoarseRow(`${toUserName(bucket)}@*`, witnesses.map(toShortId), [id, id]);
+    const stamp = this.#stamps.stampScan(records);
     const { session } = this.#parse(token);
-    return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [row]));
+    return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [{ ...row, stamp }]));
   }
 
   /** Returns a token for every write that this peer has now. */
@@ -487,7 +491,10 @@ export class SessionService implements EngineListener {
     const needed = stable ? dots.minus(stable) : dots;
     const shards = this.#engine.placement.catalog.findOwner(name)?.shards;
     const rows = view && stable ? [view.row] : [];
-    for (const [writerId, seqs] of needed.entries()) rows.push({ bucket: name, shards, writerId, seqs });
+    for (const [writerId, seqs] of needed.entries()) {
+      const stamp = this.#stamps.stampWrites(name, writerId, seqs);
+      rows.push({ bucket: name, shards, writerId, seqs, stamp });
+    }
     return rows;
   }
 

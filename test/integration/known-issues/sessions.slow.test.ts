@@ -34,26 +34,6 @@ describeKnownIssue('a read with the coarse token of a lost writer whose writes r
   return read(member, token, names).catch(String);
 });
 
-describeKnownIssue('a read with a coarse token after the next holder of its id is lost', 1, async () => {
-  const names = nameBuckets(50);
-  const config = { gossip, buckets: declare(names) };
-  const member = await peers.open('member', [], config);
-  const writer = await peers.open('writer', [], { ...config, storage: 'memory' });
-  const token = await writeToAll(writer, names);
-  expect(hasCoarseWriters(token)).toBe(true);
-  await writer.addPeer(`127.0.0.1:${member.port}`);
-  await waitForWrites(member, names);
-  await writer.close();
-  const proxy = await Proxy.to(member.port);
-  const borrower = await peers.open('borrower', [], { ...config, storage: 'memory' });
-  await borrower.addPeer(`127.0.0.1:${proxy.port}`);
-  await waitForWrites(borrower, names);
-  await borrower.set('other', 1);
-  await proxy.close();
-  await borrower.close();
-  return read(member, token, names).catch(String);
-});
-
 describeKnownIssue('a read with a pruned token after a rolling restart of in-memory peers', 1, async () => {
   const names = nameBuckets(25);
   const config = { gossip, buckets: declare(names), storage: 'memory' } as const;

@@ -2,6 +2,7 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import type { Database, Peer } from '../../../src/index.js';
 import { isPruned, listWitnesses, parseSession } from '../../../src/model/base/session-token.js';
+import { parseDotWriterId } from '../../../src/model/vector/dot.js';
 import { TestCluster } from '../placement/router/cluster.js';
 import { cli } from '../../tools/test-peer.js';
 import { eventually } from '../../tools/eventually.js';
@@ -52,6 +53,56 @@ test('a coarse token waits for a temporary peer, unless that peer has left clean
   } finally {
     await proxy.close();
   }
+});
+
+test('a coarse token outlives a later holder of its writer id, unless it has writes of that holder', async () => {
+  const names = nameBuckets(50);
+  // Without announcements, no peer prunes the tokens.
+  const config = { gossip: { ...gossip, durableWatermarkIntervalMs: 600_000 }, buckets: declare(names) };
+  const member = await peers.open('member', [], config);
+  const writer = await peers.open('writer', [member], { ...config, temporary: true });
+  const { version: first } = await writer.set('first', 1);
+  const written = await writeToAll(writer, names);
+  await writer.close();
+  const proxy = await Proxy.to(member.port);
+  const borrower = await peers.open('borrower', [], { ...config, storage: 'memory', peers: [proxy.port] });
+  for (const bucket of names) await eventually('the write has arrived', () => borrower.has('k', { bucket }));
+  const { version: second } = await borrower.set('second', 1);
+  expect(parseDotWriterId(second)).toBe(parseDotWriterId(first));
+  await proxy.close();
+  const lost = await writeToAll(borrower, names);
+  await borrower.close();
+
+  const continued = await record(member, async (db) => {
+    await db.set('later', 1);
+    await Promise.all(names.map((bucket) => db.get('k', { bucket })));
+  });
+  expect(hasCoarseWriters(written)).toBe(true);
+  for (const token of [written, continued]) {
+    expect(await eventually('the token is served', () => read(member, token, names))).toBe(1);
+  }
+  await expectRefused(member, lost, names);
+});
+
+test('a coarse token outlives the lender of its writer id', async () => {
+  const names = nameBuckets(50);
+  const config = { gossip, buckets: declare(names), storage: 'memory' } as const;
+  const lender = await peers.open('lender', [], config);
+  const writer = await peers.open('writer', [], config);
+  const token = await writeToAll(writer, names);
+  expect(hasCoarseWriters(token)).toBe(true);
+  await writer.addPeer(lender.url);
+  for (const bucket of names) await eventually('the write has arrived', () => lender.has('k', { bucket }));
+  await writer.close();
+  const proxy = await Proxy.to(lender.port);
+  const survivor = await peers.open('survivor', [], { ...config, peers: [proxy.port] });
+  await survivor.whenSynced();
+  await expectServed(survivor, token, names);
+  await proxy.close();
+  await lender.close();
+  // The survivor has cached its evidence, so another peer must read.
+  const reader = await peers.open('reader', [survivor], config);
+  expect(await eventually('the token is served', () => read(reader, token, names))).toBe(1);
 });
 
 test('a coarse token outlives a decommissioned member', async () => {

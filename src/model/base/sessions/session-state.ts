@@ -1,10 +1,10 @@
 import { findShard } from '../find-shard.js';
 import { DEFAULT_BUCKET } from '../ids.js';
-import { NO_INTERVALS, subtract, union } from '../intervals.js';
+import { subtract } from '../intervals.js';
 import {
   ALL_BUCKETS,
   findUnseen,
-  getSeqs,
+  mergeRow,
   type Session,
   type SessionRow,
   toRowKey,
@@ -37,13 +37,13 @@ export class SessionState implements Session {
     const added: SessionRow[] = [];
     for (const row of rows) {
       const key = toRowKey(row);
-      const before = this.rows.get(key)?.seqs ?? NO_INTERVALS;
-      const seqs = union(before, row.seqs);
+      const before = this.rows.get(key);
+      const merged = mergeRow(before, row);
       // `union` returns its first argument if the second has nothing new.
-      if (seqs === before) continue;
+      if (merged.seqs === before?.seqs) continue;
       // Deleting the row first moves it to the end of the map.
       this.rows.delete(key);
-      this.rows.set(key, { ...row, seqs });
+      this.rows.set(key, merged);
       added.push(row);
     }
     return added;
@@ -53,10 +53,12 @@ export class SessionState implements Session {
   remove(rows: Iterable<SessionRow>): void {
     this.version++;
     for (const row of rows) {
-      const before = getSeqs(this, row);
-      const seqs = subtract(before, row.seqs);
-      if (seqs.length === 0) this.rows.delete(toRowKey(row));
-      else if (seqs.length < before.length) this.rows.set(toRowKey(row), { ...row, seqs });
+      const key = toRowKey(row);
+      const before = this.rows.get(key);
+      if (!before) continue;
+      const seqs = subtract(before.seqs, row.seqs);
+      if (seqs.length === 0) this.rows.delete(key);
+      else if (seqs.length < before.seqs.length) this.rows.set(key, { ...before, seqs });
     }
   }
 

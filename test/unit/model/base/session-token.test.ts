@@ -108,15 +108,15 @@ describe('a session token', () => {
   );
 
   test.each([
-    [100, 4, 3],
-    [1, 4, 100],
-  ])('of %i buckets, %i shards and %i writers becomes one coarse row', (buckets, shards, writers) => {
+    [100, 4, 3, 3],
+    [1, 4, 100, 1],
+  ])('of %i buckets, %i shards and %i writers has %i coarse rows', (buckets, shards, writers, count) => {
     const rows = listShardRows(buckets, shards, writers);
     const token = toToken(addRows(EMPTY, rows));
     const coarse = [...parseSession(token).rows.values()].filter(isCoarse);
     expect(token.length).toBeLessThan(2000);
     expect(encodeURI(token)).toBe(token);
-    expect(coarse).toHaveLength(1);
+    expect(coarse).toHaveLength(count);
     expect(coarse.flatMap(listWitnesses)).toHaveLength(writers);
     const isCovered = (bucket: string) => coarse.some((row) => coversBucket(row, bucket));
     const uncovered = rows.filter(({ bucket }) => !isCovered(bucket));
@@ -189,6 +189,32 @@ test('a coarse token keeps its pruned row and all of its writers, also if it is 
   const [pruned, coarse] = second.rows.values();
   expect(pruned).toEqual(PRUNED);
   expect(listWitnesses(coarse as SessionRow)).toHaveLength(300);
+});
+
+describe('the timestamp of a row', () => {
+  const toStamp = (time: number): string => `-${String(time).padStart(12, '0')}`;
+  const listStamps = ({ rows }: Session): unknown[] => [...rows.values()].map(({ stamp }) => stamp);
+
+  test.each([
+    ['exact', 1, 2, [4, 3, 4, 3]],
+    ['coarse for each writer', 100, 2, [400, 399]],
+    ['coarse for all writers', 1, 100, [200]],
+  ])('is the latest of its writers in a token that is %s', (_, buckets, writers, expected) => {
+    const rows = listShardRows(buckets, 2, writers);
+    const falling = rows.map((row, i) => ({ ...row, stamp: toStamp(rows.length - i) }));
+    expect(listStamps(roundTrip(addRows(EMPTY, falling)))).toEqual(expected.map(toStamp));
+    expect(listStamps(roundTrip(addRows(EMPTY, falling.toReversed())))).toEqual(
+      expected.map(toStamp).reverse(),
+    );
+  });
+
+  test('does not fall when older writes are added or removed', () => {
+    const older = { bucket: 'b', writerId: 'a'.repeat(21) as WriterId, seqs: [1, 1], stamp: toStamp(1) };
+    const state = new SessionState();
+    state.add(EMPTY, [{ ...older, seqs: [5, 5], stamp: toStamp(5) }, older]);
+    state.remove([older]);
+    expect(listStamps(state)).toEqual([toStamp(5)]);
+  });
 });
 
 test('the writers of many shards do not become witnesses for other buckets', () => {
