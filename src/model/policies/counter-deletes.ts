@@ -47,7 +47,7 @@ function findUnsubtracted(entry: Entry, stored: CounterTotal, deleted: DeletedTo
   return listRunningTotals(entry, stored).flatMap((running) => {
     const earlier = deleted.get(running.writerId);
     if (!earlier || !continuesTotal(running, earlier)) return [];
-    // Only a context deletes the write itself. A forged row could otherwise hide all future increments.
+    // A real tombstone with this row would have superseded the write. A forged row must not hide it.
     if (earlier.writerId === entry.writerId && earlier.seq >= entry.seq) return [];
     const offset = stored.offsets?.find(({ writerId }) => writerId === earlier.writerId);
     return offset && offset.seq >= earlier.seq ? [] : [earlier];
@@ -82,7 +82,7 @@ export function listDeletedTotals(removed: Cell, deleter: WriterId): DeletedTota
     const rows = hasValue(entry) ? [toRow(entry)] : (entry.meta?.deletedTotals ?? []);
     for (const row of rows) {
       const [writerId, seq] = row;
-      // The next increment of the deleter follows the delete.
+      // The deleter needs no row, because its next increment starts from zero.
       if (writerId === deleter) continue;
       const [, latestSeq = 0] = latest.get(writerId) ?? [];
       if (seq <= latestSeq) continue;
@@ -118,7 +118,7 @@ export function findSurvivors(cell: Cell, tombstone: Dot): Survivor[] {
 export const listPins = ({ meta }: Entry): Dot[] =>
   meta?.pinnedTo?.map(([writerId, seq]) => ({ writerId, seq })) ?? [];
 
-/** Returns a copy of the rows of a tombstone that is pinned to their survivors. It deletes nothing new. */
+/** Returns a copy of a tombstone that names its survivors, and has only their rows. It deletes nothing new. */
 export function preparePinnedCopy(cell: Cell, tombstone: Dot): WriteContent | undefined {
   const survivors = findSurvivors(cell, tombstone).slice(0, MAX_PINS);
   if (survivors.length === 0) return undefined;

@@ -9,9 +9,12 @@ export interface RunningTotal extends WriterTotal {
   readonly start?: number | undefined;
 }
 
+/** The totals that a writer id wrote in one run, up to a sequence number. */
+type RunTotals = readonly [writerId: WriterId, runId: string, lastSeq: number];
+
 /**
- * The content of one counter write. Its JSON form is `[total, base, takenOver, offsets, start]`, without the
- * last items if they are empty or 0. The lists have rows of the form `[writerId, seq, total, start?]`.
+ * The content of one counter write. Its JSON form is `[total, base, takenOver, offsets, start, runId, originals]`,
+ * without the last items if they are empty or 0. A listed total has the form `[writerId, seq, total, start?]`.
  */
 export interface CounterTotal {
   /** The sum of all increments to the key under the writer id of this write, by any of its holders. */
@@ -24,9 +27,13 @@ export interface CounterTotal {
    */
   readonly takenOver: readonly RunningTotal[];
   /** The totals that a restore or a delete has replaced. Only what their writers have added since counts. */
-  readonly offsets?: readonly WriterTotal[];
+  readonly offsets?: readonly WriterTotal[] | undefined;
   /** `total` counts the increments after this sequence number. Default: 0. */
-  readonly start?: number;
+  readonly start?: number | undefined;
+  /** See `WriterState.runId`. It distinguishes the totals that have the same version after a rollback. */
+  readonly runId?: string | undefined;
+  /** The totals that were reissued as this one. Readers ignore them, so that their increments count once. */
+  readonly originals?: readonly RunTotals[] | undefined;
 }
 
 /**
@@ -38,19 +45,22 @@ export const RESTORE_WRITER = '-restored-from-backup' as WriterId;
 export const ZERO: CounterTotal = { total: 0, base: 0, takenOver: [] };
 /**
  * The maximum length of the JSON text of a stored counter total. Longer text is not parsed. Real totals stay
- * far below this length, even after a hundred restores from backup.
+ * below this length, even after a hundred restores from backup.
  */
 const MAX_TOTAL_LENGTH = 16_384;
 /** The greatest lengths of the JSON forms of a `CounterTotal` and of a `RunningTotal`. */
-const MAX_TOTAL_ITEMS = 5;
+const MAX_TOTAL_ITEMS = 7;
 const MAX_ROW_ITEMS = 4;
+const RUN_TOTALS_ITEMS = 3;
 
-export function formatTotal({ total, base, takenOver, offsets = [], start }: CounterTotal): string {
-  if (start) return JSON.stringify([total, base, takenOver.map(toItem), offsets.map(toItem), start]);
-  if (offsets.length > 0) return JSON.stringify([total, base, takenOver.map(toItem), offsets.map(toItem)]);
-  if (takenOver.length > 0) return JSON.stringify([total, base, takenOver.map(toItem)]);
-  return JSON.stringify([total, base]);
+export function formatTotal(content: CounterTotal): string {
+  const { total, base, takenOver, offsets = [], start = 0, runId = '', originals = [] } = content;
+  const optional = [takenOver.map(toItem), offsets.map(toItem), start, runId, originals];
+  const end = optional.findLastIndex(hasContent) + 1;
+  return JSON.stringify([total, base, ...optional.slice(0, end)]);
 }
+
+const hasContent = (item: unknown): boolean => (Array.isArray(item) ? item.length > 0 : Boolean(item));
 
 const toItem = ({ writerId, seq, total, start }: RunningTotal): unknown[] =>
   start ? [writerId, seq, total, start] : [writerId, seq, total];
@@ -60,13 +70,29 @@ export function parseTotal(value: string): CounterTotal {
   if (value.length > MAX_TOTAL_LENGTH) return ZERO;
   const list = parseJson(value);
   if (!Array.isArray(list) || list.length > MAX_TOTAL_ITEMS) return ZERO;
-  const [total, base, takenOverItems = [], offsetItems = [], start = 0] = list as unknown[];
+  const [total, base, takenOverItems = [], offsetItems = [], start = 0, runId = '', originals = []] =
+    list as unknown[];
   if (!isSafe(total) || !isSafe(base) || !isSafe(start)) return ZERO;
   const takenOver = parseWriterTotals(takenOverItems);
   const offsets = parseWriterTotals(offsetItems);
   if (!takenOver || !offsets) return ZERO;
-  const parsed = start === 0 ? { total, base, takenOver } : { total, base, takenOver, start };
-  return offsets.length > 0 ? { ...parsed, offsets } : parsed;
+  if (typeof runId !== 'string') return ZERO;
+  if (!Array.isArray(originals) || !originals.every(isRunTotals)) return ZERO;
+  return {
+    total,
+    base,
+    takenOver,
+    offsets: offsets.length > 0 ? offsets : undefined,
+    start: start === 0 ? undefined : start,
+    runId: runId === '' ? undefined : runId,
+    originals: originals.length > 0 ? originals : undefined,
+  };
+}
+
+function isRunTotals(item: unknown): item is RunTotals {
+  if (!Array.isArray(item) || item.length !== RUN_TOTALS_ITEMS) return false;
+  const [writerId, runId, lastSeq] = item as unknown[];
+  return isId(writerId) && typeof runId === 'string' && isSafe(lastSeq);
 }
 
 function parseWriterTotals(items: unknown): RunningTotal[] | undefined {
@@ -102,6 +128,23 @@ export function listRunningTotals({ writerId, seq }: Entry, stored: CounterTotal
   return [own, ...stored.takenOver];
 }
 
-/** Whether `earlier` counts the same increments as the total, because its writer has not restarted from zero. */
+interface ParsedWrite {
+  readonly entry: Entry;
+  readonly stored: CounterTotal;
+}
+
+/** Omits the writes that are among the `originals` of a reissued total. */
+export function omitOriginals(writes: readonly ParsedWrite[]): readonly ParsedWrite[] {
+  if (!writes.some(({ stored }) => stored.originals)) return writes;
+  const originals = writes.flatMap(({ stored }) => stored.originals ?? []);
+  const lastSeqs = new Map(originals.map(([writerId, runId, lastSeq]) => [writerId + runId, lastSeq]));
+  return writes.filter(({ entry, stored: { runId } }) => {
+    if (runId === undefined) return true;
+    const lastSeq = lastSeqs.get(entry.writerId + runId) ?? 0;
+    return entry.seq > lastSeq;
+  });
+}
+
+/** Whether the total builds on `earlier`. It does unless its writer id has started again from zero since. */
 export const continuesTotal = ({ start = 0 }: RunningTotal, earlier: WriterTotal): boolean =>
   earlier.seq > start;

@@ -35,6 +35,7 @@ import {
   type CounterTotal,
   formatTotal,
   listRunningTotals,
+  omitOriginals,
   parseTotal,
   readTotal,
   RESTORE_WRITER,
@@ -58,14 +59,16 @@ interface CounterState {
 const cachedWrites = new WeakMap<Entry, CounterTotal>();
 const cachedValues = new WeakMap<Cell, number>();
 
+const readCachedTotal = (entry: Entry): CounterTotal =>
+  getOrCreate(cachedWrites, entry, () => readTotal(entry));
+
 function readState(visible: Cell, cell: Cell): CounterState {
-  const isLarge = visible.length > LARGE_CELL_ENTRIES;
+  const read = visible.length > LARGE_CELL_ENTRIES ? readCachedTotal : readTotal;
+  const writes = visible.filter(hasValue).map((entry) => ({ entry, stored: read(entry) }));
   const deleted = readDeletedTotals(cell);
   const totals: TotalsByWriter = new Map();
   let offsets: TotalsByWriter | undefined;
-  for (const entry of visible) {
-    if (!hasValue(entry)) continue;
-    const stored = isLarge ? getOrCreate(cachedWrites, entry, () => readTotal(entry)) : readTotal(entry);
+  for (const { entry, stored } of omitOriginals(writes)) {
     const content = subtractDeleted(entry, stored, deleted);
     keepLatest(totals, listRunningTotals(entry, content), isLater);
     if (!content.offsets) continue;
@@ -104,7 +107,7 @@ export function listTotals(visible: Cell): WriterTotal[] {
 
 const toWriterTotal = ({ writerId, seq, total }: WriterTotal): WriterTotal => ({ writerId, seq, total });
 
-/** With equal sequence numbers, the offset 0 wins. Totals without a `start` mark a restart in that way. */
+/** With equal sequence numbers, the offset 0 wins. Older stores use it instead of `start`. */
 function isLaterOffset(a: WriterTotal, b: WriterTotal): boolean {
   if (a.seq !== b.seq) return a.seq > b.seq;
   return a.total === 0;
@@ -129,8 +132,8 @@ function isLater(a: WriterTotal, b: WriterTotal): boolean {
  * A delete removes the totals that the deleting peer has seen. If a total is incremented concurrently with
  * the delete, only the amount of that increment survives.
  *
- * A total may have a TTL. Once the total expires, it is left out of the
- * sum, and that writer's next increment starts from zero.
+ * A total may have a TTL. Once the total expires, it is left out of the sum, and that writer's next
+ * increment starts from zero.
  */
 export const counter: Policy = {
   ...BASIC_CAPABILITIES,
@@ -216,7 +219,7 @@ function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterSta
     : startFromZero(cell, writer);
   const isWrittenSinceOpen = previous !== undefined && previous.seq >= writer.firstSeq;
   const base = isWrittenSinceOpen ? before.base : before.total;
-  const next = { ...before, total: before.total + by, base };
+  const next = { ...before, total: before.total + by, base, runId: writer.runId };
   const areTotalsSafe = [by, next.total, next.total - next.base].every(Number.isSafeInteger);
   if (!areTotalsSafe || !isSafeSum(sum + BigInt(by))) {
     throw new RumeurError(
@@ -260,6 +263,8 @@ function reset(
     ...startFromZero(cell, writer),
     takenOver: [{ writerId: RESTORE_WRITER, seq: lastRound + 1, total: value }],
     offsets: others.map(toWriterTotal),
+    runId: writer.runId,
+    originals: readTotal(findOwnTotal(visible, writer.writerId)).originals,
   };
   const context = findOwnTotal(cell, writer.writerId)?.context;
   const meta = buildMeta(expiresAt);
@@ -324,36 +329,51 @@ function remove(cell: Cell, op: PutOp, writer: WriterState): WriteContent | unde
   return deletedTotals.length > 0 ? { ...content, meta: { deletedTotals } } : content;
 }
 
+/** Rewrites a total or a delete under a new writer id. */
+function rewriteTotal(entry: Entry, writer: WriterState, cell: Cell = [entry]): WriteContent {
+  const { writerId, seq, stamp, meta } = entry;
+  if (!hasValue(entry)) return { ...rewriteCausalEntry(entry, writer), ...(meta && { meta }) };
+  const seqAtOpen = writer.firstSeq - 1;
+  const context = contextWithoutOwn(entry, writer);
+  if (seqAtOpen > 0) context.add(writerId, 1, seqAtOpen);
+  const current = subtractDeleted(entry, readTotal(entry), readDeletedTotals(cell));
+  const { runId = '', originals = [] } = current;
+  const rewritten: CounterTotal = {
+    ...splitAtOpen(current, writerId, seqAtOpen),
+    runId,
+    // Other peers may have received the totals of this run already.
+    originals: [...originals, [writerId, runId, seq]],
+  };
+  return {
+    value: formatTotal(rewritten),
+    above: stamp,
+    ...(meta && { meta }),
+    ...(context.size > 0 && { context }),
+  };
+}
+
 /**
- * Rewrites a total under a new writer id. The new total is the amount added since the store was opened.
+ * Returns a total of the amount that `writerId` has added since the store was opened.
  *
  * The earlier amount (`base`) is recorded in `takenOver` under the old writer id. That amount cannot be
  * dropped, because this store may hold the only copy. Nor can it be added to the new total, because other
  * peers may also have it and would count it twice. The counter's value includes the amount until a later
  * total arrives for the old writer id.
  */
-function rewriteTotal(entry: Entry, writer: WriterState): WriteContent {
-  if (!hasValue(entry))
-    return { ...rewriteCausalEntry(entry, writer), ...(entry.meta && { meta: entry.meta }) };
-  const context = contextWithoutOwn(entry, writer);
-  const { total, base, takenOver, offsets, start } = readTotal(entry);
-  const seqAtOpen = writer.firstSeq - 1;
-  // At other peers, the reused sequence numbers name other totals.
-  const isReused = ({ writerId, seq }: WriterTotal): boolean =>
-    writerId === entry.writerId && seq > seqAtOpen;
-  const kept = offsets?.filter((offset) => !isReused(offset));
-  if (seqAtOpen > 0) context.add(entry.writerId, 1, seqAtOpen);
-  const former: RunningTotal = { writerId: entry.writerId, seq: seqAtOpen, total: base, start };
-  const rewritten: CounterTotal = {
+function splitAtOpen(current: CounterTotal, writerId: WriterId, seqAtOpen: number): CounterTotal {
+  const { total, base, takenOver, offsets = [], start = 0 } = current;
+  const former: RunningTotal = { writerId, seq: seqAtOpen, total: base, start };
+  const deletedSinceOpen = offsets.find((offset) => offset.writerId === writerId && offset.seq > seqAtOpen);
+  if (deletedSinceOpen) {
+    // At other peers, the sequence number of that offset names another total. Only `base` is common to both.
+    const others = offsets.filter((offset) => offset !== deletedSinceOpen);
+    return { total: total - deletedSinceOpen.total, base: 0, takenOver, offsets: [...others, former] };
+  }
+  const hasEarlierAmount = start < seqAtOpen;
+  return {
     total: total - base,
     base: 0,
-    takenOver: base === 0 ? takenOver : [...takenOver, former],
-    ...(kept && { offsets: kept }),
-  };
-  return {
-    value: formatTotal(rewritten),
-    above: entry.stamp,
-    ...(entry.meta && { meta: entry.meta }),
-    ...(context.size > 0 && { context }),
+    takenOver: hasEarlierAmount ? [...takenOver, former] : takenOver,
+    offsets,
   };
 }

@@ -117,6 +117,8 @@ export interface WriterState {
   readonly writerId: WriterId;
   /** The first sequence number that the local writer has assigned since the store was opened. */
   readonly firstSeq: number;
+  /** A random id for the time from the opening of the store to its closing. */
+  readonly runId?: string;
   /** The local version vector of the bucket. */
   readonly vector: VersionVector;
   /**

@@ -6,7 +6,7 @@ import { countBucketIntervals, type VersionVector } from '../../model/vector/ver
 import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
-import { type BucketState, hasUncoveredDeletes } from '../core/bucket-state.js';
+import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
@@ -137,15 +137,23 @@ export class DigestExchange {
   #compareData(turn: Turn, link: Link, bucket: BucketState, digest: BucketDigest, message?: Digest): void {
     // While either peer has applied deletes that its vector does not cover, equal vectors do not imply equal
     // data. The remote peer then sends no state hash.
-    if (digest.stateHash === null || hasUncoveredDeletes(bucket)) return;
+    const { stateHash } = digest;
+    const isAheadOfVector =
+      stateHash === null || hasUncoveredDeletes(bucket) || isPurgedAheadOfVector(bucket);
+    // The leader will send those deletes.
+    if (isAheadOfVector && bucket.policy.usesConsensus) return;
     const hasTtlDifference = message !== undefined && differsInTtlValues(turn, link, bucket, message);
-    if (!hasTtlDifference && equalBytes(digest.stateHash, bucket.stateHash.toBytes())) {
+    if (!hasTtlDifference && stateHash && equalBytes(stateHash, bucket.stateHash.toBytes())) {
       turn.emit({ kind: 'same', bucket });
       return;
     }
     turn.emit({ kind: 'remoteVector', link, bucket, covered: bucket.vector });
     // A difference is expected if the local writes are about to be reissued under a new writer id.
     if (this.#core.writerRetiredReason !== undefined) return;
+    if (isAheadOfVector) {
+      turn.emit({ kind: 'purgedAhead', link, bucket, hasTtlDifference });
+      return;
+    }
     this.#core.counters.divergences++;
     turn.emit({ kind: 'diverged', link, bucket, hasTtlDifference });
   }

@@ -145,7 +145,7 @@ export function openBucket(
 }
 
 /**
- * Returns whether repair has removed values whose deletes are not in the local version vector yet. In that
+ * Returns whether repair has removed values of a leader bucket whose deletes are not in its vector yet. In that
  * state, another peer with the same vector may still store those values. That difference is not a divergence.
  */
 export const hasUncoveredDeletes = ({ consistentFrom, vector }: BucketState): boolean =>
@@ -154,3 +154,9 @@ export const hasUncoveredDeletes = ({ consistentFrom, vector }: BucketState): bo
 /** Whether this peer has adopted a GC watermark, and has not received all of the writes in it yet. */
 export const isBehindOwnWatermark = ({ gcWatermark, vector }: BucketState): boolean =>
   !gcWatermark.within(vector);
+
+/** The same as `hasUncoveredDeletes`, for a gossip bucket. It lasts forever if every copy of a delete is lost. */
+export function isPurgedAheadOfVector(bucket: BucketState): boolean {
+  if (bucket.policy.usesConsensus) return false;
+  return bucket.mayHavePurged && isBehindOwnWatermark(bucket);
+}

@@ -105,6 +105,13 @@ export type ReplicaEvent =
       readonly bucket: BucketState;
       readonly hasTtlDifference: boolean;
     }
+  /** The version vectors are equal, but one of the peers has purged values whose deletes neither has received. */
+  | {
+      readonly kind: 'purgedAhead';
+      readonly link: Link;
+      readonly bucket: BucketState;
+      readonly hasTtlDifference: boolean;
+    }
   /**
    * The remote peer has garbage-collected tombstones that this peer never received. A repair must remove the
    * deleted values before this peer can request a delta (rule "watermark check" in

@@ -1,3 +1,4 @@
+import type { Policy } from '../../model/policies/policy.js';
 import type { BucketName } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
@@ -81,4 +82,10 @@ export function isUpdateOfSameKey(
 ): update is CellUpdate {
   if (!update || update instanceof FrameUpdate) return false;
   return update.bucket === bucket && update.entry.key === entry.key;
+}
+
+/** Whether the combined value of a key changes. A tombstone can change it without superseding any write. */
+export function changesAggregate({ aggregate }: Policy, before: Cell, after: Cell): boolean {
+  if (!aggregate || !after.some(hasValue)) return false;
+  return aggregate.combine(before, before) !== aggregate.combine(after, after);
 }

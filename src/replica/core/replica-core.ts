@@ -7,7 +7,7 @@ import type { Frame } from '../../protocol/frame/frame.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
 import type { BucketDigest } from '../../protocol/messages.js';
-import { type BucketState, hasUncoveredDeletes } from './bucket-state.js';
+import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from './bucket-state.js';
 import type { HybridClock } from './hybrid-clock.js';
 import type { IdempotencyTable } from '../state/idempotency-table.js';
 import type { PauseDetector } from './pause-detector.js';
@@ -279,7 +279,7 @@ export const getSharedBucket = (core: ReplicaCore, link: Link, name: BucketName)
 export const buildDigest = (bucket: BucketState): BucketDigest => ({
   bucket: bucket.name,
   vectorHash: bucket.vector.hash(),
-  stateHash: hasUncoveredDeletes(bucket) ? null : bucket.stateHash.toBytes(),
+  stateHash: hasUncoveredDeletes(bucket) || isPurgedAheadOfVector(bucket) ? null : bucket.stateHash.toBytes(),
 });
 
 /**

@@ -28,7 +28,7 @@ import type { RemovalHistory } from '../state/removal-history.js';
 import { countEntry, countFrameWrite } from '../state/write-totals.js';
 import type { BucketState } from './bucket-state.js';
 import { hasValue } from '../../model/ttl.js';
-import { FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.js';
+import { changesAggregate, FrameUpdate, isChange, isUpdateOfSameKey } from './frame-update.js';
 import { TurnBatch } from './turn-batch.js';
 import { UncommittedCells } from './uncommitted-cells.js';
 import type { ReplicaCounters } from './replica-core.js';
@@ -280,7 +280,8 @@ export class Turn {
     const isUnshadowed = oldView === before && newView === after;
     const lost = isUnshadowed ? removed : without(oldView, newView);
     const gained = isUnshadowed ? added : without(newView, oldView);
-    if (lost.some(isDeletable) || gained.some(isDeletable)) {
+    const hasChangedValues = lost.some(isDeletable) || gained.some(isDeletable);
+    if (hasChangedValues || changesAggregate(bucket.policy, before, after)) {
       this.#recordChange({ bucket: bucket.name, entry, before: oldView, cell: newView, from: this.source });
     }
     const staysAbsent = !newView.some(hasValue) && !oldView.some(hasValue);

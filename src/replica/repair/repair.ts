@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { Link } from '../../protocol/link-state.js';
-import type { BucketState } from '../core/bucket-state.js';
+import { type BucketState, isBehindOwnWatermark } from '../core/bucket-state.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
@@ -79,6 +79,8 @@ export class Repair implements Component {
       },
       diverged: (turn, { link, bucket, hasTtlDifference }) =>
         this.#onDiverged(turn, link, bucket, hasTtlDifference),
+      purgedAhead: (turn, { link, bucket, hasTtlDifference }) =>
+        this.#onPurgedAhead(turn, link, bucket, hasTtlDifference),
       repairEnded: (turn, { link, bucket, report }) => {
         this.#onRepairEnded(turn, link, bucket, report);
         if (report.mode === 'verify') verification.onRepairEnded(turn, report);
@@ -95,6 +97,17 @@ export class Repair implements Component {
       turn.log('error', 'divergence', message, { peer: link.hello?.peer });
     }
     if (turn.now >= divergence.retryAt) this.#initiator.start(turn, link, bucket, 'repair', hasTtlDifference);
+  }
+
+  /** Repairs an expected difference without an alarm. Waiting is not enough, because the deletes may be lost. */
+  #onPurgedAhead(turn: Turn, link: Link, bucket: BucketState, hasTtlDifference: boolean): void {
+    if (turn.now < this.#getDivergence(link, bucket).retryAt) return;
+    if (isBehindOwnWatermark(bucket)) {
+      this.#initiator.start(turn, link, bucket, 'repair', hasTtlDifference);
+      return;
+    }
+    // A purge adopts the neighbour's watermark, so this peer's other neighbours will expect the difference too.
+    this.#initiator.start(turn, link, bucket, 'purge');
   }
 
   #getDivergence(link: Link, bucket: BucketState): Divergence {

@@ -32,6 +32,10 @@ import { findSeqLimitError, findWriterLimitError } from '../state/vector-limits.
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';
 import { checkLoad, rankByLoadStart } from './leased-writes.js';
+import type { AffectedBucket } from './rollback-detector.js';
+
+/** Each counter write stores the run id, so it is short. Five characters have 30 random bits. */
+const RUN_ID_LENGTH = 5;
 
 /**
  * A validated op: the current state of its key, and the content to write. `content` is `undefined` if the op
@@ -62,6 +66,7 @@ type NewEntries = Map<BucketState, Entry[]>;
  */
 export class LocalWriter {
   readonly #core: ReplicaCore;
+  readonly #runId: string;
   /**
    * Idempotent writes that are waiting for a flush. They are broadcast only once they and their idempotency
    * records are on disk. Otherwise a crash could lose the record while other peers still have the write, and
@@ -71,6 +76,7 @@ export class LocalWriter {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
+    this.#runId = core.self.session.slice(0, RUN_ID_LENGTH);
     for (const bucket of core.buckets.values()) resumeSeq(core, bucket);
   }
 
@@ -328,7 +334,13 @@ export class LocalWriter {
 
   #getWriterState(bucket: BucketState): WriterState {
     const { ownSeqAtOpen, vector, droppedUpTo } = bucket;
-    return { writerId: this.#core.writerId, firstSeq: ownSeqAtOpen + 1, vector, droppedUpTo };
+    return {
+      writerId: this.#core.writerId,
+      firstSeq: ownSeqAtOpen + 1,
+      runId: this.#runId,
+      vector,
+      droppedUpTo,
+    };
   }
 
   /**
@@ -365,18 +377,21 @@ export class LocalWriter {
    * fetches the original writes.
    * @param affected limits the reissue to these buckets
    */
-  replaceRetiredWriter(turn: Turn, affected: readonly BucketState[]): void {
+  replaceRetiredWriter(turn: Turn, affected: readonly AffectedBucket[]): void {
     const { writerId: former, writerRetiredReason } = this.#core;
     if (writerRetiredReason === undefined) return;
-    const toReissue = affected.map((bucket) => ({
+    const toReissue = affected.map(({ bucket, hasEvidence }) => ({
       bucket,
+      hasEvidence,
       writer: this.#getWriterState(bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),
     }));
     this.#changeWriterId(turn, writerRetiredReason);
     this.#core.writerRetiredReason = undefined;
-    for (const { bucket, writer, entries, dots } of toReissue) {
-      const fresh = splitIntoBatches(entries).flatMap((group) => this.#reissue(turn, bucket, group, writer));
+    for (const { bucket, hasEvidence, writer, entries, dots } of toReissue) {
+      const fresh = splitIntoBatches(entries).flatMap((group) =>
+        this.#reissue(turn, { bucket, hasEvidence }, group, writer),
+      );
       // Add the whole range of sequence numbers to the version vector. This includes the unused numbers in
       // reissued batches, which belong to writes that have since been overwritten.
       if (bucket.ownSeq > 0) turn.cover(bucket, this.#core.writerId, [1, bucket.ownSeq]);
@@ -392,7 +407,12 @@ export class LocalWriter {
    * number unused. Other peers therefore see the batch as incomplete, and request it in a delta. The delta
    * delivers the overwriting writes before the batch.
    */
-  #reissue(turn: Turn, bucket: BucketState, entries: readonly Entry[], writer: WriterState): Entry[] {
+  #reissue(
+    turn: Turn,
+    { bucket, hasEvidence }: AffectedBucket,
+    entries: readonly Entry[],
+    writer: WriterState,
+  ): Entry[] {
     const { stamp: fixedStamp, batch: former } = entries[0] as Entry;
     const contents = entries.map((entry): WriteContent =>
       isInternalRecordKey(entry.key)
@@ -401,8 +421,8 @@ export class LocalWriter {
     );
     // Under first-writer-wins, keep the original timestamp. With a later timestamp, the reissued write would
     // lose conflicts that the original write had already won.
-    // A withheld write keeps it too, so that forged evidence in another bucket cannot make it win a conflict.
-    const keepsStamp = bucket.policy.superseder === 'older' || bucket.withholdsWrites;
+    // A bucket without evidence keeps it too. Another bucket's evidence must not decide its conflicts.
+    const keepsStamp = bucket.policy.superseder === 'older' || !hasEvidence;
     const stamp = keepsStamp ? fixedStamp : this.#core.clock.next(turn.wall, findGreatestAbove(contents));
     // The change of the writer id may have restarted the clock.
     this.#core.clock.observe(stamp);

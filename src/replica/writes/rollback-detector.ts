@@ -17,9 +17,16 @@ import type { WriterId } from '../../model/base/ids.js';
  * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
  */
 const ROLLBACK_CLAIM_WEIGHT = 34;
-const NO_BUCKETS: readonly BucketState[] = [];
+const NO_BUCKETS: readonly AffectedBucket[] = [];
 const DIFFERENT_WRITES = 'different writes with the versions of this peer';
 const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
+
+/** A bucket whose writes must be reissued. */
+export interface AffectedBucket {
+  readonly bucket: BucketState;
+  /** Whether this bucket itself shows that the writer id was reused. */
+  readonly hasEvidence: boolean;
+}
 
 /**
  * Detects that the local store was rolled back to an older state. After a rollback, remote peers have writes
@@ -60,15 +67,18 @@ export class RollbackDetector {
   /**
    * Returns the buckets whose writes must be reissued. Call it in each turn.
    *
-   * A write that has spread would take effect twice, so evidence counts only for its own bucket. Withheld writes
-   * are reissued too, because no neighbour has checked them, and no other peer has them.
+   * A rollback affects every bucket, but may leave evidence in only one. However, a `member` can forge evidence.
+   * Outside its own buckets, it may therefore affect only withheld writes, which no other peer has.
    */
-  takeAffected(): readonly BucketState[] {
+  takeAffected(): readonly AffectedBucket[] {
     if (this.#suspected.size === 0) return NO_BUCKETS;
-    const buckets = [...this.#core.buckets.values()];
-    const affected = buckets.filter((bucket) => this.#suspected.has(bucket) || bucket.withholdsWrites);
+    const isProven = [...this.#suspected].some(({ name }) => !isOpenToMemberRole(this.#core, name));
+    const affected: AffectedBucket[] = [];
+    for (const bucket of this.#core.buckets.values()) {
+      const hasEvidence = this.#suspected.has(bucket);
+      if (hasEvidence || isProven || bucket.withholdsWrites) affected.push({ bucket, hasEvidence });
+    }
     this.#suspected.clear();
-    if (this.#core.writerRetiredReason === undefined) return NO_BUCKETS;
     this.#hasReplacedId = true;
     return affected;
   }
@@ -90,14 +100,13 @@ export class RollbackDetector {
   }
 
   /**
-   * Records a local write that was made while this peer had no connections. Recording is skipped if the
-   * writer id had never been used before the store was opened, because a rollback cannot cause such an id to
-   * be reused.
+   * Records a local write that no neighbour can receive yet.
    */
   onLocalWrite(bucket: BucketState, firstSeq: number, lastSeq: number): void {
     // An earlier neighbour may have been outdated, so the next one must check the writes too.
     const isFirstWrite = firstSeq === bucket.ownSeqAtOpen + 1;
     if (isFirstWrite && this.#mayReuseSeqs(bucket) && !this.#isShared(bucket)) bucket.withholdsWrites = true;
+    // If the id may be new, only its withheld writes need a check.
     if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
     const earlier = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
     this.#offlineWrites.set(bucket, add(earlier, firstSeq, lastSeq));
@@ -125,11 +134,6 @@ export class RollbackDetector {
     const reused = intersect(this.#getUnsentSeqs(bucket), covered.get(this.#core.writerId));
     this.releaseWrites(bucket);
     if (reused.length === 0 || this.#isForged(bucket)) return;
-    // The id may be new, and the neighbour a copy of this store. Reissue only if the message has other evidence.
-    if (bucket.ownSeqAtOpen === 0) {
-      this.#suspected.add(bucket);
-      return;
-    }
     if (this.#retire(bucket, DIFFERENT_WRITES)) {
       turn.reportViolation(link, DIFFERENT_WRITES, ROLLBACK_CLAIM_WEIGHT);
     }

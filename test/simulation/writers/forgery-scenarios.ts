@@ -114,6 +114,42 @@ class ShopCluster {
   }
 }
 
+interface RolledBackCluster {
+  readonly world: WriterWorld;
+  readonly victim: SimPeer;
+  readonly outdated: SimPeer;
+  readonly reveal: () => void;
+}
+
+/**
+ * Rolls a peer back to before `writeLost`, and starts it with an outdated neighbour. `reveal` starts the only peer
+ * that has the lost writes.
+ */
+export function rollBackWithOutdatedNeighbour(writeLost: (victim: SimPeer) => void): RolledBackCluster {
+  const world = new WriterWorld(1);
+  world.observer = {};
+  const victim = world.add([]);
+  const outdated = world.add([victim]);
+  const current = world.add([victim]);
+  victim.write(VALUES, PUT);
+  world.advance(SYNC_MS);
+  for (const peer of [victim, outdated]) peer.leave();
+  victim.backUp();
+  victim.start();
+  writeLost(victim);
+  world.advance(SYNC_MS);
+  for (const peer of [victim, current]) peer.leave();
+  const isUnnoticed = true;
+  victim.restore(isUnnoticed);
+  for (const peer of [victim, outdated]) peer.start();
+  const reveal = (): void => {
+    world.advance(SYNC_MS);
+    current.start();
+    world.advance(SYNC_MS);
+  };
+  return { world, victim, outdated, reveal };
+}
+
 export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
   'forged writes do not use up a pooled id'() {
     const run = new ShopCluster();
@@ -137,7 +173,14 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
       run.forge(run.lender.replica.core.writerId);
     }
     run.expectIds(2);
-    run.expectTotal(COUNTS, ROUNDS);
+    for (const name of [COUNTS, run.shop]) run.expectTotal(name, ROUNDS);
+  },
+
+  'a forgery reissues no write that has spread in another bucket'() {
+    const run = new ShopCluster();
+    run.count(run.lender);
+    run.forge(run.lender.replica.core.writerId);
+    run.expectIds(1);
   },
 
   'forged writes do not use up a borrowed id'() {
@@ -226,26 +269,42 @@ export const FORGERY_SCENARIOS: Readonly<Record<string, () => void>> = {
   },
 
   'a real rollback repeats no increment in a bucket that lost nothing'() {
-    const world = new WriterWorld(1);
-    world.observer = {};
-    const victim = world.add([]);
-    const outdated = world.add([victim]);
-    const current = world.add([victim]);
-    world.advance(SYNC_MS);
-    for (const peer of [victim, outdated]) peer.leave();
-    victim.backUp();
-    victim.start();
-    victim.write(VALUES, PUT);
-    world.advance(SYNC_MS);
-    for (const peer of [victim, current]) peer.leave();
-    const isUnnoticed = true;
-    victim.restore(isUnnoticed);
-    for (const peer of [victim, outdated]) peer.start();
+    const { victim, reveal } = rollBackWithOutdatedNeighbour((peer) => peer.write(VALUES, PUT));
+    victim.write(COUNTS, INCREMENT);
+    reveal();
+    expectTotal(victim, COUNTS, 1);
+  },
+
+  'a real rollback repeats no increment that has spread in its own bucket'() {
+    const { world, victim, outdated, reveal } = rollBackWithOutdatedNeighbour((peer) => {
+      for (let round = 0; round < ROUNDS; round++) peer.write(COUNTS, { ...INCREMENT, key: 'other' });
+    });
     victim.write(COUNTS, INCREMENT);
     world.advance(SYNC_MS);
-    current.start();
-    world.advance(SYNC_MS);
-    expectTotal(victim, COUNTS, 1);
+    // A repair removes the original later, so the final value alone would prove nothing.
+    world.observer = { handled: () => expectTotal(outdated, COUNTS, 1) };
+    reveal();
+    for (const peer of world.peers) expectTotal(peer, COUNTS, 1);
+  },
+
+  'a real rollback loses no new write in a bucket that shows no evidence'() {
+    const { world, victim, reveal } = rollBackWithOutdatedNeighbour((peer) => {
+      peer.write(VALUES, PUT);
+      for (let round = 0; round < 2; round++) peer.write(COUNTS, { ...INCREMENT, key: 'other' });
+    });
+    for (const key of ['key', 'last']) victim.write(COUNTS, { ...INCREMENT, key });
+    reveal();
+    for (const peer of world.peers) expectTotal(peer, COUNTS, 1);
+  },
+
+  'a real rollback loses no write in a bucket that the restored store had never written'() {
+    const { victim, outdated, reveal } = rollBackWithOutdatedNeighbour((peer) =>
+      peer.write(COUNTS, INCREMENT),
+    );
+    outdated.leave();
+    victim.write(COUNTS, INCREMENT);
+    reveal();
+    expectTotal(victim, COUNTS, 2);
   },
 
   'a real rollback loses no offline write that follows a link to an outdated peer'() {

@@ -128,7 +128,7 @@ export const MUTANTS: readonly WriterMutant[] = [
     '',
   ]),
   mutant('forgeries: each one replaces the id', /piled up/, [DETECTOR, 'this.#hasReplacedId = true;', '']),
-  mutant('rollback: writes that have spread are reissued', /total/, [
+  mutant('rollback: a forgery reissues every bucket', /piled up/, [
     DETECTOR,
     '|| bucket.withholdsWrites',
     '|| true',
@@ -136,13 +136,29 @@ export const MUTANTS: readonly WriterMutant[] = [
   mutant('rollback: withheld writes are not reissued', /total/, [DETECTOR, '|| bucket.withholdsWrites', '']),
   mutant('rollback: withheld writes get new timestamps', /stamp/, [
     'replica/writes/local-writer',
-    '|| bucket.withholdsWrites',
+    '|| !hasEvidence',
     '',
   ]),
   mutant('rollback: writes are pushed before the first vector', /total/, [
     'replica/broadcast/eager-push',
     'bucket.withholdsWrites',
     'false',
+  ]),
+  mutant('rollback: only buckets with evidence are reissued', /total/, [DETECTOR, '|| isProven', '']),
+  mutant('rollback: a reissued total counts twice', /total/, [
+    'model/policies/counter-total',
+    'entry.seq > lastSeq',
+    'true',
+  ]),
+  mutant('purge: it counts as a divergence', /divergence/, [
+    'replica/core/bucket-state',
+    'bucket.mayHavePurged &&',
+    'false &&',
+  ]),
+  mutant('purge: it does not spread', /diverged/, [
+    'replica/repair/repair',
+    "this.#initiator.start(turn, link, bucket, 'purge');",
+    '',
   ]),
   mutant('rollback: a past neighbour rules it out', /total/, [DETECTOR, 'if (isFirstWrite', 'if (false']),
   mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, '!options.durable', 'false']),

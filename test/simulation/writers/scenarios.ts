@@ -13,6 +13,7 @@ import { Violation } from '../violation.js';
 import { COUNTS, WriterWorld } from './writer-world.js';
 
 const SETTLE_MS = 300;
+const COLLECTION_MS = 60_000;
 const NO_DISCOVERY = { discovery: false };
 
 function expectIds({ checks: { writerIds } }: WriterWorld, limit: number): void {
@@ -38,6 +39,26 @@ function startWithPool(): { world: WriterWorld; lender: SimPeer; pod: SimPeer } 
   const pod = world.addTemporary([lender]);
   deploy(world, pod);
   return { world, lender, pod };
+}
+
+/** Lets one of two outdated peers purge a deleted value. Its source is lost before it sends the delta. */
+function loseSourceAfterPurge(): void {
+  const world = new WriterWorld(1);
+  const source = world.add([]);
+  const purged = world.addTemporary([source]);
+  const outdated = world.addTemporary([source, purged]);
+  const hasValue = (peer: SimPeer): boolean => peer.view.get(COUNTS, 'key').length > 0;
+  source.write(COUNTS, { key: 'key', increment: 1 });
+  world.advance(SETTLE_MS);
+  for (const peer of [purged, outdated]) peer.leave();
+  source.write(COUNTS, { key: 'key', value: null });
+  world.advance(COLLECTION_MS);
+  purged.start();
+  world.run(world.now + COLLECTION_MS, () => !hasValue(purged));
+  source.leave();
+  outdated.start();
+  world.advance(COLLECTION_MS);
+  if (hasValue(purged) || hasValue(outdated)) throw new Violation('diverged', 'the deleted value remains');
 }
 
 interface SecureStart {
@@ -68,6 +89,8 @@ function forge(world: WriterWorld, from: SimPeer, message: PeerMessage): void {
 }
 
 export const SCENARIOS: Readonly<Record<string, () => void>> = {
+  'a purge without its delta spreads, and is no divergence': loseSourceAfterPurge,
+
   'peers that start together find the ids at all members'() {
     const world = new WriterWorld(1);
     const seed = world.add([]);

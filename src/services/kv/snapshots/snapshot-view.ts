@@ -1,3 +1,4 @@
+import { formatMeta } from '../../../model/entry-metadata.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { compareUtf8, copyString } from '../../../model/base/bytes.js';
 import type { BucketName } from '../../../model/base/ids.js';
@@ -56,7 +57,10 @@ export class SnapshotView implements StoreView {
     saved.cells.set(key, cell);
     saved.order.add(key);
     this.#bytes += ENTRY_BYTES + key.length;
-    for (const { value } of cell) this.#bytes += value?.length ?? 0;
+    for (const { value, meta } of cell) {
+      this.#bytes += value?.length ?? 0;
+      if (meta?.deletedTotals) this.#bytes += formatMeta(meta).length;
+    }
   }
 
   forget(bucket: BucketName): void {

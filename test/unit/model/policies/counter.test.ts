@@ -2,6 +2,8 @@ import { describe, expect, test } from '@jest/globals';
 import fc from '../../../tools/properties.js';
 import type { WriterId } from '../../../../src/model/base/ids.js';
 import { type Entry, sealEntry } from '../../../../src/model/entry.js';
+import { MAX_DEPENDENCIES } from '../../../../src/model/causal-dependencies.js';
+import { validateMetas } from '../../../../src/protocol/frame/entry-metadata-codec.js';
 import type { LocalOp } from '../../../../src/model/write-op.js';
 import { counter, counterValue, parseTotalValue } from '../../../../src/model/policies/counter.js';
 import { formatTotal, parseTotal } from '../../../../src/model/policies/counter-total.js';
@@ -166,4 +168,51 @@ describe('a counter', () => {
       }),
     );
   });
+});
+
+describe('a reissued total', () => {
+  const reissue = (entry: Entry, cell = [entry]): Entry => {
+    const { value, context } = counter.rewrite(entry, { ...STATE, firstSeq: 8 }, cell);
+    return total(value ?? '', OTHER, 20, context);
+  };
+  const original = total('[7,4,[],[],0,"run"]', WRITER_ID, 9);
+
+  test('replaces the totals of its run, but not those of a copy of the store', () => {
+    const reissued = reissue(original);
+    expect(counterValue([original, reissued])).toBe(7);
+    expect(counterValue([total('[5,4,[],[],0,"run"]', WRITER_ID, 8), reissued])).toBe(7);
+    expect(counterValue([total('[5,4,[],[],0,"copy"]', WRITER_ID, 8), reissued])).toBe(8);
+  });
+
+  test.each<[string, LocalOp, number]>([
+    ['an increment', incrementBy(1), 8],
+    ['a restore', { key: 'k', increment: 100, resets: [] }, 100],
+  ])('still replaces them after %s', (_name, op, expected) => {
+    const next = counter.prepare([original, reissue(original)], op, { ...STATE, writerId: OTHER });
+    expect(counterValue([original, total(next?.value ?? '', OTHER, 21)])).toBe(expected);
+  });
+
+  test.each([
+    ['before the start', total('[3,0]', WRITER_ID, 6), 4],
+    ['since the start', total('[6,4]', WRITER_ID, 8), 1],
+  ])('does not bring back a deleted total from %s', (_name, deleted, expected) => {
+    const content = counter.prepare([deleted], { key: 'k', value: null }, { ...STATE, writerId: OTHER });
+    const tombstone = sealEntry({ ...total('', OTHER, 10), ...content });
+    const reissued = reissue(original, [original, tombstone]);
+    expect(counterValue([tombstone, reissued])).toBe(expected);
+    expect(counterValue([reissued])).toBe(expected);
+  });
+});
+
+test('the delete of a large counter lists the newest totals, within the limits on metadata', () => {
+  const cell = Array.from({ length: 1000 }, (_, i) =>
+    total('[1,0]', String(i).padStart(21, 'w') as WriterId),
+  );
+  const meta = counter.prepare(cell, { key: 'k', value: null }, STATE)?.meta;
+  const listed = meta?.deletedTotals?.map(([writerId]) => writerId);
+  expect(listed).toContain(cell.at(-400)?.writerId);
+  expect(listed).not.toContain(cell[0]?.writerId);
+  const longestDependency = [OTHER, 2 ** 52, 2 ** 52] as const;
+  const after = Array.from({ length: MAX_DEPENDENCIES }, () => longestDependency);
+  expect(() => validateMetas([{ ...meta, after }])).not.toThrow();
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import { Buffer } from 'node:buffer';
 import { DEFAULT_BUCKET, type WriterId } from '../../../../src/model/base/ids.js';
 import { sealEntry } from '../../../../src/model/entry.js';
-import { type EntryMeta, MAX_META_LENGTH } from '../../../../src/model/entry-metadata.js';
+import { type EntryMeta, MAX_META_LENGTH, MAX_PINS } from '../../../../src/model/entry-metadata.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import { validateFrame } from '../../../../src/protocol/frame/validate.js';
 import { Frame } from '../../../../src/protocol/frame/frame.js';
@@ -54,6 +54,32 @@ describe('entry metadata in a frame', () => {
       return withMeta.length - withoutMeta.length;
     };
     expect(overhead(101) - overhead(1)).toBe(200);
+  });
+
+  test('carries the deleted totals of a counter', () => {
+    const meta: EntryMeta = {
+      deletedTotals: [
+        [writerId, 1, -5],
+        [writerId, 2, 0, 9],
+      ],
+      pinnedTo: [[writerId, 3]],
+    };
+    expect(receive(frameWith(meta).bytes).meta(0)).toEqual(meta);
+  });
+
+  test.each<[string, object]>([
+    ['totals that are not a list', { deletedTotals: {} }],
+    ['a total that is not a list', { deletedTotals: [null] }],
+    ['a wrong writer id', { deletedTotals: [['x', 1, 1]] }],
+    ['the sequence number 0', { deletedTotals: [[writerId, 0, 1]] }],
+    ['a fractional total', { deletedTotals: [[writerId, 1, 0.5]] }],
+    ['a wrong expiry', { deletedTotals: [[writerId, 1, 1, 'soon']] }],
+    ['an extra item', { deletedTotals: [[writerId, 1, 1, 1, 1]] }],
+    ['too many totals', { deletedTotals: Array(600).fill([writerId, 1, 1]) }],
+    ['an incomplete pin', { pinnedTo: [[writerId]] }],
+    ['too many pins', { pinnedTo: Array(MAX_PINS + 1).fill([writerId, 1]) }],
+  ])('is rejected if the delete of a counter has %s', (_name, meta) => {
+    expect(() => receive(frameWith(meta).bytes)).toThrow('invalid metadata');
   });
 
   test.each([
