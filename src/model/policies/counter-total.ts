@@ -119,8 +119,11 @@ function parseJson(value: string): unknown {
   }
 }
 
-export const readTotal = (entry: Entry | undefined): CounterTotal =>
-  entry?.value ? parseTotal(entry.value) : ZERO;
+export function readTotal(entry: Entry | undefined): CounterTotal {
+  // Each access to a stored value is a system call.
+  const value = entry?.value;
+  return value ? parseTotal(value) : ZERO;
+}
 
 /** Returns the total of the write, followed by the totals that it has taken over. */
 export function listRunningTotals({ writerId, seq }: Entry, stored: CounterTotal): RunningTotal[] {

@@ -89,6 +89,16 @@ function keepLatest(
   }
 }
 
+/** @param known the content of one entry of `visible`, if the caller has already read it */
+function readSum(visible: Cell, cell: Cell, known?: CounterTotal): bigint {
+  // Most counters have one total, and need no tables.
+  if (cell.length === 1) {
+    const { total, takenOver, offsets, originals } = known ?? readTotal(visible[0]);
+    if (takenOver.length === 0 && !offsets && !originals) return BigInt(total);
+  }
+  return exactSum(readState(visible, cell));
+}
+
 function exactSum({ totals, offsets }: CounterState): bigint {
   let sum = 0n;
   for (const running of totals.values()) {
@@ -163,7 +173,7 @@ export const counter: Policy = {
  * @param cell all stored entries of the key, if `visible` lacks its tombstones
  */
 export function counterValue(visible: Cell, cell = visible): number {
-  const sum = (): number => Number(exactSum(readState(visible, cell)));
+  const sum = (): number => Number(readSum(visible, cell));
   return visible.length > LARGE_CELL_ENTRIES ? getOrCreate(cachedValues, visible, sum) : sum();
 }
 
@@ -210,13 +220,15 @@ function comesAfter(later: Entry, earlier: Entry): boolean {
 
 function increment(cell: Cell, visible: Cell, op: IncrementOp, writer: WriterState): WriteContent {
   const { key, expiresAt } = op;
-  const sum = exactSum(readState(visible, cell));
-  const by = resolveIncrement(op, Number(sum));
   const previous = findOwnTotal(visible, writer.writerId);
+  const stored = previous && readTotal(previous);
+  const sum = readSum(visible, cell, stored);
+  const by = resolveIncrement(op, Number(sum));
   // The new total stores the deleted amount as an offset, so it does not need the tombstone.
-  const before = previous
-    ? subtractDeleted(previous, readTotal(previous), readDeletedTotals(cell))
-    : startFromZero(cell, writer);
+  const before =
+    previous && stored
+      ? subtractDeleted(previous, stored, readDeletedTotals(cell))
+      : startFromZero(cell, writer);
   const isWrittenSinceOpen = previous !== undefined && previous.seq >= writer.firstSeq;
   const base = isWrittenSinceOpen ? before.base : before.total;
   const next = { ...before, total: before.total + by, base, runId: writer.runId };
