@@ -5,6 +5,7 @@ import {
   fdatasync,
   fstatSync,
   fsync,
+  ftruncateSync,
   openSync,
   readdirSync,
   readSync,
@@ -35,6 +36,11 @@ const BLOCK_BYTES = 4096;
 /** If a read requests more than this many bytes, its length is first capped at the size of the file. */
 const LARGE_READ_BYTES = 2 ** 20;
 
+/** The most zeros that one write puts after its data. See "Preallocation" in docs/internals/log-format.md. */
+const PREALLOCATED_BYTES = 2 ** 18;
+/** The zeros pay off only if they have room for at least this many writes of the current size. */
+const MIN_PREALLOCATED_WRITES = 8;
+
 const MISSING_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR']);
 
 /**
@@ -46,6 +52,8 @@ export class DiskFileSystem implements FileSystem {
   /** The sizes of the created files. Each write names its offset, because a file can have two descriptors. */
   readonly #sizes = new Map<string, number>();
   #newest: string | undefined;
+  /** The end of the zeros that follow the data of the newest file. */
+  #preallocatedEnd = 0;
   busySince: number | undefined;
   /** Removed files. They stay open and readable until the next `remove` call. */
   #removed: readonly string[] = [];
@@ -67,6 +75,7 @@ export class DiskFileSystem implements FileSystem {
 
   create(name: string): void {
     const path = join(this.#directory, name);
+    this.trim();
     this.#close(DSYNC_KEY);
     this.#newest = name;
     this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, FILE_MODE));
@@ -105,18 +114,44 @@ export class DiskFileSystem implements FileSystem {
       });
       return;
     }
-    const joined = parts.length > MAX_WRITE_PARTS ? [Buffer.concat(parts)] : parts;
-    this.#write(name, this.#fd(DSYNC_KEY), joined, done);
+    // The zeros need one more part.
+    const joined = parts.length >= MAX_WRITE_PARTS ? [Buffer.concat(parts)] : parts;
+    const zeros = this.#preallocate(this.#sizes.get(name) ?? 0, measure(parts));
+    this.#write(name, this.#fd(DSYNC_KEY), joined, done, zeros);
   }
 
-  #write(name: string, fd: number, parts: readonly Uint8Array[], done: IoCallback): void {
-    const size = parts.reduce((sum, { length }) => sum + length, 0);
+  /**
+   * Returns the zeros that should follow this write. Later writes replace them and leave the file's size and
+   * blocks as they are, so their flush needs no commit of the file system's journal.
+   */
+  #preallocate(at: number, size: number): Buffer | undefined {
+    const end = at + size;
+    if (end <= this.#preallocatedEnd) return undefined;
+    // A small file at most doubles.
+    const length = Math.min(at, PREALLOCATED_BYTES);
+    if (length < BLOCK_BYTES || length < MIN_PREALLOCATED_WRITES * size) return undefined;
+    this.#preallocatedEnd = end + length;
+    return Buffer.alloc(length);
+  }
+
+  trim(): void {
+    const preallocatedEnd = this.#preallocatedEnd;
+    this.#preallocatedEnd = 0;
+    if (this.#newest === undefined) return;
+    const size = this.#sizes.get(this.#newest);
+    if (size !== undefined && size < preallocatedEnd) ftruncateSync(this.#fd(this.#newest), size);
+  }
+
+  #write(name: string, fd: number, parts: readonly Uint8Array[], done: IoCallback, zeros?: Buffer): void {
+    const size = measure(parts);
     const at = this.#sizes.get(name) ?? 0;
     this.#sizes.set(name, at + size);
     const end = this.#trackOperation(done);
-    writev(fd, parts as Uint8Array[], at, (error, written) => {
+    const buffers = zeros ? [...parts, zeros] : parts;
+    writev(fd, buffers as Uint8Array[], at, (error, written) => {
+      // A disk that is too full for the zeros does not fail the write.
       if (error) end(error);
-      else if (written === size) end();
+      else if (written >= size) end();
       else end(new ShortWriteError(written, size));
     });
   }
@@ -215,6 +250,8 @@ export class DiskFileSystem implements FileSystem {
     return fd;
   }
 }
+
+const measure = (parts: readonly Uint8Array[]): number => parts.reduce((sum, { length }) => sum + length, 0);
 
 /**
  * Like `readSync`, but returns zeros for an unreadable block. The zeros fail the checksums and are handled as

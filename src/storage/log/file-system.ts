@@ -43,8 +43,12 @@ export interface FileSystem {
   /**
    * A synchronous write in the sense of `O_DSYNC`: like `append`, but also flushes the appended bytes. It does
    * not flush earlier bytes of the file. A file system omits this method if a separate flush costs nothing.
+   *
+   * It may preallocate space. The file then ends with zeros until `trim` or `create` is called.
    */
   appendAndFlush?(name: string, parts: readonly Uint8Array[], done: IoCallback): void;
+  /** Removes the preallocated zeros from the newest file. No write may be in progress. */
+  trim?(): void;
   flush(name: string, done: IoCallback): void;
   flushDirectory(done: IoCallback): void;
   /** Removes files. The removed files stay readable until the next `remove` call. */

@@ -229,7 +229,7 @@ export class LogWriter {
       else this.#fs.append(name, parts, done);
     };
     const isUnreliable = (error: unknown): boolean =>
-      isSynchronous && !this.#isRejectedByFullDisk(name, error);
+      isSynchronous && !this.#isRejectedByFullDisk(name, at, error);
     this.#perform(append, isUnreliable, () => {
       if (isSynchronous) {
         this.#flushedBytes = at;
@@ -254,12 +254,16 @@ export class LogWriter {
   /**
    * Whether a synchronous write failed for lack of space, and not while flushing. A flush can report a full
    * disk too, but the file then contains bytes that the system did not confirm.
+   * @param end the offset at which the write would have ended
    */
-  #isRejectedByFullDisk(name: string, error: unknown): boolean {
+  #isRejectedByFullDisk(name: string, end: number, error: unknown): boolean {
+    if (!isDiskFullError(error)) return false;
     const appended = error instanceof ShortWriteError ? error.written : 0;
     const confirmed = this.#writtenBytes + appended;
     try {
-      return isDiskFullError(error) && this.#fs.identify(name).size === confirmed;
+      // The size of the file proves nothing, because it includes the preallocated zeros.
+      const unconfirmed = this.#fs.read(name, confirmed, end - confirmed);
+      return unconfirmed.every((byte) => byte === 0);
     } catch {
       return false;
     }

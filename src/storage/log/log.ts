@@ -301,6 +301,7 @@ export class Log {
       };
     }
     try {
+      this.#fs.trim?.();
       const identity = this.#fs.identify(segmentFileName(this.#segment));
       const metadata = Buffer.from(JSON.stringify(identity));
       this.#fs.create(name);

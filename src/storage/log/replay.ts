@@ -209,6 +209,8 @@ export class Replay {
       const record = reader.read(at, verification);
       if (record === undefined) {
         if (isNewest && !this.#isFlushedBeyond(reader, at)) break;
+        // During a read-only replay, the running peer may have replaced its preallocated zeros.
+        if (isNewest && new RecordReader(this.#fs, name).read(at, verification)) break;
         throw new CorruptionError(`${name} is corrupt at byte ${at}`, name, at);
       }
       // The checkpoint of the newest segment replaces the metadata of all older segments.

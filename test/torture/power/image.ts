@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Random } from '../../../src/model/base/random.js';
@@ -64,6 +65,13 @@ export function filesAfter(
   const effective = ignoresFlushes ? happened.filter(isNoFlush) : happened;
   applyEvents(disk, effective);
   disk.losePower();
+  // Any segment can end with preallocated zeros, because their removal is not flushed.
+  for (const [name, file] of disk.names) {
+    if (!name.endsWith('.log') || random.float() < 0.5) continue;
+    const { changed } = file;
+    disk.append(file, Buffer.alloc(random.integer(1, 8192)));
+    file.changed = changed;
+  }
   const files = [...disk.names].map(
     ([name, { bytes, inode, changed }]) => [name, { bytes, inode, changed }] as const,
   );

@@ -61,6 +61,22 @@ test('plain and synchronous writes append in order, also to an older file', asyn
   expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`abcd${'e'.repeat(2000)}f`);
 });
 
+onLinux('synchronous writes replace preallocated zeros, which a finished file no longer has', async () => {
+  const appendAndFlush = (text: string): Promise<unknown> =>
+    new Promise((resolve) => fs.appendAndFlush('1.log', [Buffer.from(text)], resolve));
+  const earlier = 'a'.repeat(10_000);
+  fs.create('1.log');
+  await append('1.log', earlier);
+  await appendAndFlush('b');
+  const { size } = fs.identify('1.log');
+  await append('1.log', 'c');
+  await appendAndFlush('d');
+  expect(fs.identify('1.log').size).toBe(size);
+  expect(fs.read('1.log', earlier.length, 4).toString()).toBe('bcd\0');
+  fs.create('2.log');
+  expect(readFileSync(join(directory, '1.log'), 'utf8')).toBe(`${earlier}bcd`);
+});
+
 onLinux('only the newest file is open with O_DSYNC', async () => {
   const listSynchronous = (): string[] =>
     readdirSync('/proc/self/fd').flatMap((fd) => {

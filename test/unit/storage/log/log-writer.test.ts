@@ -19,7 +19,8 @@ class RecordingFileSystem extends MemoryFileSystem {
   appendAndFlush(name: string, parts: readonly Uint8Array[], done: IoCallback): void {
     this.calls.push('appendAndFlush');
     const { failure } = this;
-    const written = failure ? [new Uint8Array(failure.bytes)] : parts;
+    // Preallocated zeros follow the bytes of the failed write.
+    const written = failure ? [new Uint8Array(4096).fill(1, 0, failure.bytes)] : parts;
     super.append(name, written, () => done(failure?.error));
   }
 
