@@ -255,7 +255,7 @@ export class Connection {
   #buildDisconnectError(event: string, details?: { sent: true }): RumeurError {
     const message = `${this.url} closed the connection before responding to ${event}`;
     const hint = details?.sent
-      ? 'the request may still have been executed. Either the peer stopped or the message was too large'
+      ? 'the request may still have been executed. The peer stopped, or the message was too large'
       : 'check that the peer is running';
     return new RumeurError('PEER_UNREACHABLE', message, { hint, details });
   }

@@ -56,9 +56,14 @@ const waitForAll = <T>(items: MaybePromise<T>[]): MaybePromise<T[]> =>
   items.some((item) => item instanceof Promise) ? Promise.all(items) : (items as T[]);
 
 /** `T` is the type that the user expects. Only a schema can verify it. */
-function decode<T>(schema: BucketSchema | undefined, key: unknown, text: string): MaybePromise<T> {
+function decode<T>(
+  schema: BucketSchema | undefined,
+  key: unknown,
+  text: string,
+  parse = decodeValue,
+): MaybePromise<T> {
   if (schema?.['~stored']) return text as T;
-  const value = decodeValue(text);
+  const value = parse(text);
   return (schema ? applySchema(schema, key, value, READ_HINT) : value) as MaybePromise<T>;
 }
 
@@ -89,7 +94,7 @@ export function createKeyReader(guard: CallGuard, schema?: BucketSchema): KeyRea
   return {
     get: <T>(key: string, options?: ReadOptions) =>
       guard.call(READ, 'get', [key], options, ({ found, value }) =>
-        found ? decode<T>(schema, key, value) : undefined,
+        found ? decode<T>(schema, key, value, guard.invoker.decode) : undefined,
       ),
     entry: <T>(key: string, options?: EntryOptions) =>
       guard.call(READ, 'entry', [key], options, ({ found, value }) =>

@@ -46,6 +46,8 @@ export interface CallSession {
 export interface Invoker {
   /** The peer's limits for keys and values. */
   readonly limits: ValueLimits;
+  /** Replaces `decodeValue` for the result of a `get`. An embedded peer uses its value cache for that. */
+  readonly decode?: (text: string) => unknown;
   /**
    * Runs an operation. It may return or throw synchronously.
    * @param options as the user passed them. The peer validates them.

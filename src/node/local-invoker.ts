@@ -46,6 +46,7 @@ export function createLocalInvoker(
   };
   return {
     limits: caller.limits,
+    decode: (text) => defaultCaller.services.kv.decode(text),
     call(name, args, options, _kind, signal) {
       const abortableCaller = signal ? { ...caller, signal } : caller;
       return dispatcher.call<typeof name, 'stored'>(name, args, options, abortableCaller);

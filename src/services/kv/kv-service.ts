@@ -119,6 +119,11 @@ export class KvService implements Reads, EngineListener {
     return this.#readKey(bucket, () => this.#reads.reader.read(bucket, key));
   }
 
+  /** Decodes the result of `read` for a caller in this process. */
+  decode(text: string): unknown {
+    return this.#reads.decode(text);
+  }
+
   readMany(name: string, keys: readonly string[]): MaybePromise<(string | undefined)[]> {
     const bucket = this.#engine.bucket(name);
     return this.#readWhole(bucket, (current) => this.#reads.reader.readMany(current, keys));

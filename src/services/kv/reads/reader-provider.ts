@@ -44,6 +44,11 @@ export class ReaderProvider {
     return this.#open(state);
   }
 
+  /** See `ValueCache.decode`. */
+  decode(text: string): unknown {
+    return this.#cache.decode(text);
+  }
+
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
     this.#reader?.recordChanges(list);

@@ -1,5 +1,9 @@
 import { Buffer } from 'node:buffer';
+import { getHeapStatistics } from 'node:v8';
+import { isStoredBytes } from '../../../contract/bytes-value.js';
+import { decodeValue } from '../../../contract/key-value-validation.js';
 import type { WallClock } from '../../../model/ttl.js';
+import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.js';
 
 /** The fields of a row of the index. `START` counts all bytes since the allocation, so it never wraps. */
 const POSITION = 0;
@@ -15,6 +19,12 @@ const INITIAL_BYTES = 2 ** 18;
 const GROWTH_FACTOR = 4;
 /** A larger value would evict many others, and decoding it costs much more than its system call. */
 const MAX_CACHED_VALUE_BYTES = 2 ** 16;
+/** Parsed values may use this share of the cache, and this share of the heap. */
+const PARSED_CACHE_SHARE = 0.5;
+const PARSED_HEAP_SHARE = 0.01;
+
+/** A value from the ring, or one that is already parsed. */
+type Hit = ParsedValue | { readonly text: string; readonly expiresAt: number; readonly position: number };
 
 /**
  * Recently read values, by the position of their write in one open store. A position never names another
@@ -23,15 +33,20 @@ const MAX_CACHED_VALUE_BYTES = 2 ** 16;
  * The values are in a ring buffer, where new ones overwrite the oldest. The index has one possible row for each
  * position. Both are outside the JavaScript heap, so their size is exact and they cause no garbage collection.
  * Based on the circular log and lossy index of Lim et al., "MICA", 2014.
+ *
+ * An embedded peer also keeps the values that it reads repeatedly in parsed form. See `decode`.
  */
 export class ValueCache {
   hits = 0;
   misses = 0;
-  readonly #maxBytes: number;
+  /** The limit on the ring and its index. */
+  #maxBytes: number;
   #ring = Buffer.alloc(0);
   #rows = new Float64Array(0);
   /** The `START` of the next value. */
   #end = 0;
+  #parsed: ParsedValues | undefined;
+  #lastHit: Hit | undefined;
 
   /** @param maxBytes the limit on the values and their index together. 0 disables the cache. */
   constructor(maxBytes: number) {
@@ -40,18 +55,48 @@ export class ValueCache {
 
   /** The allocated memory. */
   get bytes(): number {
+    return this.#ringBytes + (this.#parsed?.bytes ?? 0);
+  }
+
+  get #ringBytes(): number {
     return this.#ring.length + this.#rows.byteLength;
   }
 
   /** Returns the value of a write, unless it is not cached or has expired. */
   get(position: number, now: WallClock): string | undefined {
-    const value = this.#find(position, now);
-    if (value === undefined) this.misses++;
-    else this.hits++;
-    return value;
+    const hit = this.#parsed?.get(position) ?? this.#find(position);
+    if (!hit || hasExpired(hit, now)) {
+      this.misses++;
+      return undefined;
+    }
+    this.hits++;
+    this.#lastHit = hit;
+    return hit.text;
   }
 
-  #find(position: number, now: WallClock): string | undefined {
+  /** Like `decodeValue`, but faster for the text that `get` has just returned. The result is never shared. */
+  decode(text: string): unknown {
+    const hit = this.#lastHit;
+    this.#lastHit = undefined;
+    if (hit?.text !== text) return decodeValue(text);
+    if ('value' in hit) return copyParsed(hit.value);
+    const value = decodeValue(text);
+    if (isStoredBytes(text)) return value;
+    this.#parsed ??= this.#createParsedValues();
+    const isKept = this.#parsed.offer(hit.position, { text, expiresAt: hit.expiresAt, value });
+    return isKept ? copyParsed(value) : value;
+  }
+
+  /** Takes their memory from the ring. A peer with only remote clients keeps the whole ring. */
+  #createParsedValues(): ParsedValues {
+    const heapShare = PARSED_HEAP_SHARE * getHeapStatistics().heap_size_limit;
+    const bytes = Math.floor(Math.min(PARSED_CACHE_SHARE * this.#maxBytes, heapShare));
+    this.#maxBytes -= bytes;
+    if (this.#ringBytes > this.#maxBytes) this.#reallocate();
+    return new ParsedValues(bytes);
+  }
+
+  #find(position: number): Hit | undefined {
     const rows = this.#rows;
     if (rows.length === 0) return undefined;
     const row = this.#getRow(position);
@@ -63,9 +108,8 @@ export class ValueCache {
     const isOverwritten = this.#end - start > this.#ring.length;
     if (isOverwritten) return undefined;
     const expiresAt = rows[row + EXPIRES_AT] as number;
-    if (expiresAt !== Infinity && expiresAt <= now()) return undefined;
     const offset = start % this.#ring.length;
-    return this.#ring.toString('utf8', offset, offset + length);
+    return { text: this.#ring.toString('utf8', offset, offset + length), expiresAt, position };
   }
 
   /** @param expiresAt milliseconds since 1970, or `Infinity` */
@@ -76,7 +120,7 @@ export class ValueCache {
     const length = Buffer.byteLength(value);
     if (length > MAX_CACHED_VALUE_BYTES) return;
     const isFull = this.#end + length > this.#ring.length;
-    if (isFull && this.bytes < this.#maxBytes) this.#grow();
+    if (isFull && this.#ringBytes < this.#maxBytes) this.#reallocate();
     const ring = this.#ring;
     if (length > ring.length) return;
     // A value must be contiguous, so it skips a rest of the ring that is too short.
@@ -91,9 +135,9 @@ export class ValueCache {
     this.#end += length;
   }
 
-  /** Starts over with more memory. That happens only a few times, so the old values are not copied. */
-  #grow(): void {
-    const wanted = Math.max(INITIAL_BYTES, GROWTH_FACTOR * this.bytes);
+  /** Starts over with more memory, up to the limit. That is rare, so the old values are not copied. */
+  #reallocate(): void {
+    const wanted = Math.max(INITIAL_BYTES, GROWTH_FACTOR * this.#ringBytes);
     const bytes = Math.min(wanted, this.#maxBytes);
     this.#rows = new Float64Array(ROW_FIELDS * Math.floor(bytes / BYTES_PER_ROW));
     this.#ring = Buffer.alloc(bytes - this.#rows.byteLength);
@@ -104,3 +148,6 @@ export class ValueCache {
     return (position * ROW_FIELDS) % this.#rows.length;
   }
 }
+
+const hasExpired = ({ expiresAt }: Hit, now: WallClock): boolean =>
+  expiresAt !== Infinity && expiresAt <= now();
