@@ -107,7 +107,9 @@ export class RollbackDetector {
     const isFirstWrite = firstSeq === bucket.ownSeqAtOpen + 1;
     if (isFirstWrite && this.#mayReuseSeqs(bucket) && !this.#isShared(bucket)) bucket.withholdsWrites = true;
     // If the id may be new, only its withheld writes need a check.
-    if (bucket.ownSeqAtOpen === 0 || activeLinks(this.#core).length > 0) return;
+    if (bucket.ownSeqAtOpen === 0) return;
+    const isOffline = activeLinks(this.#core).length === 0;
+    if (!isOffline) return;
     const earlier = this.#offlineWrites.get(bucket) ?? NO_INTERVALS;
     this.#offlineWrites.set(bucket, add(earlier, firstSeq, lastSeq));
   }

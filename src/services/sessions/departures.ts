@@ -28,7 +28,7 @@ export interface DepartureRecord {
   readonly lastSeqs: readonly (readonly [bucket: string, seq: number])[];
 }
 
-export interface HandInRecord extends DepartureRecord {
+interface HandInRecord extends DepartureRecord {
   /** Every write of the id beyond `lastSeqs` has a later timestamp. */
   readonly upTo: Stamp;
 }
@@ -73,7 +73,7 @@ async function recordHandIn(engine: Engine): Promise<void> {
   await engine.whenApplied();
   const { writerId, linkCount } = engine.inspector;
   const lastSeqs = engine.inspector.listOwnLastSeqs();
-  // Such an id is not handed in.
+  // The peer hands in its id only if it has writes and a link.
   if (lastSeqs.length === 0 || linkCount === 0) return;
   const upTo = stampToText((engine.peekStamp() - 1n) as Stamp);
   await writeRecord(engine, toHandInKey(writerId), { writerId, lastSeqs, upTo });

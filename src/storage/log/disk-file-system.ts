@@ -37,7 +37,7 @@ const BLOCK_BYTES = 4096;
 const LARGE_READ_BYTES = 2 ** 20;
 
 /** The most zeros that one write puts after its data. See "Preallocation" in docs/internals/log-format.md. */
-const PREALLOCATED_BYTES = 2 ** 18;
+const MAX_PREALLOCATED_BYTES = 2 ** 18;
 /** The zeros pay off only if they have room for at least this many writes of the current size. */
 const MIN_PREALLOCATED_WRITES = 8;
 
@@ -49,7 +49,7 @@ const MISSING_CODES: ReadonlySet<unknown> = new Set(['ENOENT', 'ENOTDIR']);
 export class DiskFileSystem implements FileSystem {
   readonly #directory: string;
   readonly #open = new Map<string, number>();
-  /** The sizes of the created files. Each write names its offset, because a file can have two descriptors. */
+  /** The data sizes of the created files. Each write names its offset, because a file can have two descriptors. */
   readonly #sizes = new Map<string, number>();
   #newest: string | undefined;
   /** The end of the zeros that follow the data of the newest file. */
@@ -75,7 +75,7 @@ export class DiskFileSystem implements FileSystem {
 
   create(name: string): void {
     const path = join(this.#directory, name);
-    this.trim();
+    this.#tryTrim();
     this.#close(DSYNC_KEY);
     this.#newest = name;
     this.#open.set(name, openSync(path, O_RDWR | O_CREAT | O_EXCL, FILE_MODE));
@@ -128,7 +128,7 @@ export class DiskFileSystem implements FileSystem {
     const end = at + size;
     if (end <= this.#preallocatedEnd) return undefined;
     // A small file at most doubles.
-    const length = Math.min(at, PREALLOCATED_BYTES);
+    const length = Math.min(at, MAX_PREALLOCATED_BYTES);
     if (length < BLOCK_BYTES || length < MIN_PREALLOCATED_WRITES * size) return undefined;
     this.#preallocatedEnd = end + length;
     return Buffer.alloc(length);
@@ -142,6 +142,14 @@ export class DiskFileSystem implements FileSystem {
     if (size !== undefined && size < preallocatedEnd) ftruncateSync(this.#fd(this.#newest), size);
   }
 
+  #tryTrim(): void {
+    try {
+      this.trim();
+    } catch {
+      // Replay ignores the zeros, so they only use space.
+    }
+  }
+
   #write(name: string, fd: number, parts: readonly Uint8Array[], done: IoCallback, zeros?: Buffer): void {
     const size = measure(parts);
     const at = this.#sizes.get(name) ?? 0;
@@ -150,9 +158,10 @@ export class DiskFileSystem implements FileSystem {
     const buffers = zeros ? [...parts, zeros] : parts;
     writev(fd, buffers as Uint8Array[], at, (error, written) => {
       // A disk that is too full for the zeros does not fail the write.
-      if (error) end(error);
-      else if (written >= size) end();
-      else end(new ShortWriteError(written, size));
+      if (!error && written >= size) return end();
+      // The end of the data is now unknown, so the file must not be trimmed.
+      this.#preallocatedEnd = 0;
+      end(error ?? new ShortWriteError(written, size));
     });
   }
 
@@ -232,6 +241,8 @@ export class DiskFileSystem implements FileSystem {
       this.#whenIdle = resolve;
       this.#notifyIfIdle();
     });
+    // A salvage would count the zeros as an unreadable range.
+    this.#tryTrim();
     this.#isClosed = true;
     for (const name of [...this.#open.keys()]) this.#close(name);
   }

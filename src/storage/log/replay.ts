@@ -195,7 +195,7 @@ export class Replay {
    */
   *#replay(segment: number, length: number | undefined): Generator<undefined, number, undefined> {
     const name = segmentFileName(segment);
-    const reader = new RecordReader(this.#fs, name);
+    let reader = new RecordReader(this.#fs, name);
     const size = this.#fs.list().includes(name) ? this.#fs.identify(name).size : 0;
     const end = length ?? size;
     if (size < end) throw new CorruptionError(`${name} is truncated`, name, size);
@@ -206,13 +206,14 @@ export class Replay {
     let yieldAt = BYTES_PER_YIELD;
     let at = 0;
     while (at < end) {
-      const record = reader.read(at, verification);
-      if (record === undefined) {
-        if (isNewest && !this.#isFlushedBeyond(reader, at)) break;
+      let record = reader.read(at, verification);
+      if (record === undefined && isNewest) {
+        if (!this.#isFlushedBeyond(reader, at)) break;
         // During a read-only replay, the running peer may have replaced its preallocated zeros.
-        if (isNewest && new RecordReader(this.#fs, name).read(at, verification)) break;
-        throw new CorruptionError(`${name} is corrupt at byte ${at}`, name, at);
+        reader = new RecordReader(this.#fs, name);
+        record = reader.read(at, verification);
       }
+      if (record === undefined) throw new CorruptionError(`${name} is corrupt at byte ${at}`, name, at);
       // The checkpoint of the newest segment replaces the metadata of all older segments.
       if (isNewest) this.#applyMetadata(record);
       this.#applyWrites(record, segment, source);

@@ -87,7 +87,7 @@ export class ValueCache {
     return isKept ? copyParsed(value) : value;
   }
 
-  /** Takes their memory from the ring. A peer with only remote clients keeps the whole ring. */
+  /** Shrinks the ring to make room. A peer with only remote clients keeps the whole ring. */
   #createParsedValues(): ParsedValues {
     const heapShare = PARSED_HEAP_SHARE * getHeapStatistics().heap_size_limit;
     const bytes = Math.floor(Math.min(PARSED_CACHE_SHARE * this.#maxBytes, heapShare));

@@ -1,6 +1,8 @@
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
+import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
 import { CorruptionError } from '../../../../src/storage/log/corruption-error.js';
+import { RecordReader } from '../../../../src/storage/log/record-codec.js';
 import { Replay } from '../../../../src/storage/log/replay.js';
 import { openMemory } from '../../../../src/storage/open-store.js';
 import { runCooperatively } from '../../../../src/storage/run-cooperatively.js';
@@ -35,4 +37,27 @@ test('a renamed newest segment is reported as corruption', async () => {
   disk.append('3.log', [disk.read('2.log', 0, 10_000)], () => undefined);
   disk.remove(['2.log']);
   await expect(replay(disk)).rejects.toThrow('2.log is missing');
+});
+
+test('a flushed record that was still zeros at its first read is replayed, with all later records', async () => {
+  const disk = new StallableDisk();
+  const readable = await openMemory(nanoid, disk);
+  const store = await readable.begin();
+  for (let seq = 1; seq <= 3; seq++) {
+    const row = { bucket: 'default' as BucketName, writerId: nanoid<WriterId>(), intervals: [1, seq] };
+    store.commit({ puts: [], vectors: [row], gcWatermarks: [], dropped: [], members: [] });
+    await store.flushed();
+  }
+  await store.close();
+  disk.remove(['1.closed']);
+  const firstChangeAt = new RecordReader(disk, '1.log').read(0, 'headers')?.length;
+  const read = disk.read.bind(disk);
+  const spy = jest.spyOn(disk, 'read').mockImplementation((name, at, length) => {
+    const bytes = read(name, at, length);
+    if (at !== firstChangeAt) return bytes;
+    spy.mockRestore();
+    return Buffer.alloc(bytes.length);
+  });
+  const { segments } = await replay(disk);
+  expect(segments).toEqual([[1, disk.identify('1.log').size]]);
 });
