@@ -26,6 +26,27 @@ const PARSED_HEAP_SHARE = 0.01;
 /** A value from the ring, or one that is already parsed. */
 type Hit = ParsedValue | { readonly text: string; readonly expiresAt: number; readonly position: number };
 
+/** A cache accepts this many values without any hit, and then one value in `MISSES_PER_ADMISSION`. */
+const ADMISSION_BURST = 1024;
+const MISSES_PER_ADMISSION = 16;
+
+/** Limits insertions while they rarely lead to hits. Each hit pays for one insertion. */
+class AdmissionPolicy {
+  #credit = ADMISSION_BURST;
+
+  recordHit(): void {
+    if (this.#credit < ADMISSION_BURST) this.#credit++;
+  }
+
+  /** Returns whether to insert the value of a miss. */
+  admit(): boolean {
+    this.#credit += 1 / MISSES_PER_ADMISSION;
+    if (this.#credit < 1) return false;
+    this.#credit--;
+    return true;
+  }
+}
+
 /**
  * Recently read values, by the position of their write in one open store. A position never names another
  * write, so the cache needs no invalidation.
@@ -47,6 +68,8 @@ export class ValueCache {
   #end = 0;
   #parsed: ParsedValues | undefined;
   #lastHit: Hit | undefined;
+  readonly #ringAdmission = new AdmissionPolicy();
+  readonly #parsedAdmission = new AdmissionPolicy();
 
   /** @param maxBytes the limit on the values and their index together. 0 disables the cache. */
   constructor(maxBytes: number) {
@@ -70,6 +93,7 @@ export class ValueCache {
       return undefined;
     }
     this.hits++;
+    this.#ringAdmission.recordHit();
     this.#lastHit = hit;
     return hit.text;
   }
@@ -79,9 +103,13 @@ export class ValueCache {
     const hit = this.#lastHit;
     this.#lastHit = undefined;
     if (hit?.text !== text) return decodeValue(text);
-    if ('value' in hit) return copyParsed(hit.value);
+    if ('value' in hit) {
+      this.#parsedAdmission.recordHit();
+      return copyParsed(hit.value);
+    }
     const value = decodeValue(text);
     if (isStoredBytes(text)) return value;
+    if (!this.#parsedAdmission.admit()) return value;
     this.#parsed ??= this.#createParsedValues();
     const isKept = this.#parsed.offer(hit.position, { text, expiresAt: hit.expiresAt, value });
     return isKept ? copyParsed(value) : value;
@@ -117,6 +145,7 @@ export class ValueCache {
     if (this.#maxBytes < BYTES_PER_ROW) return;
     // The number of characters is a lower bound, which saves measuring a large value.
     if (value.length > MAX_CACHED_VALUE_BYTES) return;
+    if (!this.#ringAdmission.admit()) return;
     const length = Buffer.byteLength(value);
     if (length > MAX_CACHED_VALUE_BYTES) return;
     const isFull = this.#end + length > this.#ring.length;

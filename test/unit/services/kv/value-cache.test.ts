@@ -78,3 +78,12 @@ test('parsed values share the limit with the ring, and make room for new ones', 
   expect(parse).not.toHaveBeenCalled();
   parse.mockRestore();
 });
+
+test('values that are read only once rarely enter the cache, but a popular one still does', () => {
+  const cache = new ValueCache(2 ** 24);
+  const text = JSON.stringify('v'.repeat(100));
+  for (let position = 0; position < 20_000; position++) read(cache, position, text);
+  expect(cache.bytes).toBeLessThanOrEqual(2 ** 20);
+  for (let i = 0; i < 20; i++) read(cache, 20_000, text);
+  expect(cache.get(20_000, now)).toBe(text);
+});
