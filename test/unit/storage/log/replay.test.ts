@@ -50,14 +50,11 @@ test('a flushed record that was still zeros at its first read is replayed, with 
   }
   await store.close();
   disk.remove(['1.closed']);
-  const firstChangeAt = new RecordReader(disk, '1.log').read(0, 'headers')?.length;
-  const read = disk.read.bind(disk);
-  const spy = jest.spyOn(disk, 'read').mockImplementation((name, at, length) => {
-    const bytes = read(name, at, length);
-    if (at !== firstChangeAt) return bytes;
-    spy.mockRestore();
-    return Buffer.alloc(bytes.length);
-  });
+  const firstChangeAt = new RecordReader(disk, '1.log').read(0, 'headers')?.length ?? 0;
+  const { size } = disk.identify('1.log');
+  const current = Buffer.concat(Array.from({ length: size }, (_, at) => disk.read('1.log', at, 1)));
+  const stale = Buffer.from(current).fill(0, firstChangeAt, firstChangeAt + 8);
+  jest.spyOn(disk, 'read').mockImplementation((_name, at) => (at === 0 ? stale : current.subarray(at)));
   const { segments } = await replay(disk);
-  expect(segments).toEqual([[1, disk.identify('1.log').size]]);
+  expect(segments).toEqual([[1, size]]);
 });
