@@ -40,6 +40,8 @@ export type ReplicaEvent =
    */
   | { readonly kind: 'bucketOpened'; readonly bucket: BucketState }
   | { readonly kind: 'bucketClosed'; readonly bucket: BucketState }
+  /** A component has a write that can wait. It should postpone the write if `awaitsWriterId` is then set. */
+  | { readonly kind: 'writerIdNeeded' }
   /** This peer now writes under an id that another peer has used. */
   | { readonly kind: 'writerIdBorrowed' }
   /** This peer has taken a new writer id, because it lacks earlier writes of `writer`. */

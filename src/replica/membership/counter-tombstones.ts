@@ -22,6 +22,9 @@ export function mustKeepCounterTombstone(
 ): boolean {
   if (!tombstone.meta?.deletedTotals) return false;
   if (lacksPin(turn, bucket, tombstone)) {
+    // A peer that has only read so far must not add a writer id. A later scan writes the copy.
+    turn.emit({ kind: 'writerIdNeeded' });
+    if (core.awaitsWriterId) return true;
     // Other peers may have collected the tombstone before the survivor arrived. The copy reaches them again.
     const op = { key: tombstone.key, value: null, pins: tombstone };
     turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });

@@ -63,6 +63,7 @@ export class WriterReuse implements Component {
       this.#lenders.endRequest(link);
       this.#reviewOffers();
     },
+    writerIdNeeded: (turn) => this.#borrower.beforeWrite(turn.now),
     writerIdAbandoned: (turn, { writer }) => {
       // A member has announced the id, and sessions rely on its former ids making no more writes.
       if (!this.#core.options.durable && isTransferable(writer)) this.pool.add(turn, writer);

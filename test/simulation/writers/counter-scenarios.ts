@@ -88,6 +88,24 @@ export const COUNTER_SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.expectAfter(EVICT_AFTER_MS + 2 * COLLECTION_MS, { value: 1, tombstones: 1 });
   },
 
+  'a peer that has only read borrows a writer id for its copy'() {
+    const cluster = new CounterCluster();
+    const { world, first, second } = cluster;
+    const departed = world.addTemporary([first], OPTIONS);
+    departed.set('key', 'value');
+    world.advance(SETTLE_MS);
+    world.stop(departed);
+    // Only the reader keeps the tombstone.
+    world.addTemporary([first, second], OPTIONS);
+    world.advance(SETTLE_MS);
+    for (const member of [first, second]) member.take({ kind: 'memory', state: 'full' });
+    cluster.deleteDuringPartition();
+    const { size } = world.checks.writerIds;
+    world.network.heal();
+    cluster.expectAfter(2 * COLLECTION_MS, { value: 1, tombstones: 2 });
+    if (world.checks.writerIds.size > size) throw new Violation('piled up', 'the copy has a new writer id');
+  },
+
   'a pinned copy waits for its survivor'() {
     const cluster = new CounterCluster();
     const { world, first, second, pod } = cluster;

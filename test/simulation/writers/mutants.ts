@@ -47,6 +47,11 @@ export const MUTANTS: readonly WriterMutant[] = [
     '!bucket.vector.covers(pin)',
     'false',
   ]),
+  mutant('deleted counters: a pinned copy takes a new id', /piled up/, [
+    TOMBSTONES,
+    'if (core.awaitsWriterId) return true;',
+    '',
+  ]),
   mutant('deleted counters: there is no grace period', /total/, [
     TOMBSTONES,
     'return isInGracePeriod(core, members, turn, tombstone);',

@@ -16,7 +16,7 @@ const SETTINGS = { durableWatermarkIntervalMs: 250, dialBackoffMs: [60, 400], de
 
 class FaultRun {
   readonly world: WriterWorld;
-  /** The member whose disk is rolled back unnoticed. It never writes, so only a loan could repeat a version. */
+  /** The member whose disk is rolled back unnoticed. It has no callers, so only a loan could repeat a version. */
   readonly #rolledBack: SimPeer;
   readonly #holders: readonly [SimPeer, SimPeer];
   readonly #replaced: SimPeer;
@@ -93,7 +93,9 @@ class FaultRun {
 
   #rollBack(peer: SimPeer): void {
     const isUnnoticed = this.world.random.float() < 0.7;
-    peer.restore(isUnnoticed);
+    // A member that has written a pinned copy would rightly report the rollback of that write.
+    const hasWritten = peer === this.#rolledBack && this.world.checks.pinningPeers.has(peer);
+    peer.restore(isUnnoticed && !hasWritten);
   }
 
   #moveBucket(): void {

@@ -46,6 +46,7 @@ function countIncrements(
 /** Compares every local write with all earlier writes of its writer id, at whichever peer they were made. */
 export class WriteChecks implements SimObserver {
   readonly writerIds = new Set<WriterId>();
+  readonly pinningPeers = new Set<SimPeer>();
   writes = 0;
   loans = 0;
   readonly #lastWrites = new Map<string, Pick<Entry, 'seq' | 'stamp'>>();
@@ -80,6 +81,7 @@ export class WriteChecks implements SimObserver {
       const id = `${bucket} ${entry.writerId} ${entry.stamp}`;
       if (this.#pinnedCopies.has(id)) continue;
       this.#pinnedCopies.add(id);
+      this.pinningPeers.add(peer);
       this.#checkWrite(peer, bucket, entry);
     }
   }
