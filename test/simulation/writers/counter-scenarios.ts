@@ -82,8 +82,9 @@ export const COUNTER_SCENARIOS: Readonly<Record<string, () => void>> = {
     const { world, second } = cluster;
     second.take({ kind: 'memory', state: 'full' });
     cluster.deleteDuringPartition();
-    if (second.getBucket(COUNTS).tombstones > 0)
+    if (second.getBucket(COUNTS).tombstones > 0) {
       throw new Violation('tombstones', 'the delete frees no memory');
+    }
     world.network.heal();
     cluster.expectAfter(EVICT_AFTER_MS + 2 * COLLECTION_MS, { value: 1, tombstones: 1 });
   },
