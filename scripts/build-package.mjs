@@ -26,7 +26,7 @@ const ERRORS = { source: 'model/base/errors', name: 'errors' };
  * Minifies the two further copies of the engine, for CommonJS and for the CLI.
  * Names stay, so that stack traces are readable. The ES modules in dist/lib keep their formatting.
  */
-export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 200 };
+export const COMPACT = { minifyWhitespace: true, minifySyntax: true, lineLimit: 500 };
 
 /** Replaces the global timers in the library, so that the fake timers of a user's tests do not stop it. */
 const REAL_TIMERS = ['scripts/real-timers.mjs'];

@@ -31,6 +31,15 @@ const COMMONJS_CLIENT = 'src/net/socket-io-client.cjs';
 /** Every command starts in cli/main.ts. A playground peer does not, but loading that module has no effect. */
 const CLI_RULE = [/^(cli|src)\//, 'cli/main.ts'];
 
+const DEFINE_REQUIRE =
+  "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);";
+
+/** esbuild adds the banner to every chunk. An empty line in its place keeps the source map valid. */
+function removeUnusedRequire(file) {
+  const code = readFileSync(file, 'utf8').replace(DEFINE_REQUIRE, '');
+  if (!/\brequire\b/.test(code)) writeFileSync(file, code);
+}
+
 /** Bundles the code that cli.js runs, because Node.js loads a few chunks faster than hundreds of modules. */
 async function bundleCommands() {
   const { build } = await import('esbuild');
@@ -47,9 +56,7 @@ async function bundleCommands() {
     splitting: true,
     format: 'esm',
     platform: 'node',
-    banner: {
-      js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
-    },
+    banner: { js: DEFINE_REQUIRE },
     external: EXTERNAL_PACKAGES,
     plugins: [mergeChunks(ROOT, [PEER_RULE, CLI_RULE])],
     ...COMPACT,
@@ -62,6 +69,7 @@ async function bundleCommands() {
   const current = new Set(Object.keys(metafile.outputs).map((path) => basename(path)));
   for (const file of readdirSync(BUNDLE)) {
     if (!current.has(file)) rmSync(`${BUNDLE}/${file}`);
+    else if (file.endsWith('.js')) removeUnusedRequire(`${BUNDLE}/${file}`);
   }
   return writeNotices(ROOT, 'dist/bin/LICENSES.txt', [metafile]);
 }

@@ -1,7 +1,7 @@
 // npm run generate -- pictures: takes the screenshots in docs/console from a demo cluster.
 // Review them before you commit them.
-// Compress the files afterwards with `pngquant --force --ext .png --nofs --strip 128 docs/console/*.png`,
-// because they are part of the package.
+// Compress the files afterwards with `pngquant --force --ext .png --nofs --strip 48 docs/console/*.png`
+// and then `zopflipng`, because they are part of the package.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
