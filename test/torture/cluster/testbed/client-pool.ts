@@ -23,6 +23,8 @@ export class ClientPool {
   /** The peers that the application uses. A new peer is among them from its first checkpoint. */
   peers: readonly OperatedPeer[] = [];
   #http: PooledClient[] = [];
+  /** The peers in the endpoint list of the cluster client that still exist. */
+  #listed: readonly OperatedPeer[] = [];
   #token: string | undefined;
   readonly #plan: ClusterPlan;
   readonly #onWarning: (warning: Error) => void;
@@ -59,6 +61,7 @@ export class ClientPool {
     const endpoints = permanentPeers.map((peer) => peer.url);
     const balance = choose.chance(0.5) ? 'round-robin' : undefined;
     const db = await connect({ endpoints, balance, token: this.#token, onWarning: this.#onWarning });
+    this.#listed = permanentPeers;
     this.library.push({ name: kind, kind, db });
   }
 
@@ -74,7 +77,10 @@ export class ClientPool {
 
   async disconnectFrom(peer: OperatedPeer): Promise<void> {
     this.peers = this.peers.filter((other) => other !== peer);
-    await this.#close((client) => client.peer === peer);
+    this.#listed = this.#listed.filter((other) => other !== peer);
+    // A client with a token dials discovered peers only over TLS, and this one trusts no certificate.
+    const needsNewEndpoints = this.#plan.isSecure && this.#listed.length === 0;
+    await this.#close((client) => (client.peer ? client.peer === peer : needsNewEndpoints));
   }
 
   async disconnectAll(): Promise<void> {

@@ -14,6 +14,7 @@ const FOREIGN_KEY = 'users/bob/secret';
 export class JwtUser implements ClusterWorkload {
   readonly #deployment: Deployment;
   #db: Database | undefined;
+  #listed: readonly string[] = [];
   #lastValue = 0;
 
   constructor(deployment: Deployment) {
@@ -44,6 +45,10 @@ export class JwtUser implements ClusterWorkload {
   async findViolations(): Promise<string[]> {
     const { permanentPeers, jwtSigner } = this.#deployment;
     const endpoints = permanentPeers.map(({ url }) => url);
+    // The client trusts no certificate, so it cannot use the peers that it discovers.
+    const hasListedPeer = this.#listed.some((url) => endpoints.includes(url));
+    if (!hasListedPeer) await this.stop();
+    if (!this.#db) this.#listed = endpoints;
     this.#db ??= await connect({ endpoints, token: () => jwtSigner.sign(SUBJECT, { ttlMs: TOKEN_TTL_MS }) });
     await this.#db.get(`users/${SUBJECT}/probe`);
     return [];
