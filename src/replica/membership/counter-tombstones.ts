@@ -1,4 +1,4 @@
-/* When the tombstone of a counter outlives GC consent. See "Deleted counters" in docs/internals/replication.md. */
+/* Decides how long a counter keeps its tombstone. See "Deleted counters" in docs/internals/replication.md. */
 import type { Entry } from '../../model/entry.js';
 import { findSurvivors, listPins } from '../../model/policies/counter-deletes.js';
 import { stampMillis } from '../../model/timestamp.js';

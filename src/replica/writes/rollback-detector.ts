@@ -99,9 +99,7 @@ export class RollbackDetector {
     return !options.durable && writerId !== this.#storedWriterId;
   }
 
-  /**
-   * Records a local write that no neighbour can receive yet.
-   */
+  /** Call it for each local write. It records the writes that no neighbour can receive yet. */
   onLocalWrite(bucket: BucketState, firstSeq: number, lastSeq: number): void {
     // An earlier neighbour may have been outdated, so the next one must check the writes too.
     const isFirstWrite = firstSeq === bucket.ownSeqAtOpen + 1;

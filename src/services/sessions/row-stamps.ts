@@ -9,7 +9,7 @@ import { findHandIn } from './departures.js';
 
 const RADIX = 36;
 const DIGITS = ROW_STAMP_LENGTH - 1;
-/** Stands for all timestamps after the year 4000. */
+/** Every timestamp after the year 4000 is formatted as this text. */
 const LAST_STAMP = `-${'z'.repeat(DIGITS)}`;
 const MAX_CACHED_HAND_INS = 256;
 
