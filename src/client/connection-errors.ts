@@ -24,7 +24,7 @@ export const isRecord = (value: unknown): value is Record<string, unknown> =>
  */
 export function parseErrorBody(body: unknown, hints: Hints): RumeurError {
   if (!isRecord(body)) {
-    return new RumeurError('PEER_REFUSED', 'the peer refused the request without giving a reason');
+    return new RumeurError('PEER_REFUSED', 'the peer refused the request without a reason');
   }
   const { message, details } = body;
   const code = ERROR_CODES.find((candidate) => candidate === body['code']) ?? 'INTERNAL';

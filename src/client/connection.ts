@@ -212,7 +212,7 @@ export class Connection {
     }
     if (!this.isOpen) return this.#buildDisconnectError(event, { sent: true });
     return new RumeurError('TIMEOUT', `${this.url} did not respond to ${event} within ${timeoutMs} ms`, {
-      hint: this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option of connect()',
+      hint: this.#options.hints?.replyTimeout ?? 'try again, or raise the "timeoutMs" option',
       details: { sent: true },
     });
   }

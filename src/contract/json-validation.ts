@@ -108,7 +108,7 @@ function describeUnsupported(value: unknown): [what: string, hint: string] {
   if (typeof value === 'number') return [String(value), 'use null or a string'];
   if (typeof value !== 'object' || value === null) return [describeType(value), 'omit it'];
   if (isBinary(value)) {
-    return ['binary data', 'binary data cannot be nested; store a Uint8Array as the whole value'];
+    return ['binary data', 'store binary data as the whole value, in a Uint8Array'];
   }
   const { constructor }: { constructor?: unknown } = value;
   const what =

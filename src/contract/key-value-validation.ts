@@ -204,7 +204,7 @@ function stringify(value: unknown): string {
   } catch (cause) {
     // V8 serialises JSON recursively, so a very high `limits.valueDepth` can overflow the stack.
     if (!(cause instanceof RangeError)) throw cause;
-    throw invalidValue('the value is nested too deeply for this process to serialise', { cause });
+    throw invalidValue('the value is nested too deeply for JSON.stringify', { cause });
   }
 }
 
@@ -222,7 +222,7 @@ export function decodeValue(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    const hint = 'to see the value, read it with { raw: true }. To repair it, set or delete the key';
+    const hint = 'to repair the value, set or delete the key';
     throw new RumeurError('INTERNAL', 'the stored value is not JSON', { hint, cause });
   }
 }

@@ -26,8 +26,10 @@ export const NEW_SESSION_TOKEN = 'new';
 export const MAX_TOKEN_LENGTH = 2000;
 /** The room for rows in such a token. The rest is for the header and the checksum. */
 export const MAX_ROWS_LENGTH = 1970;
-/** The length of `SessionRow.stamp`: a `-` and 12 digits in base 36. `ROW` repeats this format. */
-export const ROW_STAMP_LENGTH = 13;
+/** The room for `SessionRow.stamp`: a `-`, 12 digits in base 36 and `ESTIMATE_MARK`. `ROW` repeats this format. */
+export const ROW_STAMP_LENGTH = 14;
+/** Ends a timestamp that comes from the clock of the issuing peer, and not from a write of the row. */
+export const ESTIMATE_MARK = '_';
 /** The maximum length of the token of a call that uses many shards at once. */
 export const MAX_WIRE_TOKEN_LENGTH = 131_072;
 
@@ -46,7 +48,7 @@ export interface SessionRow {
   readonly shards?: number | undefined;
   readonly writerId: WriterId;
   readonly seqs: Intervals;
-  /** No write of the row has a later timestamp. These texts sort in time order. A pruned row has none. */
+  /** The session needs no later write of the row. These texts sort in time order. A pruned row has none. */
   readonly stamp?: string | undefined;
 }
 
@@ -73,7 +75,7 @@ type SessionHeader = Omit<Session, 'rows'>;
  */
 const ROW =
   // bucket name                 bucket suffix                            shards          writer            bounds  stamp
-  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.([\w.]+)(-\w{12})?$/;
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.([\w.]+)(-\w{12}_?)?$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 
@@ -133,6 +135,14 @@ export function formatSession({ cluster }: SessionHeader, rows: readonly Session
   return `${text}!${hashText(text)}`;
 }
 
+type ShorteningStep = (row: SessionRow) => SessionRow;
+
+/** With an estimated timestamp, a coarse row could depend on a later holder of its writer id. */
+const skipEstimates =
+  (shorten: ShorteningStep): ShorteningStep =>
+  (row) =>
+    row.stamp?.endsWith(ESTIMATE_MARK) ? row : shorten(row);
+
 /** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
   const radix = 36;
@@ -143,14 +153,13 @@ export function formatWithin(header: SessionHeader, rows: readonly SessionRow[],
   const seqs = [id, id];
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
   const coarsest = createCoarseRow(ALL_BUCKETS, writers, seqs);
-  const steps: ((row: SessionRow) => SessionRow)[] = [
+  const steps: ShorteningStep[] = [
     // `name@id.shard` becomes `name@*` first, so that an unreachable writer delays only its own buckets.
     (row) => (row.shards ? createCoarseRow(row.bucket.replace(/@.*/, '@*'), listWitnesses(row), seqs) : row),
     // With one row for each writer, each keeps its own timestamp.
     (row) => createCoarseRow(ALL_BUCKETS, listWitnesses(row), seqs),
-    () => coarsest,
   ];
-  for (const shorten of steps) {
+  for (const shorten of [...steps.map(skipEstimates), ...steps, () => coarsest]) {
     const shortened = rows.map((row) => (isPruned(row) ? row : { ...shorten(row), stamp: row.stamp }));
     token = formatSession(header, [...addRows(NEW_SESSION, shortened).rows.values()]);
     if (token.length <= MAX_TOKEN_LENGTH) return token;

@@ -8,10 +8,8 @@ import {
   type WriterId,
   type PeerId,
   TRUST_BUCKET,
-  WRITERS_BUCKET,
   isSystemBucket,
 } from '../../model/base/ids.js';
-import { type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
 import type { Leadership } from '../../model/consensus/leadership.js';
@@ -160,11 +158,6 @@ export class ReplicaInspector {
   /** Lists the last sequence numbers of the current writer id, including those of earlier holders. */
   listOwnLastSeqs(): LastSeqs {
     return describeOwnWriter(this.#replica.core).lastSeqs;
-  }
-
-  /** Returns the writes of an id in `WRITERS_BUCKET`. */
-  getRecordSeqs(writerId: WriterId): Intervals {
-    return this.#replica.core.buckets.get(WRITERS_BUCKET)?.vector.get(writerId) ?? NO_INTERVALS;
   }
 
   /** Lists the pooled writer ids of which no write is missing. */

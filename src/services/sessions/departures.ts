@@ -107,9 +107,9 @@ export function findDeparture(engine: Engine, shortId: string): DepartureRecord 
   return entry && parseRecord(entry);
 }
 
-/** Like `findDeparture`, for the hand-in record of a whole or short writer id. */
-export function findHandIn(engine: Engine, id: string): HandInRecord | undefined {
-  const entry = findEntry(engine, toHandInKey(id));
+/** Like `findDeparture`, for the hand-in record of a writer id. */
+export function findHandIn(engine: Engine, shortId: string): HandInRecord | undefined {
+  const entry = findEntry(engine, toHandInKey(shortId));
   if (!entry) return undefined;
   const record = parseRecord(entry);
   const upTo = stampFromText(record?.upTo ?? '');

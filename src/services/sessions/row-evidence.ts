@@ -15,7 +15,7 @@ import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 import { type DepartureRecord, findDeparture, findHandIn } from './departures.js';
-import { toRowStamp } from './row-stamps.js';
+import { isAtOrBefore } from './row-stamps.js';
 
 /** Whether the vectors of a query are known to include a row's writes in a bucket. */
 export type CoverageCheck = (bucket: BucketName) => boolean;
@@ -101,7 +101,7 @@ export class RowEvidence {
     if (!stamp) return undefined;
     const handIn = findHandIn(this.#engine, shortId);
     // A later row may include writes of the next holder.
-    return handIn && stamp <= toRowStamp(handIn.upTo) ? handIn : undefined;
+    return handIn && isAtOrBefore(stamp, handIn.upTo) ? handIn : undefined;
   }
 
   #checkDeparted(shortId: string, stamp?: string): CoverageCheck {

@@ -1,76 +1,81 @@
-import QuickLRU from 'quick-lru';
-import type { WriterId } from '../../model/base/ids.js';
-import { count, highest, type Intervals } from '../../model/base/intervals.js';
-import { ROW_STAMP_LENGTH } from '../../model/base/session-token.js';
+/**
+ * Chooses the timestamps of new session rows. Once a row is coarse, only its timestamp shows whether a hand-in
+ * record covers it. One that is too early could hide a write. One that is too late makes the token depend on a
+ * later holder of the writer id, so a row gets the timestamp of one of its own writes wherever possible.
+ */
+import { highest, prefix } from '../../model/base/intervals.js';
+import {
+  ESTIMATE_MARK,
+  isPruned,
+  ROW_STAMP_LENGTH,
+  type SessionRow,
+} from '../../model/base/session-token.js';
 import { maxStamp, type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
+import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
-import { findHandIn } from './departures.js';
 
 const RADIX = 36;
-const DIGITS = ROW_STAMP_LENGTH - 1;
+const DIGITS = ROW_STAMP_LENGTH - '-'.length - ESTIMATE_MARK.length;
 /** Every timestamp after the year 4000 is formatted as this text. */
 const LAST_STAMP = `-${'z'.repeat(DIGITS)}`;
-const MAX_CACHED_HAND_INS = 256;
+const NO_WRITE = { seq: 0, stamp: STAMP_ZERO };
 
-interface CachedHandIn {
-  /** How many records the writer id had written. A new hand-in record raises this number. */
-  readonly recordCount: number;
-  readonly upTo: Stamp;
-  readonly lastSeqs: ReadonlyMap<string, number>;
-}
-
-/** Formats a timestamp for `SessionRow.stamp`. */
-export function toRowStamp(stamp: Stamp): string {
+function toRowStamp(stamp: Stamp): string {
   const text = stamp.toString(RADIX).padStart(DIGITS, '0');
   return text.length > DIGITS ? LAST_STAMP : `-${text}`;
 }
 
+const toEstimate = (stamp: Stamp): string => toRowStamp(stamp) + ESTIMATE_MARK;
+
+/** Compares the timestamp of a row, which may be an estimate. */
+export const isAtOrBefore = (rowStamp: string, limit: Stamp): boolean => rowStamp <= toEstimate(limit);
+
 /**
- * Chooses the timestamps of new session rows. Once a row is coarse, only its timestamp shows whether a hand-in
- * record covers it. One that is too late can make a call fail. One that is too early could hide a write.
+ * Adds timestamps to the new rows of a call.
+ * @param dots all writes on which the call depends
  */
-export class RowStamps {
-  readonly #engine: Engine;
-  readonly #handIns = new QuickLRU<WriterId, CachedHandIn>({ maxSize: MAX_CACHED_HAND_INS });
-  #formatted = { stamp: STAMP_ZERO, text: toRowStamp(STAMP_ZERO) };
+export function stampRows(
+  engine: Engine,
+  bucket: BucketState,
+  dots: VersionVector,
+  rows: readonly SessionRow[],
+): SessionRow[] {
+  return rows.map((row) => {
+    if (isPruned(row)) return row;
+    const exact = findExactStamp(engine, bucket, dots, row);
+    // This peer has received the row's writes, or later writes that replace them or depend on them.
+    const stamp = exact === undefined ? toEstimate(engine.inspector.peakStamp) : toRowStamp(exact);
+    return { bucket: row.bucket, shards: row.shards, writerId: row.writerId, seqs: row.seqs, stamp };
+  });
+}
 
-  constructor(engine: Engine) {
-    this.#engine = engine;
-  }
+/** Returns the timestamp of the row's last write that the session needs, if this peer knows it. */
+function findExactStamp(
+  engine: Engine,
+  { name, vector, gcWatermark }: BucketState,
+  dots: VersionVector,
+  { writerId, seqs }: SessionRow,
+): Stamp | undefined {
+  const { view, error } = engine.state;
+  if (error || !view.findLastWrite) return undefined;
+  const lastSeq = highest(seqs);
+  const stored = view.findLastWrite(name, writerId, lastSeq) ?? NO_WRITE;
+  if (stored.seq === lastSeq) return stored.stamp;
+  // The later writes may have been wiped with the copy.
+  if (engine.placement.getCopyState(name) !== 'serving') return undefined;
+  // They may not have arrived yet.
+  if (prefix(vector.get(writerId)) < lastSeq) return undefined;
+  // They may be collected tombstones.
+  if (highest(gcWatermark.get(writerId)) > stored.seq) return undefined;
+  // So other writes have replaced them. A call that depends on the whole bucket has rows for those writes.
+  const dependsOnBucket = dots === vector || vector.within(dots);
+  return dependsOnBucket ? stored.stamp : undefined;
+}
 
-  /** Returns the timestamp for writes that this peer has, or for their causes, which are older. */
-  stampWrites(bucket: string, writerId: WriterId, seqs: Intervals): string {
-    const stamp = this.#findUpperBound(bucket, writerId, seqs);
-    if (stamp !== this.#formatted.stamp) this.#formatted = { stamp, text: toRowStamp(stamp) };
-    return this.#formatted.text;
-  }
-
-  /** Returns a timestamp that no record from an earlier holder of a witness's id covers. */
-  stampScan(witnesses: readonly MemberRecord[]): string {
-    const loans = witnesses.map(({ borrowedUpTo }) => borrowedUpTo ?? STAMP_ZERO);
-    return toRowStamp(loans.reduce(maxStamp, this.#engine.inspector.peakStamp));
-  }
-
-  #findUpperBound(bucket: string, writerId: WriterId, seqs: Intervals): Stamp {
-    const { peakStamp } = this.#engine.inspector;
-    const handIn = this.#findHandIn(writerId);
-    if (!handIn) return peakStamp;
-    // A session that reads the writes of a departed peer must not depend on the next holder.
-    const lastSeq = handIn.lastSeqs.get(bucket) ?? 0;
-    if (highest(seqs) <= lastSeq) return handIn.upTo;
-    // The clock may have been set back before this peer started.
-    return maxStamp(peakStamp, (handIn.upTo + 1n) as Stamp);
-  }
-
-  #findHandIn(writerId: WriterId): CachedHandIn | undefined {
-    const recordCount = count(this.#engine.inspector.getRecordSeqs(writerId));
-    if (recordCount === 0) return undefined;
-    const cached = this.#handIns.get(writerId);
-    if (cached?.recordCount === recordCount) return cached;
-    const record = findHandIn(this.#engine, writerId);
-    const handIn = { recordCount, upTo: record?.upTo ?? STAMP_ZERO, lastSeqs: new Map(record?.lastSeqs) };
-    this.#handIns.set(writerId, handIn);
-    return handIn;
-  }
+/** Returns a timestamp that no record from an earlier holder of a witness's id covers. */
+export function stampScan(engine: Engine, witnesses: readonly MemberRecord[]): string {
+  const loans = witnesses.map(({ borrowedUpTo }) => borrowedUpTo ?? STAMP_ZERO);
+  return toEstimate(loans.reduce(maxStamp, engine.inspector.peakStamp));
 }

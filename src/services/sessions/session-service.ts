@@ -52,7 +52,7 @@ import {
 import { StableWrites, type StableView } from './stable-writes.js';
 import { TokenScope } from './token-scope.js';
 import { ReadCauses } from './read-causes.js';
-import { RowStamps } from './row-stamps.js';
+import { stampRows, stampScan } from './row-stamps.js';
 import { MAX_SESSION_WAIT_MS, SessionWaiters } from './session-waiters.js';
 import { WriteCauses } from './write-causes.js';
 import type { CopyChange } from '../../model/placement/placement-view.js';
@@ -115,7 +115,6 @@ export class SessionService implements EngineListener {
   readonly #reads: ReaderProvider;
   readonly #scope: TokenScope;
   readonly #barriers: CoarseBarriers;
-  readonly #stamps: RowStamps;
   readonly #waiters: SessionWaiters;
   readonly #readCauses: ReadCauses;
   readonly #writeCauses: WriteCauses;
@@ -136,7 +135,6 @@ export class SessionService implements EngineListener {
     this.#scope = new TokenScope(engine, status, clusterName);
     this.#barriers = new CoarseBarriers(engine, queryVectors, wallClock);
     this.#stableWrites = new StableWrites(engine, queryVectors, wallClock);
-    this.#stamps = new RowStamps(engine);
     this.#waiters = new SessionWaiters(tables);
     this.#readCauses = new ReadCauses(engine);
     this.#writeCauses = new WriteCauses(engine);
@@ -274,7 +272,7 @@ export class SessionService implements EngineListener {
     // A random id makes the row unique, so that no peer reuses its cached result for an earlier scan.
     const id = randomInt(1, MAX_COARSE_ID);
     const row = createCoarseRow(`${toUserName(bucket)}@*`, witnesses.map(toShortId), [id, id]);
-    const stamp = this.#stamps.stampScan(records);
+    const stamp = stampScan(this.#engine, records);
     const { session } = this.#parse(token);
     return toToken(addRows({ ...session, cluster: this.#scope.cluster }, [{ ...row, stamp }]));
   }
@@ -282,7 +280,9 @@ export class SessionService implements EngineListener {
   /** Returns a token for every write that this peer has now. */
   getPeerToken(): string {
     const buckets = this.#engine.buckets();
-    const rows = buckets.flatMap((bucket) => this.#listRows(bucket, bucket.vector));
+    const rows = buckets.flatMap((bucket) =>
+      stampRows(this.#engine, bucket, bucket.vector, this.#listRows(bucket, bucket.vector)),
+    );
     const session = addRows({ cluster: this.#scope.cluster, rows: new Map() }, rows);
     return this.#format(session, { auth: { isAllowed: () => true } }, MAX_TOKEN_LENGTH);
   }
@@ -421,7 +421,8 @@ export class SessionService implements EngineListener {
     const isPlain = plainWaitMs !== undefined;
     const isReadable = isServing || isLeavingLeaderBucket;
     const dots = isReadable ? this.#findDependencies(call, bucket, isPlain) : bucket.vector;
-    return listUnseen(session, this.#listRows(bucket, dots));
+    const unseen = listUnseen(session, this.#listRows(bucket, dots));
+    return stampRows(this.#engine, bucket, dots, unseen);
   }
 
   /** A shortcut for the most frequent call: a plain client's read of one key whose entries the session already has. */
@@ -491,10 +492,7 @@ export class SessionService implements EngineListener {
     const needed = stable ? dots.minus(stable) : dots;
     const shards = this.#engine.placement.catalog.findOwner(name)?.shards;
     const rows = view && stable ? [view.row] : [];
-    for (const [writerId, seqs] of needed.entries()) {
-      const stamp = this.#stamps.stampWrites(name, writerId, seqs);
-      rows.push({ bucket: name, shards, writerId, seqs, stamp });
-    }
+    for (const [writerId, seqs] of needed.entries()) rows.push({ bucket: name, shards, writerId, seqs });
     return rows;
   }
 

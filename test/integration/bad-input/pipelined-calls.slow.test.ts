@@ -14,7 +14,6 @@ import type { ConfigInput } from '../../../src/index.js';
 import type { WriterId } from '../../../src/model/base/ids.js';
 import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
-import { omitStamps } from '../sessions/long-tokens.js';
 import { eventually } from '../../tools/eventually.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.js';
@@ -137,9 +136,7 @@ test('a call that waits for the disk does not delay the reply to a later one', a
 
 test('a library client that does not pipeline gets its session update in the acknowledgement', async () => {
   const { peer, socket } = await start();
-  const reply: unknown = await call(socket, 'set', 'web/1', '1', {});
-  const { seen } = reply as { seen: { added: string } };
-  expect(omitStamps(seen.added)).toBe(omitStamps(peer.sessionToken()));
+  expect(await call(socket, 'set', 'web/1', '1', {})).toMatchObject({ seen: { added: peer.sessionToken() } });
 });
 
 test('a session update during a transaction cannot keep its keys locked', async () => {

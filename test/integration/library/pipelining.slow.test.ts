@@ -16,7 +16,6 @@ import { openShared, Peer } from '../../../src/index.js';
 import { ConnectionSession } from '../../../src/services/dispatcher.js';
 import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
 import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
-import { omitStamps } from '../sessions/long-tokens.js';
 import { capturePackets } from '../../tools/capture-packets.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
@@ -90,7 +89,7 @@ test('a reply packet has one session update, which covers all of its writes', as
   const { received } = await capturePackets(() => Promise.all([db.set('a', 1), db.set('b', 2)]));
   expect(received).toHaveLength(1);
   expect(JSON.stringify(received).match(/seen|session/g)).toEqual(['seen']);
-  expect(omitStamps(db.sessionToken())).toBe(omitStamps(peer.sessionToken()));
+  expect(db.sessionToken()).toBe(peer.sessionToken());
 });
 
 test('a repeated write with an old version does not hide a newer write of its packet', async () => {

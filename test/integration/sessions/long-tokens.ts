@@ -1,5 +1,4 @@
 import type { Peer } from '../../../src/index.js';
-import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { eventually } from '../../tools/eventually.js';
 import { hasCoarseWriters, record } from './peer-pair.js';
 
@@ -26,11 +25,4 @@ export async function writeAndPrune(member: Peer, names: string[]): Promise<stri
     return !hasCoarseWriters(token) && names.every((name) => !token.includes(name));
   });
   return token;
-}
-
-/** Returns a token without its timestamps, which any internal write of the peer advances. */
-export function omitStamps(token: string): string {
-  const session = parseSession(token);
-  const rows = [...session.rows.values()].map((row) => ({ ...row, stamp: undefined }));
-  return formatSession(session, rows);
 }

@@ -3,6 +3,7 @@ import type { WriterId } from '../../../../src/model/base/ids.js';
 import { fromAscending, NO_INTERVALS, subtract } from '../../../../src/model/base/intervals.js';
 import {
   addRows,
+  ESTIMATE_MARK,
   findUnseen,
   coversBucket,
   hashText,
@@ -198,6 +199,7 @@ describe('the timestamp of a row', () => {
   test.each([
     ['exact', 1, 2, [4, 3, 4, 3]],
     ['coarse for each writer', 100, 2, [400, 399]],
+    ['coarse for each of 50 writers', 1, 50, range(50).map((i) => 100 - i)],
     ['coarse for all writers', 1, 100, [200]],
   ])('is the latest of its writers in a token that is %s', (_, buckets, writers, expected) => {
     const rows = listShardRows(buckets, 2, writers);
@@ -206,6 +208,19 @@ describe('the timestamp of a row', () => {
     expect(listStamps(roundTrip(addRows(EMPTY, falling.toReversed())))).toEqual(
       expected.map(toStamp).reverse(),
     );
+  });
+
+  test.each([
+    [40, 40],
+    [100, 0],
+  ])('is an estimate in %d rows, of which %d stay exact', (count, exactCount) => {
+    const known = listShardRows(1, 256, 1).map((row) => ({ ...row, stamp: toStamp(1) }));
+    const writerId = 'e'.repeat(21) as WriterId;
+    const stamp = toStamp(2) + ESTIMATE_MARK;
+    const estimated = listShardRows(1, count, 1).map((row) => ({ ...row, writerId, stamp }));
+    const session = roundTrip(addRows(EMPTY, [...known, ...estimated]));
+    expect([...session.rows.values()].filter((row) => !isCoarse(row))).toHaveLength(exactCount);
+    expect(new Set(listStamps(session))).toEqual(new Set([toStamp(1), stamp]));
   });
 
   test('does not fall when older writes are added or removed', () => {
