@@ -11,8 +11,6 @@ import {
   MAX_ROWS_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
-  ROW_STAMP_LENGTH,
-  type SessionRow,
 } from '../../model/base/session-token.js';
 import { selectRows, type SessionCall, SessionState } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
@@ -89,16 +87,11 @@ export class SessionInvoker implements Invoker {
     const { state } = this;
     if (this.#whole?.version === state.version) return this.#whole.token;
     const rows = new Set(selectRows(state.rows.values(), call));
-    const writers = new Set<string>();
+    const indexes = new Map<string, number>();
     let length = 0;
-    const measure = (row: SessionRow): void => {
-      if (!writers.has(row.writerId)) length += ROW_STAMP_LENGTH;
-      writers.add(row.writerId);
-      length += formatRow(row).length;
-    };
-    rows.forEach(measure);
+    for (const row of rows) length += formatRow(row, indexes).length;
     for (const row of state.rows.values()) {
-      if (!rows.has(row)) measure(row);
+      if (!rows.has(row)) length += formatRow(row, indexes).length;
       if (length > MAX_ROWS_LENGTH) break;
       rows.add(row);
     }

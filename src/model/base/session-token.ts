@@ -4,9 +4,9 @@
  * 1994). Peers and clients share this module, so it must not import engine code.
  *
  * The text is `2` (the format) and the cluster. Rows of the form
- * `!bucket.writer.lo.hi` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
+ * `!bucket.writer.lo.hi-stamp` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
- * The first row of each writer ends with the latest `stamp` of that writer's rows.
+ * Only the first row of a writer has its id. Later rows have its index among the writers of the token.
  *
  * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and in place of a writer id it has
  * the short ids of its *witnesses*. It covers everything that those writers had written there when the row was
@@ -26,8 +26,6 @@ export const NEW_SESSION_TOKEN = 'new';
 export const MAX_TOKEN_LENGTH = 2000;
 /** The room for rows in such a token. The rest is for the header and the checksum. */
 export const MAX_ROWS_LENGTH = 1970;
-/** The room for `SessionRow.stamp`: a `-`, 12 digits in base 36 and `ESTIMATE_MARK`. `ROW` repeats this format. */
-export const ROW_STAMP_LENGTH = 14;
 /** Ends a timestamp that comes from the clock of the issuing peer, and not from a write of the row. */
 export const ESTIMATE_MARK = '_';
 /** The maximum length of the token of a call that uses many shards at once. */
@@ -40,6 +38,8 @@ export const ALL_WRITERS = '_____' as WriterId;
 export const PRUNED_MARK = '~';
 /** A short id has 30 random bits. `ROW` and `listWitnesses` repeat this number. */
 const SHORT_ID_LENGTH = 5;
+/** Only a text of this length gets an index. A short token could otherwise repeat a long list of witnesses. */
+const WRITER_ID_LENGTH = 21;
 
 /** Some writes of one writer in one bucket. */
 export interface SessionRow {
@@ -48,7 +48,10 @@ export interface SessionRow {
   readonly shards?: number | undefined;
   readonly writerId: WriterId;
   readonly seqs: Intervals;
-  /** The session needs no later write of the row. These texts sort in time order. A pruned row has none. */
+  /**
+   * Any later write of the row is superseded by a write in another row. These texts sort in time order.
+   * A pruned row has none.
+   */
   readonly stamp?: string | undefined;
 }
 
@@ -69,13 +72,13 @@ type SessionHeader = Omit<Session, 'rows'>;
  *
  * 1. The bucket: `*`, or a name that may end with `@*`, `@id` or `@id.shard`.
  * 2. The number of shards, after a `~`. It is optional.
- * 3. The writer id, or the witnesses of a coarse or pruned row.
+ * 3. The writer id, its index, or the witnesses of a coarse or pruned row.
  * 4. The bounds of the intervals.
- * 5. The timestamp, which starts with `-`. It is optional.
+ * 5. The timestamp, which starts with `-` and may end with `ESTIMATE_MARK`. It is optional.
  */
 const ROW =
-  // bucket name                 bucket suffix                            shards          writer            bounds  stamp
-  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~?[\w-]{5,2000})\.([\w.]+)(-\w{12}_?)?$/;
+  // bucket name                 bucket suffix                            shards          writer                    bounds  stamp
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(\d{1,4}|~?[\w-]{5,2000})\.([\w.]+)(-\w{12}_?)?$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 
@@ -115,23 +118,24 @@ export function hashText(text: string): string {
 const maxStamp = (a: string | undefined, b: string | undefined): string | undefined =>
   (a ?? '') > (b ?? '') ? a : b;
 
-/** Formats a row without its timestamp. */
-export function formatRow({ bucket, shards, writerId, seqs }: SessionRow): string {
-  let text = shards ? `!${bucket}~${shards}.${writerId}` : `!${bucket}.${writerId}`;
+/** @param indexes the writer ids of the earlier rows. The function adds a new one. */
+export function formatRow(
+  { bucket, shards, writerId, seqs, stamp = '' }: SessionRow,
+  indexes: Map<string, number>,
+): string {
+  const writer = indexes.get(writerId) ?? writerId;
+  if (writer === writerId && writerId.length === WRITER_ID_LENGTH) indexes.set(writerId, indexes.size);
+  let text = shards ? `!${bucket}~${shards}.${writer}` : `!${bucket}.${writer}`;
   for (const bound of seqs) text += `.${bound.toString(36)}`;
-  return text;
+  return text + stamp;
 }
 
 /** Formats some rows of a session exactly. The result may have any length. */
 export function formatSession({ cluster }: SessionHeader, rows: readonly SessionRow[]): string {
   if (rows.length === 0) return NEW_SESSION_TOKEN;
-  const stamps = new Map<string, string | undefined>();
-  for (const row of rows) stamps.set(row.writerId, maxStamp(stamps.get(row.writerId), row.stamp));
+  const indexes = new Map<string, number>();
   let text = `2${cluster}`;
-  for (const row of rows) {
-    text += formatRow(row) + (stamps.get(row.writerId) ?? '');
-    stamps.delete(row.writerId);
-  }
+  for (const row of rows) text += formatRow(row, indexes);
   return `${text}!${hashText(text)}`;
 }
 
@@ -198,13 +202,14 @@ function parseText(token: string): Session | undefined {
   // The header is the format and the cluster.
   if (!/^2\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
-  const stamps = new Map<string, string | undefined>();
+  const writerIds: string[] = [];
   for (const rowText of texts) {
-    const [, bucket = '', shards, writerId = '', bounds = '', stamp = stamps.get(writerId)] =
-      ROW.exec(rowText) ?? [];
+    const [, bucket = '', shards, writer = '', bounds = '', stamp] = ROW.exec(rowText) ?? [];
+    if (writer.length === WRITER_ID_LENGTH) writerIds.push(writer);
+    const isIndex = writer.length < SHORT_ID_LENGTH;
+    const writerId = isIndex ? writerIds[Number(writer)] : writer;
     const seqs = bounds.split('.').map((bound) => parseInt(bound, radix));
     if (!writerId || !isIntervals(seqs)) return undefined;
-    stamps.set(writerId, stamp);
     const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs, stamp };
     rows.set(toRowKey(row), row);
   }

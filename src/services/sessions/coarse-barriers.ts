@@ -84,7 +84,7 @@ export class CoarseBarriers {
   }
 
   #getBarrier(row: SessionRow): Barrier {
-    const key = formatRow(row) + (row.stamp ?? '');
+    const key = formatRow(row, new Map());
     let barrier = this.#barriers.get(key);
     if (barrier === undefined) {
       barrier = { passed: new WeakSet(), repeatAt: 0 };

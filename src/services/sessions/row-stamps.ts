@@ -4,12 +4,7 @@
  * later holder of the writer id, so a row gets the timestamp of one of its own writes wherever possible.
  */
 import { highest, prefix } from '../../model/base/intervals.js';
-import {
-  ESTIMATE_MARK,
-  isPruned,
-  ROW_STAMP_LENGTH,
-  type SessionRow,
-} from '../../model/base/session-token.js';
+import { ESTIMATE_MARK, isPruned, type SessionRow } from '../../model/base/session-token.js';
 import { maxStamp, type Stamp, STAMP_ZERO } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { MemberRecord } from '../../protocol/member-records.js';
@@ -17,7 +12,8 @@ import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 
 const RADIX = 36;
-const DIGITS = ROW_STAMP_LENGTH - '-'.length - ESTIMATE_MARK.length;
+/** The parser of session tokens repeats this number. */
+const DIGITS = 12;
 /** Every timestamp after the year 4000 is formatted as this text. */
 const LAST_STAMP = `-${'z'.repeat(DIGITS)}`;
 const NO_WRITE = { seq: 0, stamp: STAMP_ZERO };
@@ -29,7 +25,7 @@ function toRowStamp(stamp: Stamp): string {
 
 const toEstimate = (stamp: Stamp): string => toRowStamp(stamp) + ESTIMATE_MARK;
 
-/** Compares the timestamp of a row, which may be an estimate. */
+/** The mark of an estimate sorts last, so both forms of a timestamp that equals `limit` pass. */
 export const isAtOrBefore = (rowStamp: string, limit: Stamp): boolean => rowStamp <= toEstimate(limit);
 
 /**
@@ -44,15 +40,15 @@ export function stampRows(
 ): SessionRow[] {
   return rows.map((row) => {
     if (isPruned(row)) return row;
-    const exact = findExactStamp(engine, bucket, dots, row);
+    const logged = findStampInLog(engine, bucket, dots, row);
     // This peer has received the row's writes, or later writes that replace them or depend on them.
-    const stamp = exact === undefined ? toEstimate(engine.inspector.peakStamp) : toRowStamp(exact);
+    const stamp = logged === undefined ? toEstimate(engine.inspector.peakStamp) : toRowStamp(logged);
     return { bucket: row.bucket, shards: row.shards, writerId: row.writerId, seqs: row.seqs, stamp };
   });
 }
 
 /** Returns the timestamp of the row's last write that the session needs, if this peer knows it. */
-function findExactStamp(
+function findStampInLog(
   engine: Engine,
   { name, vector, gcWatermark }: BucketState,
   dots: VersionVector,
@@ -63,7 +59,7 @@ function findExactStamp(
   const lastSeq = highest(seqs);
   const stored = view.findLastWrite(name, writerId, lastSeq) ?? NO_WRITE;
   if (stored.seq === lastSeq) return stored.stamp;
-  // The later writes may have been wiped with the copy.
+  // The log lacks the row's writes after `stored`. They may have been wiped with the copy.
   if (engine.placement.getCopyState(name) !== 'serving') return undefined;
   // They may not have arrived yet.
   if (prefix(vector.get(writerId)) < lastSeq) return undefined;

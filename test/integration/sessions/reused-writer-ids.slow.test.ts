@@ -85,10 +85,10 @@ test('a token of scans is served, although the issuer never received the replace
 test('a token is served, although the issuer never received a cause that it names', async () => {
   const cause = await record(writer, (db) => db.set('replaced', 1));
   await eventually('the cause is replaced', () => member.session(cause).set('replaced', 2));
-  await writeToAll(member, names);
+  await writeToAll(writer, names);
   const token = await issueWithoutRecord(async (db) => {
-    await readAll(db);
     await db.get('replaced');
+    await readAll(db);
   });
   await loseNextHolder();
   await expectServed(token);

@@ -197,18 +197,21 @@ describe('the timestamp of a row', () => {
   const listStamps = ({ rows }: Session): unknown[] => [...rows.values()].map(({ stamp }) => stamp);
 
   test.each([
-    ['exact', 1, 2, [4, 3, 4, 3]],
+    ['exact', 1, 2, [4, 3, 2, 1]],
     ['coarse for each writer', 100, 2, [400, 399]],
     ['coarse for each of 50 writers', 1, 50, range(50).map((i) => 100 - i)],
     ['coarse for all writers', 1, 100, [200]],
-  ])('is the latest of its writers in a token that is %s', (_, buckets, writers, expected) => {
-    const rows = listShardRows(buckets, 2, writers);
-    const falling = rows.map((row, i) => ({ ...row, stamp: toStamp(rows.length - i) }));
-    expect(listStamps(roundTrip(addRows(EMPTY, falling)))).toEqual(expected.map(toStamp));
-    expect(listStamps(roundTrip(addRows(EMPTY, falling.toReversed())))).toEqual(
-      expected.map(toStamp).reverse(),
-    );
-  });
+  ])(
+    'is the latest of the rows that it represents in a token that is %s',
+    (_, buckets, writers, expected) => {
+      const rows = listShardRows(buckets, 2, writers);
+      const falling = rows.map((row, i) => ({ ...row, stamp: toStamp(rows.length - i) }));
+      expect(listStamps(roundTrip(addRows(EMPTY, falling)))).toEqual(expected.map(toStamp));
+      expect(listStamps(roundTrip(addRows(EMPTY, falling.toReversed())))).toEqual(
+        expected.map(toStamp).reverse(),
+      );
+    },
+  );
 
   test.each([
     [40, 40],
@@ -238,6 +241,20 @@ test('the writers of many shards do not become witnesses for other buckets', () 
   const listCovering = (bucket: string) => [...rows.values()].filter((row) => coversBucket(row, bucket));
   expect(listCovering('default')).toEqual([exact]);
   expect(listCovering('b1@id.7').flatMap(listWitnesses)).toHaveLength(3);
+});
+
+test('a token has each writer id once', () => {
+  const session = addRows(EMPTY, listShardRows(1, 4, 2));
+  expect(toToken(session).match(/x{20}/g)).toHaveLength(2);
+  expect(roundTrip(session)).toEqual(session);
+});
+
+test.each([
+  ['no earlier writer', '!a.0.1.1'],
+  ['a list of witnesses, which could be long', `!*.${'w'.repeat(25)}.1.1!a.0.1.1`],
+])('a token is rejected if a row refers to %s', (_, rows) => {
+  const text = `2${rows}`;
+  expect(() => parseSession(`${text}!${hashText(text)}`)).toThrow(INVALID);
 });
 
 test('the bucket of a coarse row does not absorb a short id', () => {
