@@ -318,6 +318,7 @@ function openCore(
     random,
     view,
     clock: new HybridClock(stored.clock, settings.maxClockDriftMs),
+    clusterTime: 0,
     pauses: new PauseDetector(),
     buckets: openBuckets(settings, stored),
     placement,

@@ -46,7 +46,7 @@ export interface Engine {
 
   /**
    * Returns the local wall-clock time, corrected for this peer's clock offset from the cluster, in
-   * milliseconds since 1970.
+   * milliseconds since 1970. It ignores small steps back, and reports the others to `onTimeStepBack`.
    */
   now(): number;
   /** Returns the least timestamp that the next local write can get. It does not advance the clock. */
@@ -121,6 +121,8 @@ export interface EngineListener {
   onAbsentDelete?(bucket: BucketName, key: string): void;
   /** A commit has changed a bucket's removal history. */
   onRemovals?(bucket: BucketState): void;
+  /** `Engine.now` is about to return an earlier time than before, so expired values may be visible again. */
+  onTimeStepBack?(): void;
   /** A transient message has arrived. */
   onDelivery?(delivery: Delivery): void;
   /**

@@ -8,7 +8,7 @@ import type { Dependencies } from '../model/entry-metadata.js';
 import type { PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
-import { getClockOffset } from '../replica/core/clock-offset.js';
+import { readClusterTime } from '../replica/core/clock-offset.js';
 import type { ReplicaCore } from '../replica/core/replica-core.js';
 import type { CellUpdate, ChangeList, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import { ConsensusState } from './inspection/consensus-state.js';
@@ -44,8 +44,10 @@ export class LocalEngine implements Engine {
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
   readonly #dependencies = new Map<BucketName, Dependencies>();
-  /** The cached clock offset (`ms`), and the readings of both clocks from which it was computed. */
-  #offset = { wall: NaN, now: NaN, ms: 0 };
+  /** The readings of both clocks from which `now` last computed the time. */
+  #reading = { wall: NaN, now: NaN };
+  /** The last result of `now`. */
+  #time = 0;
   #state: { readonly incarnation: Incarnation; readonly state: ReadableState } | undefined;
 
   /**
@@ -114,11 +116,17 @@ export class LocalEngine implements Engine {
   now(): number {
     const wall = this.#options.wallClock();
     const now = performance.now();
-    // Every write with a TTL calls this method, so compute the offset at most once per millisecond.
-    if (wall !== this.#offset.wall || now - this.#offset.now >= 1) {
-      this.#offset = { wall, now, ms: getClockOffset(this.#core, { now, wall }) };
+    const core = this.#core;
+    const previous = this.#time;
+    // Every write with a TTL calls this method, so reuse the time for up to a millisecond.
+    const isRecent = wall === this.#reading.wall && now - this.#reading.now < 1;
+    if (isRecent && previous === core.clusterTime) return previous;
+    this.#reading = { wall, now };
+    this.#time = readClusterTime(core, this.#reading);
+    if (this.#time < previous) {
+      for (const listener of this.#listeners) listener.onTimeStepBack?.();
     }
-    return wall + this.#offset.ms;
+    return this.#time;
   }
 
   peekStamp(): Stamp {

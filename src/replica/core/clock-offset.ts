@@ -12,6 +12,8 @@ export type ClockReading = Pick<Turn, 'now' | 'wall'>;
  * set or the machine slept.
  */
 export const CLOCK_JUMP_MS = 1_000;
+/** The longest time for which `readClusterTime` stands still. Healthy clocks differ by less. */
+const MAX_CLOCK_HOLD_MS = 2_000;
 
 /**
  * Returns how far each neighbour's clock is ahead of the local clock, in milliseconds.
@@ -35,6 +37,21 @@ export function listClockOffsets(core: ReplicaCore, { now, wall }: ClockReading)
 /** Returns the cluster's time minus the local time, in milliseconds. */
 export const getClockOffset = (core: ReplicaCore, times: ClockReading): number =>
   computeMedianOffset(listClockOffsets(core, times));
+
+/**
+ * Returns the time by which values expire, in milliseconds since 1970, and stores it in `core.clusterTime`.
+ *
+ * The estimate of the cluster's time changes with each ping and link. After a small step back, the result
+ * stands still until the estimate has caught up, so that an expired value stays expired. A larger step
+ * corrects a wrong clock, and applies at once.
+ */
+export function readClusterTime(core: ReplicaCore, times: ClockReading): number {
+  const estimate = times.wall + getClockOffset(core, times);
+  const stepBackMs = core.clusterTime - estimate;
+  const isSmallStepBack = stepBackMs > 0 && stepBackMs <= MAX_CLOCK_HOLD_MS;
+  if (!isSmallStepBack) core.clusterTime = estimate;
+  return core.clusterTime;
+}
 
 /**
  * Returns the median of the clock offsets (remote minus local), including an offset of 0 for this peer. For

@@ -177,6 +177,8 @@ export interface ReplicaCore {
   readonly random: Random;
   readonly view: StoreView;
   readonly clock: HybridClock;
+  /** The last result of `readClusterTime`. */
+  clusterTime: number;
   readonly pauses: PauseDetector;
   /** The stored buckets that this peer holds. Only `addBucket` and `removeBucket` change the map. */
   readonly buckets: Map<BucketName, BucketState>;

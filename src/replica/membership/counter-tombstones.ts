@@ -4,7 +4,7 @@ import { findSurvivors, listPins } from '../../model/policies/counter-deletes.js
 import { stampMillis } from '../../model/timestamp.js';
 import { isSameDot } from '../../model/vector/dot.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { getClockOffset } from '../core/clock-offset.js';
+import { readClusterTime } from '../core/clock-offset.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { MemberTable } from './member-table.js';
@@ -55,7 +55,7 @@ function isInGracePeriod(
 ): boolean {
   // Deleting keys must remain a way out of `MEMORY_FULL`.
   if (core.memory === 'full' || core.memory === 'critical') return false;
-  const now = turn.wall + getClockOffset(core, turn);
+  const now = readClusterTime(core, turn);
   if (now > stampMillis(stamp) + core.options.evictAfterMs) return false;
   const memberIds = new Set(members.listActive().map(({ writerIds }) => writerIds[0]));
   for (const [writerId, , , expiresAt = Infinity] of meta?.deletedTotals ?? []) {

@@ -11,7 +11,7 @@ import { packTexts } from '../../protocol/frame/encode.js';
 import { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { getClockOffset } from '../core/clock-offset.js';
+import { readClusterTime } from '../core/clock-offset.js';
 import type { FrameUpdate } from '../core/frame-update.js';
 import type { LocalWrite, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/replica-core.js';
@@ -157,11 +157,11 @@ class FrameDraft {
 
   /** The outcomes do not refer to the frame, because compaction may delete its file. */
   #recordOutcomes({ frame, before: replaced }: FrameUpdate): void {
-    let offset: number | undefined;
+    let time: number | undefined;
     // The cluster's time is computed only if a replaced value has a TTL.
     const now = (): number => {
-      offset ??= getClockOffset(this.#core, this.#turn);
-      return this.#turn.wall + offset;
+      time ??= readClusterTime(this.#core, this.#turn);
+      return time;
     };
     const readClock = withLiveHosts(now, this.#core.liveHosts);
     for (let i = 0; i < frame.count; i++) {

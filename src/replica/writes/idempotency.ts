@@ -13,7 +13,7 @@ import type { LocalOp } from '../../model/write-op.js';
 import type { WriteContent } from '../../model/policies/policy.js';
 import { stampFromText, stampMillis, stampToText, STAMP_ZERO } from '../../model/timestamp.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { getClockOffset } from '../core/clock-offset.js';
+import { readClusterTime } from '../core/clock-offset.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import {
   createKeyReusedError,
@@ -65,7 +65,7 @@ export function writeIdempotent(core: ReplicaCore, turn: Turn, write: Idempotent
   // Append the record's own dot (write id) to make its key unique. Records then never overwrite each other,
   // regardless of the bucket's policy.
   const key = recordId + dotToText({ writerId: core.writerId, seq: bucket.ownSeq + 1 });
-  const clusterTime = turn.wall + getClockOffset(core, turn);
+  const clusterTime = readClusterTime(core, turn);
   write.append(key, encodeRecord({ fingerprint, outcome }, clusterTime));
   return written;
 }
@@ -204,7 +204,7 @@ export class RecordRetention {
       const indexed = idempotency.find(bucket, readRecordId(key));
       if (indexed.some((record) => record.key === key)) return;
     }
-    const now = turn.wall + getClockOffset(this.#core, turn);
+    const now = readClusterTime(this.#core, turn);
     // Add the allowed clock drift, because the clock of the peer that wrote the record may be behind. The
     // deadline is in monotonic time, so later jumps of the wall clock do not move it.
     const driftMs = isRule ? 0 : options.maxClockDriftMs;
@@ -235,7 +235,7 @@ export class RecordRetention {
   /** Whether an invalidation rule got a later expiry after its deletion was scheduled. */
   #isRepeatedRule(turn: Turn, [entry]: Cell): boolean {
     if (!entry || !isRuleKey(entry.key)) return false;
-    const leftMs = getExpiry(entry) - turn.wall - getClockOffset(this.#core, turn);
+    const leftMs = getExpiry(entry) - readClusterTime(this.#core, turn);
     return leftMs > 0 && leftMs <= RECORD_TTL_MS;
   }
 }

@@ -21,7 +21,7 @@ import type { Stamp } from '../../model/timestamp.js';
 import { checkBatchSize, type SizedWrite } from '../../protocol/atomic-batch-size.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { isExhausted } from '../core/hybrid-clock.js';
-import { getClockOffset, findClockError } from '../core/clock-offset.js';
+import { readClusterTime, findClockError } from '../core/clock-offset.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { checkDeleteMemory, checkMemory } from '../core/memory-pressure.js';
 import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } from '../core/own-writer-id.js';
@@ -322,7 +322,7 @@ export class LocalWriter {
   }
 
   #filterVisible(turn: Turn, cell: Cell): Cell {
-    const now = (): number => turn.wall + getClockOffset(this.#core, turn);
+    const now = (): number => readClusterTime(this.#core, turn);
     return filterVisible(cell, withLiveHosts(now, this.#core.liveHosts));
   }
 

@@ -142,6 +142,7 @@ export class ExpiryQueue {
   }
 
   clear(): void {
+    this.#loading = undefined;
     this.#expiryTimes.clear();
     this.#rebuildQueue();
   }
@@ -186,16 +187,17 @@ export class ExpiryQueue {
   }
 
   /**
-   * Scans a newly opened store for values with a TTL, yielding to the event loop regularly.
+   * Scans the store for values with a TTL, yielding to the event loop regularly. It replaces a running scan,
+   * and keeps the queued expiries.
    * @throws the store's error if it cannot be read
    */
   async load(view: StoreView, buckets: Iterable<BucketState>, isClosed: () => boolean): Promise<void> {
+    const now = Math.floor(this.#now());
+    // This scan also reports the expiries that an unfinished one has not reached.
+    const since = Math.min(now, this.#loading?.since ?? now);
+    this.#loading = { since, reported: new Set() };
     this.#generation++;
     const generation = this.#generation;
-    this.#loading = { since: Math.floor(this.#now()), reported: new Set() };
-    // Clear the queue only if the store was reopened. On the first load, the queued expiries are still valid,
-    // and clearing them would leave them untracked until the scan reaches their keys.
-    if (generation > 1) this.clear();
     for (const { name, policy, tombstones, vector } of [...buckets]) {
       if (!policy.canExpire || tombstones === 0) continue;
       for (const [writerId] of vector.clone().entries()) {
@@ -320,8 +322,21 @@ export class TtlTracker implements EngineListener {
     const { state } = this.#engine;
     if (state === this.#loaded) return;
     // A reopened store may have lost writes.
-    if (this.#loaded) this.#windows.clear();
+    if (this.#loaded) {
+      this.#expiries.clear();
+      this.#windows.clear();
+    }
     this.#loaded = state;
+    this.#scan(state);
+  }
+
+  /** Tracks the values that are visible again, because they will expire a second time. */
+  onTimeStepBack(): void {
+    const { state } = this.#engine;
+    if (state === this.#loaded) this.#scan(state);
+  }
+
+  #scan(state: ReadableState): void {
     void this.#expiries
       .load(state.view, this.#engine.buckets(), () => state.error !== undefined)
       // The error can be ignored. An unreadable store notifies the supervisor, which reopens the store.

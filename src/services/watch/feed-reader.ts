@@ -325,8 +325,11 @@ export class FeedReader {
         continue;
       }
       const isOmittedByScan = isDelete(row) && this.#position.initial.covers(unreported);
-      // A resumed reader may still need the delete: a compact cursor can omit a value that was received.
-      if (isOmittedByScan && this.#isResumed) rows.set(removal.key, row);
+      if (!isOmittedByScan) continue;
+      // An earlier page may have delivered the value with another write of the key, as in a counter.
+      const wasDelivered = cell.some((entry) => this.#position.covered.covers(entry));
+      // A resumed reader may also need the delete: a compact cursor can omit a value that was received.
+      if (wasDelivered || this.#isResumed) rows.set(removal.key, row);
     }
     return rows;
   }

@@ -2,7 +2,7 @@ import { RumeurError } from '../../../model/base/errors.js';
 import type { PeerId } from '../../../model/base/ids.js';
 import type { CommandResult } from '../../../model/consensus/leader-command-types.js';
 import type { Voter } from '../../../protocol/bootstrap-config.js';
-import { getClockOffset } from '../../core/clock-offset.js';
+import { readClusterTime } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import type { GroupContext } from '../group-context.js';
 import type { Leader } from '../leader.js';
@@ -121,7 +121,7 @@ export class ProposalHandler {
         return this.participant.execute(turn, command, proposal);
       case 'write': {
         const { core } = this.#context;
-        const readClock = (): number => turn.wall + getClockOffset(core, turn);
+        const readClock = (): number => readClusterTime(core, turn);
         const rows = executeTransaction(turn, this.#leader.pending, core.idempotency, command.ops, readClock);
         return { rows };
       }

@@ -11,7 +11,7 @@ import type {
   TransactionPart,
   TransactionVerdict,
 } from '../../../model/transactions/transaction-types.js';
-import { getClockOffset } from '../../core/clock-offset.js';
+import { readClusterTime } from '../../core/clock-offset.js';
 import type { Turn } from '../../core/turn.js';
 import { createKeyReusedError } from '../../state/idempotency-record.js';
 import type { GroupContext } from '../group-context.js';
@@ -283,6 +283,6 @@ export class Participant {
   }
 
   #readClock(turn: Turn): number {
-    return turn.wall + getClockOffset(this.#context.core, turn);
+    return readClusterTime(this.#context.core, turn);
   }
 }
