@@ -130,6 +130,9 @@ function* decide(
   }
   for (let attempt = 0; attempt < MAX_DECIDE_ATTEMPTS; attempt++) {
     const [reply] = yield { steps };
+    // A deleted decider had no decision left (rule "seal before delete"), so the prepared parts can be
+    // discarded, as recovery would do. The outcome is unknown, because recovery may have applied them all.
+    if (reply === 'deleted') return createUnknownError();
     const result = toResult(reply, bucket);
     if (result instanceof RumeurError) continue;
     if (result.verdict) return result;

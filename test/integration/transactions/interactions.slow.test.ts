@@ -80,3 +80,13 @@ test('checks alone store no idempotency record, because they need only the read 
   await peer.set('ada', 1, eu);
   expect((await check()).ok).toBe(false);
 });
+
+test('a commit whose decider is deleted unlocks its keys in the other buckets before it replies', async () => {
+  const { reached, release } = holdCommands('decide');
+  const committed = peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
+  await reached;
+  await peer.deleteBucket('eu');
+  release();
+  await expect(committed).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' });
+  await expect(peer.incr('bob', 5, us)).resolves.toMatchObject({ value: 5 });
+});
