@@ -51,6 +51,42 @@ describe('the reference model', () => {
   });
 });
 
+describe('the model of a deleted counter', () => {
+  test.each([
+    ['acknowledged', '10 to 11'],
+    ['unknown', '0 to 111'],
+    ['rejected', '111 to 111'],
+  ] as const)('if the delete is %s, allows %s', (status, allowed) => {
+    const counter = new CounterModel();
+    counter.settle('100');
+    counter.add(1, 'acknowledged');
+    counter.removeObserved(status);
+    counter.add(10, 'acknowledged');
+    expect(counter.toString()).toBe(allowed);
+  });
+
+  test('is exact again after a checkpoint', () => {
+    const counter = new CounterModel();
+    counter.add(100, 'acknowledged');
+    counter.removeObserved('unknown');
+    counter.settle('100');
+    counter.removeObserved('acknowledged');
+    counter.add(10, 'acknowledged');
+    expect(counter.toString()).toBe('10 to 10');
+  });
+
+  test.each([
+    [undefined, '0 to 100'],
+    ['100', '100 to 100'],
+  ])('after a restore over the state %s, allows %s', (state, allowed) => {
+    const counter = new CounterModel();
+    counter.add(100, 'acknowledged');
+    counter.settle(state);
+    counter.restore();
+    expect(counter.toString()).toBe(allowed);
+  });
+});
+
 test('a failed call is a violation only in a healthy cluster', async () => {
   const recorder = new HistoryRecorder();
   const call = { text: 'set', features: [], mayFailWith: () => false };

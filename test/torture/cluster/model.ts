@@ -76,29 +76,83 @@ export class RegisterModel {
   }
 }
 
+/** The bounds of a sum. */
+class SumRange {
+  lowest = 0;
+  highest = 0;
+
+  add(amount: number): void {
+    this.lowest += amount;
+    this.highest += amount;
+  }
+
+  /** Adds an amount that may or may not count. */
+  addPossible(amount: number): void {
+    this.lowest += Math.min(amount, 0);
+    this.highest += Math.max(amount, 0);
+  }
+}
+
 export class CounterModel {
-  #lowest = 0;
-  #highest = 0;
+  #allowed = new SumRange();
+  /** The state at the last checkpoint. */
+  #settled: ValueState;
+  /** The increments since the last checkpoint. A delete may miss any of them. */
+  #recent: number[] = [];
+  /** Every sum that a backup may hold. */
+  readonly #all = new SumRange();
+  #hasUnknownDelete = false;
+
+  /** Whether every peer had the counter at the last checkpoint. */
+  get hasSettledValue(): boolean {
+    return this.#settled !== undefined;
+  }
 
   add(amount: number, status: Status): void {
     if (status === 'rejected') return;
-    const isCertain = status === 'acknowledged';
-    if (isCertain || amount < 0) this.#lowest += amount;
-    if (isCertain || amount > 0) this.#highest += amount;
+    this.#recent.push(amount);
+    this.#all.addPossible(amount);
+    // A delete with an unknown outcome may still run after this increment.
+    const isCertain = status === 'acknowledged' && !this.#hasUnknownDelete;
+    if (isCertain) this.#allowed.add(amount);
+    else this.#allowed.addPossible(amount);
+  }
+
+  /**
+   * Records a delete, which removes the amounts that its peer has received. Those include the sum at the last
+   * checkpoint. Record the increments that overlap the delete first.
+   */
+  removeObserved(status: Status): void {
+    if (status === 'rejected') return;
+    this.#allowed = new SumRange();
+    for (const amount of this.#recent) this.#allowed.addPossible(amount);
+    if (status === 'acknowledged') return;
+    this.#allowed.addPossible(Number(this.#settled ?? 0));
+    this.#hasUnknownDelete = true;
+  }
+
+  /** Records a restore of the absent keys from an earlier backup. Call it directly after a checkpoint. */
+  restore(): void {
+    if (this.hasSettledValue) return;
+    this.#allowed.addPossible(this.#all.lowest);
+    this.#allowed.addPossible(this.#all.highest);
   }
 
   allows(state: ValueState): boolean {
     const sum = Number(state ?? 0);
-    return sum >= this.#lowest && sum <= this.#highest;
+    return sum >= this.#allowed.lowest && sum <= this.#allowed.highest;
   }
 
   settle(state: ValueState): void {
-    this.#lowest = Number(state ?? 0);
-    this.#highest = this.#lowest;
+    this.#settled = state;
+    this.#allowed = new SumRange();
+    this.#allowed.add(Number(state ?? 0));
+    this.#recent = [];
+    this.#hasUnknownDelete = false;
   }
 
   toString(): string {
-    return `${this.#lowest} to ${this.#highest}`;
+    return `${this.#allowed.lowest} to ${this.#allowed.highest}`;
   }
 }
 

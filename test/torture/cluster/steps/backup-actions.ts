@@ -76,6 +76,7 @@ export const restoreOld: OperatorAction = async (context) => {
   await checkpoint(context);
   for (const { model } of backup.buckets) {
     for (const register of model.registers.values()) register.restore();
+    for (const counter of model.counters.values()) counter.restore();
   }
   return { run: () => operate(context, choose.one(deployment.peers), ['restore', backup.file]) };
 };

@@ -1,5 +1,6 @@
 /** The operator action that runs short-lived temporary peers, as a deploy of an application does. */
-import { type RunContext, waitForNoViolation } from '../checkpoint.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { checkpoint, type RunContext, waitForNoViolation } from '../checkpoint.js';
 import { toValueState } from '../model.js';
 import type { CallOutcome } from '../recorder.js';
 import type { LiveBucket } from '../testbed/deployment.js';
@@ -11,6 +12,8 @@ const POD_ENDINGS = ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const;
 /** All pods increment one key, so a total that is lost or counted twice under a reused writer id shows. */
 const COUNTER_KEY = 'deploys/count';
 const WAIT_FOR_MEMBERS = { acks: 'majority' };
+/** Long enough for the members to agree on the collection of a tombstone. */
+const POD_STALL_MS = 1500;
 let lastValue = 0;
 
 type Status = CallOutcome<unknown>['status'];
@@ -49,7 +52,37 @@ function writeEachBucket(context: RunContext, pod: OperatedPeer, quorum: object 
   return Promise.all(buckets.map((bucket) => write(context, pod, bucket, quorum)));
 }
 
-async function runPod(context: RunContext, signal: (typeof POD_ENDINGS)[number]): Promise<void> {
+async function deleteCounter({ deployment, choose }: RunContext, bucket: LiveBucket): Promise<void> {
+  const peer = choose.one(deployment.permanentPeers);
+  const client = { name: `http@${peer.name}`, kind: 'http', db: peer.admin, peer } as const;
+  const target = { feature: 'counters', client, bucket };
+  const send = () => client.db.delete(COUNTER_KEY, { bucket: bucket.name });
+  const { status } = await deployment.call(target, `${COUNTER_KEY} delete`, send);
+  bucket.model.counter(COUNTER_KEY).removeObserved(status);
+}
+
+/** Deletes the counters while the links of the pod stall, so that the pod continues the deleted totals. */
+async function writeAfterUnseenDelete(context: RunContext, pod: OperatedPeer): Promise<PodWrite[]> {
+  const { deployment } = context;
+  const { network, recorder } = deployment;
+  // A temporary peer dials all of its links.
+  const proxies = network.listOutgoing(pod.host);
+  recorder.isHealthy = false;
+  recorder.log(`# the links of ${pod.name} stall`);
+  for (const proxy of proxies) proxy.hold('both');
+  for (const bucket of deployment.listBuckets(['counter'])) await deleteCounter(context, bucket);
+  // A write that the pod forwards to a holder ends only after the stall.
+  const writing = writeEachBucket(context, pod);
+  await sleep(POD_STALL_MS);
+  for (const proxy of proxies) proxy.heal();
+  return writing;
+}
+
+async function runPod(
+  context: RunContext,
+  signal: (typeof POD_ENDINGS)[number],
+  writeLast = writeEachBucket,
+): Promise<void> {
   const { deployment } = context;
   const pod = deployment.configurePod();
   await pod.start();
@@ -60,7 +93,7 @@ async function runPod(context: RunContext, signal: (typeof POD_ENDINGS)[number])
   const replicated = await writeEachBucket(context, pod, WAIT_FOR_MEMBERS);
   for (const each of replicated) each.addToModel(each.status);
 
-  const unconfirmed = await writeEachBucket(context, pod);
+  const unconfirmed = await writeLast(context, pod);
   if (signal === 'SIGKILL') deployment.recorder.isHealthy = false;
   await pod.stop(signal);
   pod.wipe();
@@ -78,5 +111,11 @@ async function runPod(context: RunContext, signal: (typeof POD_ENDINGS)[number])
 export const deploy: OperatorAction = (context) => ({
   async run() {
     for (const signal of POD_ENDINGS) await runPod(context, signal);
+  },
+  async finish() {
+    // The delete must remove the sum of this checkpoint, although the next pods reuse a writer id in that sum.
+    await checkpoint(context);
+    await runPod(context, 'SIGTERM', writeAfterUnseenDelete);
+    await runPod(context, 'SIGTERM');
   },
 });

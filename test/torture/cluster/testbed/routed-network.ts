@@ -41,6 +41,11 @@ export class RoutedNetwork {
     return Object.fromEntries(outgoing.map(({ to, proxy }) => [this.getPort(to), proxy.port]));
   }
 
+  /** Returns the proxies through which a host dials all others. */
+  listOutgoing(host: number): Proxy[] {
+    return this.#routes.filter(({ from }) => from === host).map(({ proxy }) => proxy);
+  }
+
   /** Returns the proxies between these hosts and all others. */
   listCrossings(side: readonly number[]): Proxy[] {
     const crossing = this.#routes.filter(({ from, to }) => side.includes(from) !== side.includes(to));

@@ -1,7 +1,7 @@
 /** The workloads that write single keys. Each has its own keys, and writes a new value each time. */
 import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
-import { type ValueState, toValueState } from '../model.js';
+import { type CounterModel, type ValueState, toValueState } from '../model.js';
 import type { PlannedBucket, WorkloadName } from '../plan.js';
 import type { CallOutcome } from '../recorder.js';
 import type { PooledClient } from '../testbed/client-pool.js';
@@ -14,6 +14,12 @@ const NEW_KEY_INTERVAL_MS = 400;
 const CALLERS = 3;
 const WRITE_GAP_MS = 5;
 const SET_MEMBER = 'member';
+/** Only these counters are deleted, so that no delete hides a wrong sum in the others. */
+const DELETABLE_PREFIX = 'counters/deletable/';
+/** The amounts differ in magnitude, so that an increment that may survive a delete hides no other amount. */
+const AMOUNTS = { beforeDelete: 100, duringDelete: 1, afterDelete: 10 };
+/** Each counter is deleted once, because a second delete would hide an amount that has returned. */
+const deletedCounters = new WeakSet<CounterModel>();
 let lastValue = 0;
 
 /** Most keys are in use only briefly, so that no later write hides a wrong value. The others span all steps. */
@@ -51,6 +57,10 @@ class Round {
     const client = this.choose.one(this.deployment.clients.library);
     this.client = client;
     return client.db;
+  }
+
+  useAnyClient(): void {
+    this.client = this.choose.one(this.deployment.clients.all);
   }
 
   useNewKey(): void {
@@ -254,9 +264,8 @@ async function setOnNewConnection(round: Round): Promise<void> {
   });
 }
 
-async function increment(round: Round): Promise<void> {
+async function increment(round: Round, amount = round.choose.one([-2, 1, 3])): Promise<void> {
   const { client, key, options } = round;
-  const amount = round.choose.one([-2, 1, 3]);
   const { status } = await round.call(`incr ${amount}`, () => client.db.incr(key, amount, options));
   round.bucket.model.counter(key).add(amount, status);
 }
@@ -268,6 +277,34 @@ async function incrementWithKey(round: Round): Promise<void> {
   const send = () => db.incr(key, 1, { ...options, idempotencyKey: value });
   const { status } = await round.call(`incr 1 with the key ${value}`, send);
   round.bucket.model.counter(key).add(1, status);
+}
+
+async function createDeletableCounter(round: Round): Promise<void> {
+  round.key = DELETABLE_PREFIX + round.value;
+  await increment(round, AMOUNTS.beforeDelete);
+  round.useAnyClient();
+  await increment(round, AMOUNTS.beforeDelete);
+}
+
+/** Deletes a counter that every peer has. No concurrent or later increment may bring back its sum. */
+async function deleteCounter(round: Round): Promise<void> {
+  const { bucket, choose, client, options } = round;
+  const candidates = [...bucket.model.counters].filter(
+    ([key, model]) =>
+      key.startsWith(DELETABLE_PREFIX) && model.hasSettledValue && !deletedCounters.has(model),
+  );
+  const chosen = choose.oneIfAny(candidates);
+  if (!chosen) return createDeletableCounter(round);
+  const [key, model] = chosen;
+  deletedCounters.add(model);
+  round.key = key;
+  const deleting = round.call('delete', () => client.db.delete(key, options));
+  round.useAnyClient();
+  if (choose.chance(0.7)) await increment(round, AMOUNTS.duringDelete);
+  const { status } = await deleting;
+  model.removeObserved(status);
+  round.useAnyClient();
+  if (choose.chance(0.5)) await increment(round, AMOUNTS.afterDelete);
 }
 
 /** Writes in a session, and continues that session through another client. */
@@ -286,7 +323,7 @@ type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Pro
 const READS = [get, getMany, scan];
 const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbsent, load];
 const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
-const COUNTERS = [increment, increment, incrementWithKey];
+const COUNTERS = [increment, increment, incrementWithKey, createDeletableCounter, deleteCounter];
 const TAGS = [get, setWithTag, setWithTag, invalidate];
 
 /** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
