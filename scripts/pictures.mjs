@@ -61,7 +61,7 @@ try {
   await takeScreenshot('metrics', { fullPage: true });
 
   const { version } = await call(4, 'set', 'MonChamp', 42, {});
-  await open(`network?write=default.${version}`, 'hold the same data', /MonChamp written by peer4, 8 of 8/);
+  await open(`network?write=default.${version}`, 'peers are in sync', /MonChamp written by peer4, 8 of 8/);
   await page.getByRole('slider').fill('720');
   await page.getByRole('slider').blur();
   await takeScreenshot('network');

@@ -44,7 +44,8 @@ export const command: CommandModule = {
     details: `Runs each peer in its own process. Ctrl-C stops them all. The playground has a bucket of each
       policy, and prints the address of the console. Use the console or the fault command to cut, slow and
       heal links, and to stop and start peers. Up to five peers form a full mesh; in a larger playground each
-      peer has three or four links. The playground rejects peers of other clusters. The recovery scenario runs unattended:
+      peer has three or four links, and only the first three have the leader bucket.
+      The playground rejects peers of other clusters. The recovery scenario runs unattended:
       it imports real data, kills one peer, adds another, restarts the killed one, and checks that all four
       converge. The leader scenario runs three nodes with a leader bucket, which you stop and start from the
       keyboard. The operations scenario is a playground that also has a sharded bucket, backups and a connector.`,

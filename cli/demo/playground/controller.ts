@@ -74,9 +74,9 @@ export class PlaygroundController {
     }
     // Both ends must report each link.
     if (linkEnds !== 2 * this.#links.length) return false;
-    const views = statuses.map(({ buckets }) => buckets[LEADER_BUCKET]?.leadership);
-    const hasLeader = views.some((view) => view?.role === 'leader');
-    const haveAllCommitted = views.every((view) => view !== undefined && view.commitIndex > 0);
+    const views = statuses.flatMap(({ buckets }) => buckets[LEADER_BUCKET]?.leadership ?? []);
+    const hasLeader = views.some((view) => view.role === 'leader');
+    const haveAllCommitted = views.every((view) => view.commitIndex > 0);
     return hasLeader && haveAllCommitted;
   }
 

@@ -78,16 +78,10 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
         visits: { policy: 'counter' },
         tags: { policy: 'set' },
         orders: { policy: 'fww' },
-        // Configure the list of voters only on peers that have a link to every voter. The remaining peers
-        // learn the voters from the bootstrap config. When those peers receive a write, they redirect the
-        // client to the leader instead of forwarding the write.
-        [LEADER_BUCKET]: { policy: 'leader', ...(reachesVoters && { voters, forward: true }) },
+        // Discovery is off, so a peer without a link to the leader would reject writes and be unhealthy.
+        ...(reachesVoters && { [LEADER_BUCKET]: { policy: 'leader', voters, forward: true } }),
       },
       gossip: { discovery: false, dialBackoffMs: DIAL_BACKOFF_MS },
-      // Limit the peer's table of known addresses to its configured neighbours. Without this limit, a peer
-      // with no link to the leader would learn the leader's address, fail to dial it, and mark the leader as
-      // down.
-      limits: { addresses: Math.max(1, peers.length) },
       log: { level: 'warn', format: 'json' },
     };
     return { name, url, config };

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import type { PeerInfo } from '../../../src/contract/schemas/status.js';
 import type { ClusterStatus } from '../../../src/contract/schemas/diagnostics.js';
+import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import { type Demo, startDemo } from '../../tools/demo.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
@@ -41,17 +42,22 @@ describe('a demo with six peers, the smallest size that is not a full mesh', () 
     await demo.stop();
   });
 
-  test('elects a leader, and peers link only to their assigned neighbours, even to reach the leader', async () => {
+  test('elects a leader, and peers link only to their assigned neighbours', async () => {
     expect((await runAt(2, 'set 12 Ada --bucket seats')).stdout).toBe('OK\n');
     await untilLinks('333333');
-    await Promise.all(
-      [4, 5, 6].map((peer) => runAt(peer, 'get 12 --bucket seats --consistency linearizable --timeout 300')),
-    );
+    expect((await runAt(4, 'get 12 --bucket seats')).stderr).toContain('BUCKET_UNKNOWN');
     for (const peer of [4, 5, 6]) {
       const listed = await runAt(peer, 'getPeers --json');
       const others = JSON.parse(listed.stdout) as PeerInfo[];
       expect(others.map(({ state }) => state)).toEqual(['connected', 'connected', 'connected']);
     }
+  });
+
+  test('is healthy', async () => {
+    await eventually('no check reports a problem', async () => {
+      const [headline] = runHealthChecks(await clusterStatus());
+      return headline.state === 'sync' || headline.state === 'idle';
+    });
   });
 
   test('allows the origins of its own peers only', async () => {
