@@ -114,7 +114,7 @@ function describeUnsupported(value: unknown): [what: string, hint: string] {
   const what =
     typeof constructor === 'function' && constructor !== Object
       ? `an instance of ${constructor.name}`
-      : 'this kind of object';
+      : 'this object';
   return [what, 'convert it to a plain object, an array or a string'];
 }
 

@@ -87,7 +87,7 @@ export class SessionInvoker implements Invoker {
     const { state } = this;
     if (this.#whole?.version === state.version) return this.#whole.token;
     const rows = new Set(selectRows(state.rows.values(), call));
-    const indexes = new Map<string, number>();
+    const indexes = new Map<string, string>();
     let length = 0;
     for (const row of rows) length += formatRow(row, indexes).length;
     for (const row of state.rows.values()) {

@@ -6,7 +6,7 @@
  * The text is `2` (the format) and the cluster. Rows of the form
  * `!bucket.writer.lo.hi-stamp` follow, with numbers in base 36, and then `!` and a checksum. The checksum detects
  * damage, not forgery. A forged token grants nothing: it can only make its calls wait and then fail.
- * Only the first row of a writer has its id. Later rows have its index among the writers of the token.
+ * Only the first row of a writer has its id. Later rows have `~` and its index among the writers of the token.
  *
  * A *coarse* row replaces rows that do not fit. Its bucket ends with `*`, and in place of a writer id it has
  * the short ids of its *witnesses*. It covers everything that those writers had written there when the row was
@@ -77,8 +77,8 @@ type SessionHeader = Omit<Session, 'rows'>;
  * 5. The timestamp, which starts with `-` and may end with `ESTIMATE_MARK`. It is optional.
  */
 const ROW =
-  // bucket name                 bucket suffix                            shards          writer                    bounds  stamp
-  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(\d{1,4}|~?[\w-]{5,2000})\.([\w.]+)(-\w{12}_?)?$/;
+  // bucket name                 bucket suffix                            shards          writer                     bounds  stamp
+  /^(\*|[a-z0-9][a-z0-9_-]{0,63}(?:@\*|@[a-z0-9]{1,20}(?:\.\d{1,3})?)?)(?:~(\d{1,3}))?\.(~\w{1,3}|~?[\w-]{5,2000})\.([\w.]+)(-\w{12}_?)?$/;
 
 const NEW_SESSION: Session = { cluster: '', rows: new Map() };
 
@@ -115,16 +115,16 @@ export function hashText(text: string): string {
   return unsignedHash.toString(36);
 }
 
-const maxStamp = (a: string | undefined, b: string | undefined): string | undefined =>
-  (a ?? '') > (b ?? '') ? a : b;
+/** The `~` keeps the index of a writer from looking like the number of a shard. */
+const formatIndex = (index: number): string => `~${index.toString(36)}`;
 
 /** @param indexes the writer ids of the earlier rows. The function adds a new one. */
 export function formatRow(
   { bucket, shards, writerId, seqs, stamp = '' }: SessionRow,
-  indexes: Map<string, number>,
+  indexes: Map<string, string>,
 ): string {
   const writer = indexes.get(writerId) ?? writerId;
-  if (writer === writerId && writerId.length === WRITER_ID_LENGTH) indexes.set(writerId, indexes.size);
+  if (writer.length === WRITER_ID_LENGTH) indexes.set(writer, formatIndex(indexes.size));
   let text = shards ? `!${bucket}~${shards}.${writer}` : `!${bucket}.${writer}`;
   for (const bound of seqs) text += `.${bound.toString(36)}`;
   return text + stamp;
@@ -133,7 +133,7 @@ export function formatRow(
 /** Formats some rows of a session exactly. The result may have any length. */
 export function formatSession({ cluster }: SessionHeader, rows: readonly SessionRow[]): string {
   if (rows.length === 0) return NEW_SESSION_TOKEN;
-  const indexes = new Map<string, number>();
+  const indexes = new Map<string, string>();
   let text = `2${cluster}`;
   for (const row of rows) text += formatRow(row, indexes);
   return `${text}!${hashText(text)}`;
@@ -149,11 +149,10 @@ const skipEstimates =
 
 /** Formats some rows of a session, and makes them coarse if the token would be longer than `maxLength`. */
 export function formatWithin(header: SessionHeader, rows: readonly SessionRow[], maxLength: number): string {
-  const radix = 36;
   let token = formatSession(header, rows);
   if (token.length <= maxLength) return token;
   // The interval of a coarse row is only an id. Intervals start at 1.
-  const id = parseInt(hashText(token), radix) + 1;
+  const id = (fnv1a(token) >>> 0) + 1;
   const seqs = [id, id];
   const writers = rows.filter((row) => !isPruned(row)).flatMap(listWitnesses);
   const coarsest = createCoarseRow(ALL_BUCKETS, writers, seqs);
@@ -202,12 +201,12 @@ function parseText(token: string): Session | undefined {
   // The header is the format and the cluster.
   if (!/^2\w{0,15}$/.test(header)) return undefined;
   const rows = new Map<string, SessionRow>();
-  const writerIds: string[] = [];
+  const writerIds = new Map<string, string>();
   for (const rowText of texts) {
     const [, bucket = '', shards, writer = '', bounds = '', stamp] = ROW.exec(rowText) ?? [];
-    if (writer.length === WRITER_ID_LENGTH) writerIds.push(writer);
+    if (writer.length === WRITER_ID_LENGTH) writerIds.set(formatIndex(writerIds.size), writer);
     const isIndex = writer.length < SHORT_ID_LENGTH;
-    const writerId = isIndex ? writerIds[Number(writer)] : writer;
+    const writerId = isIndex ? writerIds.get(writer) : writer;
     const seqs = bounds.split('.').map((bound) => parseInt(bound, radix));
     if (!writerId || !isIntervals(seqs)) return undefined;
     const row = { bucket, shards: Number(shards) || undefined, writerId: writerId as WriterId, seqs, stamp };
@@ -223,7 +222,8 @@ export const findUnseen = ({ rows }: Session, row: SessionRow): Intervals =>
 /** Adds the writes of `row` to a row of the same bucket and writer. */
 export function mergeRow(before: SessionRow | undefined, row: SessionRow): SessionRow {
   if (!before) return row;
-  return { ...row, seqs: union(before.seqs, row.seqs), stamp: maxStamp(before.stamp, row.stamp) };
+  const stamp = (before.stamp ?? '') > (row.stamp ?? '') ? before.stamp : row.stamp;
+  return { ...row, seqs: union(before.seqs, row.seqs), stamp };
 }
 
 /** Returns the session with more writes. */

@@ -11,6 +11,7 @@ import {
   isCoarse,
   isPruned,
   listWitnesses,
+  MAX_WIRE_TOKEN_LENGTH,
   toToken,
   parseSession,
   pruneSession,
@@ -243,15 +244,21 @@ test('the writers of many shards do not become witnesses for other buckets', () 
   expect(listCovering('b1@id.7').flatMap(listWitnesses)).toHaveLength(3);
 });
 
-test('a token has each writer id once', () => {
-  const session = addRows(EMPTY, listShardRows(1, 4, 2));
-  expect(toToken(session).match(/x{20}/g)).toHaveLength(2);
-  expect(roundTrip(session)).toEqual(session);
-});
+test.each(['plain', 'placed@id', 'sharded@id.1'])(
+  'a row of %s refers to an earlier writer by its index',
+  (bucket) => {
+    const writerIds = range(1_400).map((i) => String(i).padEnd(21, 'x') as WriterId);
+    const earlier = writerIds.map((writerId) => ({ bucket: 'a', writerId, seqs: [1, 9] }));
+    const session = addRows(EMPTY, [...earlier, ...earlier.map((row) => ({ ...row, bucket }))]);
+    const token = toToken(session, MAX_WIRE_TOKEN_LENGTH);
+    expect(token.match(/x{17}/g)).toHaveLength(writerIds.length);
+    expect([...parseSession(token).rows]).toEqual([...session.rows]);
+  },
+);
 
 test.each([
-  ['no earlier writer', '!a.0.1.1'],
-  ['a list of witnesses, which could be long', `!*.${'w'.repeat(25)}.1.1!a.0.1.1`],
+  ['no earlier writer', '!a.~0.1.1'],
+  ['a list of witnesses, which could be long', `!*.${'w'.repeat(25)}.1.1!a.~0.1.1`],
 ])('a token is rejected if a row refers to %s', (_, rows) => {
   const text = `2${rows}`;
   expect(() => parseSession(`${text}!${hashText(text)}`)).toThrow(INVALID);
