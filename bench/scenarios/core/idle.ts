@@ -4,8 +4,11 @@ import { now } from '../../harness/test-data.js';
 import { CLUSTER_SIZE, runInterleaved } from './scenario.js';
 
 const BUCKETS = 20;
-/** The length of each phase, as a multiple of `durationMs`. */
-const PHASES = { settle: 3, measured: 2 };
+/**
+ * The length of each phase, as a multiple of `durationMs`. The CPU usage of new processes keeps falling for
+ * 20 to 30 seconds, so a run with the default duration waits for 30 seconds before it measures.
+ */
+const PHASES = { settle: 15, measured: 4 };
 
 /** Measures the CPU time that three peers spend on leader buckets that receive no calls. */
 export const idle = runInterleaved('idle', (options, { durationMs }) =>
