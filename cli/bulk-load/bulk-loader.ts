@@ -20,12 +20,9 @@ export interface BulkWriter<T> {
 /** Errors that a single record causes. The other records of its batch can still be written. */
 const RECORD_ERRORS: ReadonlySet<ErrorCode> = new Set([
   'ARGUMENT_INVALID',
-  'KEY_EMPTY',
   'KEY_INVALID',
-  'KEY_TOO_LONG',
   'VALUE_INVALID',
-  'VALUE_TOO_LARGE',
-  'BATCH_TOO_LARGE',
+  'TOO_LARGE',
   'EXISTS',
   'UNSUPPORTED_BY_POLICY',
   'INVALID_STATE',

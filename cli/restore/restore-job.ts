@@ -99,7 +99,7 @@ export class RestoreJob {
       const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
       if (!isPlainValue && Buffer.byteLength(JSON.stringify(entries)) > max) {
         const parts = policy.aggregate ? 'increments' : 'siblings';
-        throw new RumeurError('VALUE_TOO_LARGE', `its ${parts} exceed ${max} bytes in total`);
+        throw new RumeurError('TOO_LARGE', `its ${parts} exceed ${max} bytes in total`);
       }
     } catch (cause) {
       const { code, message } = toRumeurError(cause);

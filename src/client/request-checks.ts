@@ -8,7 +8,7 @@ import { PACKET_OVERHEAD, MAX_INPUT_DEPTH } from './client-limits.js';
 /**
  * Checks the size of a request, because the peer disconnects a client that sends an oversized message.
  * @param text the call as JSON
- * @throws `ARGUMENT_INVALID`, `BATCH_TOO_LARGE`, `KEY_TOO_LONG`
+ * @throws `TOO_LARGE`, `KEY_INVALID`
  */
 export function checkRequestSize(limits: LibraryLimits, text: string, args: readonly unknown[]): void {
   const maxBytes = limits.messageBytes - PACKET_OVERHEAD;
@@ -17,10 +17,10 @@ export function checkRequestSize(limits: LibraryLimits, text: string, args: read
     const message = `the request is ${bytes} bytes; the limit is ${maxBytes}`;
     const [key] = args;
     if (typeof key === 'string' && key.length > limits.keyBytes) {
-      throw new RumeurError('KEY_TOO_LONG', message, { hint: 'use a shorter key' });
+      throw new RumeurError('KEY_INVALID', message, { hint: 'use a shorter key' });
     }
-    if (!args.some(Array.isArray)) throw new RumeurError('ARGUMENT_INVALID', message);
-    throw new RumeurError('BATCH_TOO_LARGE', message, { hint: 'split the list across several calls' });
+    if (!args.some(Array.isArray)) throw new RumeurError('TOO_LARGE', message);
+    throw new RumeurError('TOO_LARGE', message, { hint: 'split the list across several calls' });
   }
 }
 

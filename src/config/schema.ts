@@ -265,7 +265,7 @@ const limits = section(
     idempotencyBytes: integerField(
       65_536,
       2 ** 34,
-      'Maximum total size of idempotency records, in bytes. One caller may use up to half of it. When a caller exceeds its share, its writes with new idempotency keys fail with IDEMPOTENCY_LIMIT.',
+      'Maximum total size of idempotency records, in bytes. One caller may use up to half of it. When a caller exceeds its share, its writes with new idempotency keys fail with RATE_LIMITED.',
     ).default(134_217_728),
     deltaChunkBytes: integerField(
       1024,

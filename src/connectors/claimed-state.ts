@@ -60,7 +60,7 @@ export class ClaimedState {
     await this.#commit([]);
   }
 
-  /** Stores as many dead letters as fit. @throws `DEAD_LETTERS_FULL` if any does not */
+  /** Stores as many dead letters as fit. @throws `LIMIT_REACHED` if any does not */
   async addDeadLetters(letters: readonly DeadLetter[]): Promise<void> {
     const { maxDeadLetters } = this.#connector;
     const changes: KeyChange[] = [];
@@ -78,7 +78,7 @@ export class ClaimedState {
     if (!overflow) return;
     const cause = `${toKeyText(overflow)} failed with ${overflow.error.code}: ${overflow.error.message}`;
     throw new RumeurError(
-      'DEAD_LETTERS_FULL',
+      'LIMIT_REACHED',
       `the list of ${maxDeadLetters} dead letters is full, and ${cause}`,
       {
         hint: 'correct the cause, then run "connector retry"; or raise maxDeadLetters',

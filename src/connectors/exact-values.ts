@@ -43,7 +43,7 @@ function parseNumber(text: string): number | ExactNumber {
   return isPreserved ? number : new LongNumber(text);
 }
 
-/** Returns the stored text of a value. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+/** Returns the stored text of a value. @throws `VALUE_INVALID`, `TOO_LARGE` */
 export function encodeExact(value: unknown): string {
   const stored = encodeValue(value, RESULT_LIMITS);
   if (isStoredBytes(stored) || !LONG_NUMBER.test(stored)) return stored;

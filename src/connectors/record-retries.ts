@@ -7,7 +7,7 @@ import { toKeyText } from './records.js';
 import type { RecordKey, RejectedRecord, SinkRecord } from '../contract/connectors/sink.js';
 import { getBackoffMs } from '../model/base/backoff.js';
 
-const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID', 'CONNECTOR_LOOP'];
+const AMBIGUOUS_CODES: readonly unknown[] = ['TARGET_FAILED', 'TARGET_INVALID'];
 /** The backoff for each held record. It limits the load on a failing target to 50 records per second. */
 const BACKOFF_PER_RECORD_MS = 20;
 const FIRST_RETRY_MS = 1_000;

@@ -74,9 +74,9 @@ export async function readStates(
       return { ...absent, ...entry };
     } catch (thrown) {
       const error = toRumeurError(thrown);
-      if (error.code === 'VALUE_TOO_LARGE') return { ...absent, error };
+      if (error.code === 'TOO_LARGE') return { ...absent, error };
       if (error.code === 'BUCKET_UNKNOWN' && since === undefined) return absent;
-      if (error.code.startsWith('KEY_')) return absent;
+      if (error.code === 'KEY_INVALID') return absent;
       throw error;
     }
   };
@@ -198,7 +198,7 @@ async function applyTransform(transform: ConnectorTransform, state: SourceState)
 
 const failTransform = (state: SourceState, problem: string, fix = 'correct the transform'): SourceState => ({
   ...state,
-  error: new RumeurError('TRANSFORM_FAILED', `the transform ${problem}`, {
+  error: new RumeurError('RECORD_REJECTED', `the transform ${problem}`, {
     hint: `${fix}, restart the runner, then run "connector retry"`,
   }),
 });

@@ -55,7 +55,7 @@ export async function ensureStateBucket(db: Database, signal: AbortSignal): Prom
         await db.createBucket(CONNECTORS_BUCKET, { policy: 'leader', signal });
         continue;
       } catch (thrown) {
-        if (toRumeurError(thrown).code !== 'BUCKET_EXISTS') throw thrown;
+        if (toRumeurError(thrown).code !== 'EXISTS') throw thrown;
       }
     }
     await sleep(POLL_MS, undefined, { signal });

@@ -56,7 +56,7 @@ export interface VerifyConnectorOptions extends AbortOption {
  * Compares the transformed source with the target. It reports a key only if the same version differs in two
  * passes, one second apart. If the runner lags by more than that, undelivered writes appear as differences.
  * @throws `INVALID_STATE` if the sink cannot read its target, or if a repair has no working runner;
- *   `CONFIG_INVALID`, `DRIVER_MISSING`, `TARGET_FAILED`, `TARGET_INVALID`
+ *   `CONFIG_INVALID`, `TARGET_FAILED`, `TARGET_INVALID`
  */
 export async function verifyConnector(
   db: Database,

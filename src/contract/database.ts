@@ -76,8 +76,8 @@ export interface KeyReader {
    * Returns the value of a key, or `undefined` if the key does not exist. If the key has concurrent values
    * (siblings), returns the value with the latest timestamp. A counter is returned as its sum, and a set as
    * an array of its members.
-   * @throws `KEY_EMPTY`, `KEY_INVALID`, `KEY_TOO_LONG`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
-   *   large set, `VALUE_TOO_LARGE` (use `smembers`) or `OVERLOADED`
+   * @throws `KEY_INVALID`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
+   *   large set, `TOO_LARGE` (use `smembers`) or `OVERLOADED`
    */
   get<T = Json>(key: string, options?: ReadOptions): Promise<T | undefined>;
   /**
@@ -90,7 +90,7 @@ export interface KeyReader {
   /**
    * Reads up to 1,000 keys atomically. Returns their values in the same order, with `undefined` for a missing
    * key. In a sharded bucket, the read is atomic only within each shard.
-   * @throws the errors of `get`; `BATCH_TOO_LARGE` if several values total more than 8 MiB
+   * @throws the errors of `get`; `TOO_LARGE` if several values total more than 8 MiB
    */
   getMany<T = Json>(keys: Iterable<string>, options?: ReadOptions): Promise<(T | undefined)[]>;
   /** Lists the members of a set in UTF-8 byte order, page by page. @throws the errors of `get` */
@@ -110,7 +110,7 @@ export interface KeyValueStore extends KeyReader {
    * Writes a value: JSON or a `Uint8Array`. Resolves when the write meets the peer's `durability` setting. A
    * disk error does not undo the write, because other peers may already have it. After such an error, write
    * the value again.
-   * @throws the errors of `get`, and `VALUE_INVALID`, `VALUE_TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`,
+   * @throws the errors of `get`, and `VALUE_INVALID`, `TOO_LARGE`, `CLOCK_DRIFT`, `OVERLOADED`,
    *   `DISK_FULL`; `PRECONDITION_FAILED` if `ifVersion` does not match; `EXISTS` in a first-write-wins
    *   bucket; `UNSUPPORTED_BY_POLICY` in a bucket of counters or sets; `NOT_LEADER` (nothing was written);
    *   `OUTCOME_UNKNOWN` (the write may be applied: retry with the same `idempotencyKey`)
@@ -129,7 +129,7 @@ export interface KeyValueStore extends KeyReader {
   /**
    * Writes up to 1,000 values in one commit, and returns one result for each. The batch is atomic at every
    * peer (docs/guides/transactions.md).
-   * @throws the errors of `set`, and `BATCH_TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md);
+   * @throws the errors of `set`, and `TOO_LARGE` above about 8 MiB (remote: see docs/guides/client.md);
    *   `CROSS_SHARD` if the keys are in several shards
    */
   setMany<R extends readonly [key: string, value: unknown]>(
@@ -360,7 +360,7 @@ export interface Locks {
 /**
  * The methods for buckets, membership, tokens, voters and diagnostics. In their descriptions, "the peer"
  * means the embedded peer, or the peer that the client is connected to. The methods for invitations and
- * tokens fail with `SECURITY_DISABLED` if security is off at that peer.
+ * tokens fail with `INVALID_STATE` if security is off at that peer.
  */
 export interface Admin {
   /** Returns the state of the peer, and the replication lag between the peer and each of its neighbours. */
@@ -370,7 +370,7 @@ export interface Admin {
    * of it by gossip. If two peers create one name concurrently, the name fails with `BUCKET_CONFLICT` until
    * you delete one of the definitions. Check the `warnings` of the result.
    * @param name 1 to 64 characters from `a-z 0-9 _ -`
-   * @throws `BUCKET_EXISTS`, `ARGUMENT_INVALID`; `TIMEOUT` if the bucket was created but is not usable yet
+   * @throws `EXISTS`, `ARGUMENT_INVALID`; `TIMEOUT` if the bucket was created but is not usable yet
    */
   createBucket(name: string, options?: AbortOption & CreateBucketOptions): Promise<BucketDetails>;
   /**
@@ -445,7 +445,7 @@ export interface Admin {
    * Replaces the voters of a bucket. Needs a majority of both the old and the new voters. No data is lost.
    * @param peers their URLs, names or ids
    * @throws the errors of `voters`, and `ARGUMENT_INVALID`, `NOT_FOUND`, `PEER_UNREACHABLE`, `NOT_LEADER`,
-   * `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`, `OUTCOME_UNKNOWN`
+   * `CATCHING_UP`, `OUTCOME_UNKNOWN`
    */
   setVoters(peers: Iterable<string>, options?: LeaderOption): Promise<Leadership>;
   /**
@@ -538,7 +538,7 @@ export interface Database extends KeyValueStore, Admin {
   /**
    * Sends a message to the current subscribers of a topic, at all peers. Delivery is at most once.
    * @param message JSON or a `Uint8Array`
-   * @throws `KEY_EMPTY`, `KEY_TOO_LONG`, `VALUE_INVALID`, `VALUE_TOO_LARGE`
+   * @throws `KEY_INVALID`, `VALUE_INVALID`, `TOO_LARGE`
    */
   publish<T>(topic: string, message: T & AsValue<T>): Promise<void>;
   /**

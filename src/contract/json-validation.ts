@@ -23,7 +23,7 @@ interface Level {
 /**
  * Rejects a value that `JSON.stringify` would silently alter, that is nested too deeply, or that is certainly
  * too large. Uses an explicit stack, so deep nesting and cycles cannot overflow the call stack.
- * @throws `VALUE_INVALID`, `VALUE_TOO_LARGE`
+ * @throws `VALUE_INVALID`, `TOO_LARGE`
  */
 export function checkJson(value: unknown, limits: ValueLimits): void {
   const levels: Level[] = [];
@@ -165,6 +165,6 @@ export const valueTooDeep = (where: string, { valueDepth }: ValueLimits): Rumeur
   });
 
 export const valueTooLarge = (found: string, { valueBytes }: ValueLimits): RumeurError =>
-  new RumeurError('VALUE_TOO_LARGE', `the value is ${found} bytes as JSON text; the limit is ${valueBytes}`, {
+  new RumeurError('TOO_LARGE', `the value is ${found} bytes as JSON text; the limit is ${valueBytes}`, {
     hint: 'split the value across several keys, or raise limits.valueBytes on every peer',
   });

@@ -38,12 +38,11 @@ const CLOSE_BRACE = 125;
 /**
  * Validates a key.
  * @param limits the configured limits, for a key that will be written. Default: the absolute limit.
- * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_EMPTY`, `KEY_INVALID` (lone surrogates),
- *   `KEY_TOO_LONG`
+ * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID` if it is empty, too long or malformed
  */
 export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key is string {
   checkString(key, 'a key');
-  if (key === '') throw new RumeurError('KEY_EMPTY', 'key must not be empty');
+  if (key === '') throw new RumeurError('KEY_INVALID', 'key must not be empty');
   if (isInternalRecordKey(key)) {
     throw new RumeurError('KEY_INVALID', 'a key must not start with U+10FFFF twice', {
       hint: 'that prefix is reserved for idempotency records; choose another key',
@@ -67,7 +66,7 @@ export function checkKeyPart(
   const bytes = measureUtf8(text, limits.keyBytes);
   if (bytes > limits.keyBytes) {
     const message = `${what} is ${bytes} bytes of UTF-8; the limit is ${limits.keyBytes}`;
-    throw new RumeurError('KEY_TOO_LONG', message, {
+    throw new RumeurError('KEY_INVALID', message, {
       hint: limits.keyBytes < MAX_KEY_BYTES ? 'shorten it, or raise limits.keyBytes' : 'shorten it',
     });
   }
@@ -83,7 +82,7 @@ export function parseList(items: unknown, what: string): unknown[] {
   const list: unknown[] = [];
   for (const item of items as Iterable<unknown>) {
     if (list.length >= MAX_LIST) {
-      throw new RumeurError('ARGUMENT_INVALID', `at most ${MAX_LIST} ${what} are allowed in one call`, {
+      throw new RumeurError('TOO_LARGE', `at most ${MAX_LIST} ${what} are allowed in one call`, {
         hint: 'split the list across several calls',
       });
     }
@@ -119,7 +118,7 @@ export function checkString(text: unknown, what: string): asserts text is string
 /**
  * Encodes a JSON or binary value as the text that is stored.
  * @throws `VALUE_INVALID`, with a path such as `$.a[3].b`, if JSON cannot represent the value exactly or it
- *   is nested too deeply; `VALUE_TOO_LARGE`
+ *   is nested too deeply; `TOO_LARGE`
  */
 export function encodeValue(value: unknown, limits: ValueLimits): string {
   if (isByteArray(value)) return encodeBytes(value, limits);
@@ -135,13 +134,13 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
 
 /**
  * Encodes a binary value as base64 text.
- * @throws `VALUE_TOO_LARGE` if the value exceeds three quarters of `limits.valueBytes`, because base64 uses 4
+ * @throws `TOO_LARGE` if the value exceeds three quarters of `limits.valueBytes`, because base64 uses 4
  *   characters per 3 bytes
  */
 function encodeBytes(bytes: Uint8Array, limits: ValueLimits): string {
   const maxBytes = getByteCapacity(limits.valueBytes);
   if (bytes.length <= maxBytes) return bytesToJson(bytes);
-  throw new RumeurError('VALUE_TOO_LARGE', `the value is ${bytes.length} bytes; the limit is ${maxBytes}`, {
+  throw new RumeurError('TOO_LARGE', `the value is ${bytes.length} bytes; the limit is ${maxBytes}`, {
     hint: 'split the value across several keys, or raise limits.valueBytes on every peer',
   });
 }
@@ -163,7 +162,7 @@ export const measureUtf8 = (text: string, limit: number): number =>
  * Encodes JSON text or bytes from a caller. Only surrounding whitespace is removed, so numbers keep their
  * precision.
  * @throws `ARGUMENT_INVALID` if it is not a string; `VALUE_INVALID` if it is not JSON or is nested too
- *   deeply; `VALUE_TOO_LARGE`
+ *   deeply; `TOO_LARGE`
  */
 export function encodeRaw(text: unknown, limits: ValueLimits): string {
   if (isByteArray(text)) return encodeBytes(text, limits);

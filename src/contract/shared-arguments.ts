@@ -138,7 +138,7 @@ type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Range = Pick<Options, 'prefix' | 'from' | 'to' | 'after' | 'reverse'>;
 
 /**
- * Returns the key range that the options select. @throws `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG`
+ * Returns the key range that the options select. @throws `ARGUMENT_INVALID`, `KEY_INVALID`
  */
 export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<Range>): Range {
   if (prefix !== undefined) checkKeyPart(prefix, 'the prefix');
@@ -157,7 +157,7 @@ export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<
 /**
  * Validates a set member.
  * @param limits see `checkKey`
- * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID`, `KEY_TOO_LONG`
+ * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID`
  */
 export function checkSetMember(member: unknown, limits?: KeyLimits): asserts member is string {
   if (typeof member !== 'string') {

@@ -32,7 +32,7 @@ export interface RawOption {
 
 /** Converts between a caller's values and the text that is stored. */
 export interface ValueCodec {
-  /** @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  /** @throws `VALUE_INVALID`, `TOO_LARGE` */
   encode(value: unknown, limits: ValueLimits, options: RawOption): string;
   decode(text: string, options: RawOption): unknown;
   /** Returns the fields that represent the value in a row of a listing, such as `{ value }`. */

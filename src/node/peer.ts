@@ -65,7 +65,7 @@ export interface Peer extends Database {
    * await pipeline(peer.backup(), createWriteStream('today.backup'));
    * ```
    * @throws `CATCHING_UP` if the peer cannot catch up; `BUCKET_UNAVAILABLE` (see `allowInconsistent`);
-   *   `DISK_FAILED`; `SECURITY_DISABLED` for `withKeys`
+   *   `DISK_FAILED`; `INVALID_STATE` for `withKeys`
    *   with security off
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>;

@@ -47,7 +47,7 @@ function measureWrite(write: SizedWrite): number {
   return keyBytes + valueBytes + MAX_UTF8_EXPANSION * estimateOverhead(write);
 }
 
-/** @throws RumeurError `BATCH_TOO_LARGE` */
+/** @throws RumeurError `TOO_LARGE` */
 export function checkBatchSize(writes: readonly SizedWrite[]): void {
   if (writes.length > MAX_BATCH_WRITES) throw createError(`${writes.length} writes`, MAX_BATCH_WRITES);
   // Most batches are so small that they fit without being measured.
@@ -58,7 +58,7 @@ export function checkBatchSize(writes: readonly SizedWrite[]): void {
 }
 
 const createError = (size: string, limit: number): RumeurError =>
-  new RumeurError('BATCH_TOO_LARGE', `the batch has ${size}, but an atomic batch may have at most ${limit}`, {
+  new RumeurError('TOO_LARGE', `the batch has ${size}, but an atomic batch may have at most ${limit}`, {
     hint: 'nothing was written; split it into smaller batches',
   });
 

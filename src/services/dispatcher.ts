@@ -69,16 +69,16 @@ export const OPERATIONS: readonly Operation[] = [
 
 const BY_NAME: ReadonlyMap<unknown, Operation> = new Map(OPERATIONS.map((op) => [op.name, op]));
 
-/** @throws `EVENT_UNKNOWN` */
+/** @throws `ARGUMENT_INVALID` */
 export function findOperation(name: unknown): Operation {
   const operation = BY_NAME.get(name);
   if (operation !== undefined) return operation;
   const names = OPERATIONS.map((op) => op.name);
   const listing = `the events are ${names.join(', ')}`;
   if (typeof name !== 'string') {
-    throw new RumeurError('EVENT_UNKNOWN', 'the event name must be a string', { hint: listing });
+    throw new RumeurError('ARGUMENT_INVALID', 'the event name must be a string', { hint: listing });
   }
-  throw new RumeurError('EVENT_UNKNOWN', `unknown event ${quote(name)}`, {
+  throw new RumeurError('ARGUMENT_INVALID', `unknown event ${quote(name)}`, {
     hint: didYouMean(name, names, listing),
   });
 }

@@ -47,7 +47,7 @@ export interface Services {
   readonly readConnectors: () => MaybePromise<readonly ConnectorStatus[] | null>;
   /** Performs the next step of a peer's decommission. See `lifecycle/decommission.ts`. */
   decommission(peer: string, isDryRun: boolean): Promise<DecommissionProgress>;
-  /** @throws RumeurError `SECURITY_DISABLED` if security is off */
+  /** @throws RumeurError `INVALID_STATE` if security is off */
   tokens(): Tokens;
   /** Loads the restore service on first use. */
   restore(): Promise<RestoreService>;

@@ -164,7 +164,7 @@ describe('the package', () => {
        await one.close();`,
     );
     const { stdout } = await run(process.execPath, ['library.js'], { cwd: project });
-    expect(stdout).toBe('["0.1.0","city","Lyon","Lyon"]\ntrue KEY_EMPTY\n');
+    expect(stdout).toBe('["0.1.0","city","Lyon","Lyon"]\ntrue KEY_INVALID\n');
   });
 
   test('works in a CommonJS Jest test and leaves no files behind', async () => {

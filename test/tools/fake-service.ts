@@ -232,7 +232,7 @@ export class FakeService {
   }
 
   invite(): never {
-    throw new RumeurError('SECURITY_DISABLED', 'security is off at this peer');
+    throw new RumeurError('INVALID_STATE', 'security is off at this peer');
   }
 
   tokens(): never {

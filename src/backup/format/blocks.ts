@@ -58,7 +58,7 @@ export async function* encodeBlocks(blocks: AsyncIterable<BackupBlock>): AsyncGe
     const params = { [constants.BROTLI_PARAM_QUALITY]: 1 };
     const stored = await promisify(brotliCompress)(content, { chunkSize, params });
     if (Math.max(content.length, stored.length) > MAX_BLOCK_BYTES) {
-      throw new RumeurError('VALUE_TOO_LARGE', `a backup block would exceed ${MAX_BLOCK_BYTES} bytes`, {
+      throw new RumeurError('TOO_LARGE', `a backup block would exceed ${MAX_BLOCK_BYTES} bytes`, {
         hint: 'all siblings of a key must fit into one block: resolve the conflicts of large values',
       });
     }

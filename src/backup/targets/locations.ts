@@ -47,7 +47,7 @@ interface ListedBackup extends BackupName, StoredFile {
  * Opens a location as a directory or an S3 prefix, without accessing it.
  *
  * @param signal cancels the requests to S3. A call to a file system cannot be cancelled.
- * @throws RumeurError `ARGUMENT_INVALID`, `CONFIG_INVALID`, `DRIVER_MISSING`
+ * @throws RumeurError `ARGUMENT_INVALID`, `CONFIG_INVALID`
  */
 export async function openTarget(location: string, signal?: AbortSignal): Promise<Target> {
   if (isS3(location)) {

@@ -15,7 +15,7 @@ const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
  * Sends no request. The client keeps no idle connection, so the caller need not close it.
  *
  * @param timeoutMs how long one attempt waits for the headers of its response, and then for the body
- * @throws RumeurError `DRIVER_MISSING`; `CONFIG_INVALID` for an invalid endpoint
+ * @throws RumeurError `CONFIG_INVALID` for a missing driver or an invalid endpoint
  */
 export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
   const sdk = await import('@aws-sdk/client-s3').catch(rejectMissingDriver('@aws-sdk/client-s3'));

@@ -7,7 +7,7 @@ export const NOT_S3_HINT = 'check that AWS_ENDPOINT_URL names the S3 interface o
 interface Diagnosis {
   /** Matches the error code of S3, of the token service, of the SDK or of Node.js. */
   readonly pattern: RegExp;
-  /** Default: `BACKUP_TARGET_FAILED`. */
+  /** Default: `TARGET_FAILED`. */
   readonly code?: ErrorCode;
   readonly hint: string;
 }
@@ -81,7 +81,7 @@ function getReason(thrown: unknown): string {
 export function toS3Error(what: string, thrown: unknown): RumeurError {
   const reason = getReason(thrown);
   const diagnosis = DIAGNOSES.find(({ pattern }) => pattern.test(reason));
-  return new RumeurError(diagnosis?.code ?? 'BACKUP_TARGET_FAILED', `${what}: ${reason}`, {
+  return new RumeurError(diagnosis?.code ?? 'TARGET_FAILED', `${what}: ${reason}`, {
     hint:
       diagnosis?.hint ??
       "look up this code in the documentation of the S3 service, and check the bucket's settings",

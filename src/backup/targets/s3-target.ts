@@ -217,11 +217,11 @@ export class S3Target implements Target {
   /** Another kind of server may answer every request with status 200. */
   #createUnconfirmedError(name: string): RumeurError {
     const message = `the server did not confirm the upload of ${this.locate(name)}`;
-    return new RumeurError('BACKUP_TARGET_FAILED', message, { hint: NOT_S3_HINT });
+    return new RumeurError('TARGET_FAILED', message, { hint: NOT_S3_HINT });
   }
 
   #createLongListingError(): RumeurError {
-    return new RumeurError('BACKUP_TARGET_FAILED', `the listing of ${this.locate('')} is too long`, {
+    return new RumeurError('TARGET_FAILED', `the listing of ${this.locate('')} is too long`, {
       hint: 'use a prefix that holds only backups',
     });
   }

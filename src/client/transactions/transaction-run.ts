@@ -120,7 +120,7 @@ export class TransactionRun {
 
   #checkRoom(): void {
     if (this.#reads.size + this.#writes.size < MAX_LIST) return;
-    throw new RumeurError('ARGUMENT_INVALID', `a transaction may have at most ${MAX_LIST} reads and writes`, {
+    throw new RumeurError('TOO_LARGE', `a transaction may have at most ${MAX_LIST} reads and writes`, {
       hint: 'split the work into several transactions',
     });
   }

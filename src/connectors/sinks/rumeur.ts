@@ -32,12 +32,16 @@ const BARRIER_WAIT_MS = 1_000;
 /** Matches `via:<position>:<connector>:<bucket>:<holder>`. */
 const HOP_TAG = /^via:(?<position>\d+):(?<connector>[^:]+):(?<bucket>[^:]+):(?<holder>[^:]+)$/;
 /** The errors that can affect some keys or all of them. */
-const KEY_ERRORS: readonly ErrorCode[] = ['FORBIDDEN', 'CONNECTOR_LOOP'];
+const KEY_ERRORS: readonly ErrorCode[] = ['FORBIDDEN', 'TARGET_INVALID'];
 /** The errors that blame a record. */
-const REJECTIONS = /^(KEY_|VALUE_|ARGUMENT_INVALID)/;
+const REJECTIONS: readonly ErrorCode[] = [
+  'KEY_INVALID',
+  'KEY_LOCKED',
+  'VALUE_INVALID',
+  'TOO_LARGE',
+  'ARGUMENT_INVALID',
+];
 const INVALID_TARGET = /^(UNAUTHENTICATED|FORBIDDEN|PEER_REFUSED|BUCKET_UNKNOWN|UNSUPPORTED_BY_POLICY)$/;
-/** The errors after which the records of a batch can still be written one at a time. */
-const BATCH_ERRORS: readonly ErrorCode[] = ['CROSS_SHARD', 'BATCH_TOO_LARGE'];
 
 /** One step of the path that a value has taken through connectors. */
 interface Hop {
@@ -211,12 +215,12 @@ export class RumeurSink implements Sink {
       if (!entry) return undefined;
       return this.#findSourceBucket(entry) === record.bucket ? entry : undefined;
     } catch (thrown) {
-      if (toRumeurError(thrown).code === 'KEY_TOO_LONG') return undefined;
+      if (toRumeurError(thrown).code === 'KEY_INVALID') return undefined;
       throw thrown;
     }
   }
 
-  /** Returns the tags for the target. @throws `CONNECTOR_LOOP` */
+  /** Returns the tags for the target. @throws `TARGET_INVALID` */
   #extendPath({ bucket, key, tags }: SinkRecord, holder = 'unknown'): string[] {
     const { sinkSession, holders } = this.#state;
     const path = [...parsePath(tags), { connector: sinkSession.connector, bucket, holder }];
@@ -227,7 +231,7 @@ export class RumeurSink implements Sink {
     const problem = isLoop ? 'would return to a bucket that it came from' : `would exceed ${MAX_HOPS} hops`;
     const steps = path.map((hop) => `${hop.bucket} -(${hop.connector})-> `);
     const route = steps.join('') + this.#options.bucket;
-    throw new RumeurError('CONNECTOR_LOOP', `the key ${JSON.stringify(key)} ${problem}: ${route}`, {
+    throw new RumeurError('TARGET_INVALID', `the key ${JSON.stringify(key)} ${problem}: ${route}`, {
       hint: 'remove one of these connectors, or exclude the copied keys from its source with a prefix',
     });
   }
@@ -266,7 +270,8 @@ function checkDurableHolder(bucket: string, placement: BucketDetails['placement'
 
 function mayBeCausedByRecord(thrown: unknown): boolean {
   const { code } = toRumeurError(thrown);
-  return KEY_ERRORS.includes(code) || REJECTIONS.test(code) || BATCH_ERRORS.includes(code);
+  // The records of a batch that spans shards can still be written one at a time.
+  return KEY_ERRORS.includes(code) || REJECTIONS.includes(code) || code === 'CROSS_SHARD';
 }
 
 /** Converts the error of writing a single record. */

@@ -148,7 +148,7 @@ export interface CommitOptions {
    * retry as a new write, except in a leader bucket.
    *
    * The write fails with `ARGUMENT_INVALID` if the idempotency key was used for a different request, and with
-   * `IDEMPOTENCY_LIMIT` if the caller has too many idempotency keys. See docs/guides/idempotency.md.
+   * `RATE_LIMITED` if the caller has too many idempotency keys. See docs/guides/idempotency.md.
    */
   readonly idempotencyKey?: string | undefined;
   /**

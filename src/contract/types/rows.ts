@@ -79,7 +79,7 @@ export interface ScanRange extends IndexRange {
 export interface Reads {
   /**
    * Returns the JSON text of a key's value (see `Row`), or `undefined` if it has none.
-   * @throws `VALUE_TOO_LARGE`, `OVERLOADED`, both for sets only
+   * @throws `TOO_LARGE`, `OVERLOADED`, both for sets only
    */
   read(bucket: string, key: string): MaybePromise<string | undefined>;
   /** Like `read`, with the version and timestamp of the write. */
@@ -95,7 +95,7 @@ export interface Reads {
   /** Lists the members of a set in UTF-8 byte order. */
   members(bucket: string, key: string, range: SetMemberRange): MaybePromise<Page<string>>;
   /**
-   * Lists the keys of a bucket in UTF-8 byte order. @throws `VALUE_TOO_LARGE`, `OVERLOADED`, for sets only
+   * Lists the keys of a bucket in UTF-8 byte order. @throws `TOO_LARGE`, `OVERLOADED`, for sets only
    */
   scan(bucket: string, range: ScanRange): MaybePromise<Page<Row>>;
 }

@@ -15,7 +15,7 @@ export type TransactionSetOptions = Pick<WriteOptions, 'bucket' | 'ttlMs' | 'tag
 export interface AtomicOperation {
   /** Requires that a key has this version, as returned by `entry`. `null` requires that the key is absent. */
   check(key: string, version: string | null, options?: TransactionKeyOptions): this;
-  /** Writes a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  /** Writes a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): this;
   /** Deletes a key, if it exists. */
   delete(key: string, options?: TransactionKeyOptions): this;
@@ -28,7 +28,7 @@ export interface AtomicOperation {
    * Commits the transaction. If checks fail, it writes nothing and resolves with their keys.
    * @throws `KEY_LOCKED`, `TRANSACTION_ABORTED` (nothing was written: try again); `OUTCOME_UNKNOWN` (build
    *   the same transaction again, and commit it with the same `idempotencyKey`); `UNSUPPORTED_BY_POLICY` for
-   *   a gossip bucket; `BATCH_TOO_LARGE` above 16 buckets; `ARGUMENT_INVALID` above 1,000 checks and writes;
+   *   a gossip bucket; `TOO_LARGE` above 16 buckets or 1,000 checks and writes;
    *   the errors of `set` and `incr`
    */
   commit(options?: AbortOption & Omit<CommitOptions, 'acks'>): Promise<TransactionResult>;
@@ -46,7 +46,7 @@ export interface Transaction {
   has(key: string, options?: TransactionKeyOptions): Promise<boolean>;
   /** Calls `get` for each key concurrently, and returns the values in the same order. */
   getMany<T = Json>(keys: Iterable<string>, options?: TransactionKeyOptions): Promise<(T | undefined)[]>;
-  /** Buffers a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `VALUE_TOO_LARGE` */
+  /** Buffers a value: JSON or a `Uint8Array`. @throws `VALUE_INVALID`, `TOO_LARGE` */
   set<T>(key: string, value: T & AsValue<T>, options?: TransactionSetOptions): void;
   /** Buffers a delete. */
   delete(key: string, options?: TransactionKeyOptions): void;

@@ -86,14 +86,14 @@ type Header = [
 /**
  * Encodes a message as tagged JSON. The most frequent message, the broadcast of a `JsonEvent`, has a faster
  * form: a `Header`, a tab and the event.
- * @returns the text, or the error `VALUE_INVALID` or `VALUE_TOO_LARGE`
+ * @returns the text, or the error `VALUE_INVALID` or `TOO_LARGE`
  */
 export function encodeMessage(message: AdapterMessage): string | RumeurError {
   try {
     const text = stringify(message);
     if (text.length <= MAX_LINE_LENGTH) return text;
     const problem = `a Socket.IO message has ${text.length} characters; the limit is ${MAX_LINE_LENGTH}`;
-    return new RumeurError('VALUE_TOO_LARGE', problem, { hint: 'send the data in smaller parts' });
+    return new RumeurError('TOO_LARGE', problem, { hint: 'send the data in smaller parts' });
   } catch (cause) {
     const hint = 'keep only serialisable values in socket.data, events and acknowledgements';
     return new RumeurError('VALUE_INVALID', `cannot encode a Socket.IO message: ${String(cause)}`, {

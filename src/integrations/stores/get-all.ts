@@ -7,7 +7,7 @@ export async function getAll<T>(bucket: Bucket<T>, keys: readonly string[]): Pro
   try {
     if (keys.length <= MAX_LIST) return await bucket.getMany(keys);
   } catch (error) {
-    const canSplit = hasCode(error, 'BATCH_TOO_LARGE') && keys.length !== 1;
+    const canSplit = hasCode(error, 'TOO_LARGE') && keys.length !== 1;
     if (!canSplit) throw error;
   }
   // There are too many keys for one call, or their values are too large.

@@ -238,7 +238,7 @@ const createUnknownError = (): RumeurError =>
 
 const createTooLargeError = (): RumeurError =>
   new RumeurError(
-    'BATCH_TOO_LARGE',
+    'TOO_LARGE',
     `a transaction may have at most ${MAX_TRANSACTION_ITEMS} checks and writes, in at most ${MAX_TRANSACTION_BUCKETS} buckets`,
     { hint: 'nothing was written: split the transaction' },
   );

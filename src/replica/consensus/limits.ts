@@ -52,7 +52,7 @@ export const weighFrames = (frames: readonly Frame[]): number =>
 
 export const createTooLargeError = (subject: string, bytes: number, limit: number): RumeurError =>
   new RumeurError(
-    'VALUE_TOO_LARGE',
+    'TOO_LARGE',
     `the ${subject} is ${bytes} bytes, but the limit in a leader bucket is ${limit} bytes`,
     {
       hint: 'nothing was written: store large data in another bucket, and keep only its key in this bucket',

@@ -349,10 +349,7 @@ export class RaftGroup {
     if (this.#quorumRecovery) {
       turn.reply(
         request,
-        new RumeurError(
-          'CONFIG_CHANGE_IN_PROGRESS',
-          'a quorum recovery of this bucket is already in progress',
-        ),
+        new RumeurError('CATCHING_UP', 'a quorum recovery of this bucket is already in progress'),
       );
     } else {
       this.#quorumRecovery = new QuorumRecovery(this.context, turn, request, isDryRun);

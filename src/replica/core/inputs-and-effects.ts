@@ -63,7 +63,7 @@ export type ReplicaInput =
   | { readonly kind: 'evictSelf'; readonly request: number; readonly evictsKey?: boolean }
   /**
    * Creates, updates or deletes a bucket. Replies when the change is on this peer's disk. Fails with
-   * `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
+   * `EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID` or `INVALID_STATE`.
    */
   | { readonly kind: 'changeBucket'; readonly request: number; readonly change: BucketChange }
   /** Exchanges digests with every neighbour now. Replies when all have responded or timed out. */

@@ -38,7 +38,7 @@ export interface PlannedChange {
 }
 
 /**
- * @throws RumeurError `FORBIDDEN`, `READ_ONLY`, `BUCKET_EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
+ * @throws RumeurError `FORBIDDEN`, `READ_ONLY`, `EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
  *   `INVALID_STATE`, `LIMIT_REACHED`
  */
 export function planChange(
@@ -78,7 +78,7 @@ function planCreate(
   const { name, policy, shards } = change;
   const { placement } = core;
   if (placement.findBuckets(name).length > 0) {
-    throw new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists`, {
+    throw new RumeurError('EXISTS', `bucket '${name}' already exists`, {
       hint: `choose another name, or change the bucket with \`bucket update ${name}\``,
     });
   }

@@ -17,14 +17,13 @@ import { createResultRowsSchema, createVerdictSchema } from '../../protocol/forw
  */
 const FINAL_CODES = [
   'ARGUMENT_INVALID',
-  'BATCH_TOO_LARGE',
   'PRECONDITION_FAILED',
   'EXISTS',
   'UNSUPPORTED_BY_POLICY',
   'INVALID_STATE',
   'KEY_INVALID',
   'VALUE_INVALID',
-  'VALUE_TOO_LARGE',
+  'TOO_LARGE',
 ] as const satisfies readonly ErrorCode[];
 
 /** One result for each op of a request, or the rejection of the whole request. */

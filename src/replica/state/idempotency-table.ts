@@ -61,7 +61,7 @@ export class IdempotencyTable {
   }
 
   /**
-   * Returns an `IDEMPOTENCY_LIMIT` error if the caller that owns this record id has used up its share of the
+   * Returns an `RATE_LIMITED` error if the caller that owns this record id has used up its share of the
    * table's capacity. Otherwise returns `undefined`.
    */
   checkCapacity(recordId: string): RumeurError | undefined {
@@ -71,7 +71,7 @@ export class IdempotencyTable {
     if (this.#shares.hasRoom(caller, 1)) return undefined;
     const used = this.#shares.getUsage(caller);
     return new RumeurError(
-      'IDEMPOTENCY_LIMIT',
+      'RATE_LIMITED',
       `this caller has used up its share of the space for idempotency records (${used} bytes); nothing was written`,
       { hint: 'retry later (records expire after ten minutes), or raise limits.idempotencyBytes' },
     );

@@ -30,7 +30,7 @@ function invalidJsonError({ message }: SyntaxError, cause: Error): RumeurError {
 function fromFrameworkError(thrown: unknown): RumeurError {
   const { code, statusCode, message } = thrown as Error & { code?: string; statusCode?: number };
   if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
-    return new RumeurError('VALUE_TOO_LARGE', 'the request body exceeds the size limit', {
+    return new RumeurError('TOO_LARGE', 'the request body exceeds the size limit', {
       hint: 'split the data across several keys, or raise limits.valueBytes on every peer',
       cause: thrown,
     });

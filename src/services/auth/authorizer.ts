@@ -44,11 +44,6 @@ const BUCKET_LISTING_CODES: readonly ErrorCode[] = [
 /** The messages of these errors may contain file paths or other details of the host. */
 const HOST_ERROR_CODES: readonly ErrorCode[] = ['DISK_FULL', 'DISK_FAILED', 'INTERNAL'];
 /**
- * The error codes of malformed requests. Each such error counts against the caller's rate limit for rejected
- * requests. A correct client rarely causes these errors.
- */
-const MALFORMED_REQUEST_CODES: readonly ErrorCode[] = ['EVENT_UNKNOWN', 'ARGUMENT_INVALID'];
-/**
  * Every 2,048 characters of a watch's cursor count as one additional watch against the caller's quota. The
  * peer keeps the cursor in memory, and a client could forge a very large cursor.
  */
@@ -228,7 +223,8 @@ export class Authorizer implements AuthContext {
 
   redactError(error: RumeurError): RumeurError {
     const { code, message } = error;
-    if (MALFORMED_REQUEST_CODES.includes(code)) this.principal.quota?.chargeRejection();
+    // A correct client rarely sends a malformed request, so each one counts against its rate limit.
+    if (code === 'ARGUMENT_INVALID') this.principal.quota?.chargeRejection();
     if (canReadCluster(this)) return error;
     if (BUCKET_LISTING_CODES.includes(code)) {
       return new RumeurError(code, message, {

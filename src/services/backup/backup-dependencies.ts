@@ -28,6 +28,6 @@ export interface BackupDependencies {
   createParts(): Promise<BackupParts>;
   /** Sends a command to the leader of any bucket. An error becomes the reply. */
   sendStep(step: TransactionStep): Promise<StepReply>;
-  /** @throws RumeurError `SECURITY_DISABLED` */
+  /** @throws RumeurError `INVALID_STATE` */
   getTrustStore(): TrustStore;
 }

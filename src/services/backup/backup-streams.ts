@@ -37,7 +37,7 @@ export class BackupStreams {
    * Yields the bytes of a new backup. The first read catches up with the other peers and takes the snapshot.
    * The caller must finish or end the iteration, because the snapshot keeps log files on disk.
    * @throws RumeurError `CATCHING_UP`, `BUCKET_UNAVAILABLE`, `DISK_FAILED`, `LIMIT_REACHED`,
-   *   `SECURITY_DISABLED`, `CLOSED`
+   *   `INVALID_STATE`, `CLOSED`
    */
   async *create(options: CreateOptions = {}): AsyncGenerator<Uint8Array, void> {
     const { createBackup } = await import('./on-demand.js');

@@ -94,14 +94,14 @@ export class ClusterService {
     return outcome ?? { connected: false };
   }
 
-  /** @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID` */
+  /** @throws `INVALID_STATE`, `ARGUMENT_INVALID` */
   invite(options: InviteOptions): InviteResult {
     return requireSecurity(this.#dependencies.admissions).invite(options);
   }
 
   /**
    * Redeems an invitation, and connects to the inviting peer.
-   * @throws `SECURITY_DISABLED`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
+   * @throws `INVALID_STATE`, `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `PEER_REFUSED`, `CLOCK_DRIFT`,
    *   `CLUSTER_MISMATCH`
    */
   async join(invitation: string): Promise<JoinResult> {
@@ -197,12 +197,12 @@ const createSelfError = (peer: string): RumeurError =>
 
 /**
  * Returns `component`, which exists only when security is on.
- * @throws RumeurError `SECURITY_DISABLED`
+ * @throws RumeurError `INVALID_STATE`
  */
 export function requireSecurity<T>(component: T | undefined): T {
   if (component) return component;
   throw new RumeurError(
-    'SECURITY_DISABLED',
+    'INVALID_STATE',
     'security is off on this peer, so it has no key pair and uses no invitations or tokens',
     {
       hint: 'set security.mode to "required" in its config, and restart it. For other machines, also set host to "0.0.0.0"',

@@ -389,7 +389,7 @@ function checkAttachments(siblings: readonly unknown[]): void {
   if (attachments === 0) return;
   const hint = 'read them with the library, or replace them all by writing without a context';
   if (attachments > MAX_ATTACHMENTS) {
-    throw new RumeurError('VALUE_TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
+    throw new RumeurError('TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
       hint,
     });
   }
@@ -397,7 +397,7 @@ function checkAttachments(siblings: readonly unknown[]): void {
     sibling instanceof JsonText && measureDepth(sibling.text) > MAX_DEPTH_WITH_ATTACHMENTS;
   if (siblings.some(isTooDeep)) {
     const message = `the key has a binary sibling, and one nested deeper than ${MAX_DEPTH_WITH_ATTACHMENTS} levels`;
-    throw new RumeurError('VALUE_TOO_LARGE', message, { hint });
+    throw new RumeurError('TOO_LARGE', message, { hint });
   }
 }
 

@@ -89,7 +89,7 @@ async function planChange(context: VoterChangeContext, stored: BucketName): Prom
   const leadership = await readVoters(context, stored);
   if (!isVoter(leadership, target.id)) return [];
   if (leadership.nextVoters) {
-    throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', `the voters of '${bucket}' are changing`);
+    throw new RumeurError('CATCHING_UP', `the voters of '${bucket}' are changing`);
   }
   const voters = chooseVoters(context, stored, leadership);
   const ids = voters.map(({ id }) => id);

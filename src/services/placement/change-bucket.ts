@@ -168,7 +168,7 @@ const createImmutableError = (setting: string, bucket: string): RumeurError =>
   });
 
 const createExistsError = (name: string): RumeurError =>
-  new RumeurError('BUCKET_EXISTS', `bucket '${name}' already exists in this cluster`, {
+  new RumeurError('EXISTS', `bucket '${name}' already exists in this cluster`, {
     hint: 'choose another name, or change its placement with `bucket update`',
   });
 

@@ -115,7 +115,7 @@ export const routeKeyList: CallRouter<ReplyOf<'getMany'>> = (operation, caller, 
     const value = keys.map((key) => rows.get(key) as ValueOf<'getMany'>[number]);
     const bytes = value.reduce((sum, row) => sum + measureValue(row), 0);
     if (value.length > 1 && bytes > MAX_PAGE_BYTES) {
-      throw new RumeurError('BATCH_TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
+      throw new RumeurError('TOO_LARGE', `the values total more than ${MAX_PAGE_BYTES} bytes`, {
         hint: 'read fewer keys in one call',
       });
     }

@@ -177,7 +177,7 @@ test('an entry that is too large is reported, and does not disable the cache', a
   const incompressible = new Blob([randomBytes(1_000_000)]).stream();
   await handlerA.set('large', render({ value: incompressible }));
   await handlerA.set('k', render());
-  expect(errors).toMatchObject([{ code: 'VALUE_TOO_LARGE' }]);
+  expect(errors).toMatchObject([{ code: 'TOO_LARGE' }]);
   expect(await handlerA.get('k', [])).toBeDefined();
 });
 

@@ -53,7 +53,7 @@ test('create writes a backup that verify accepts without a peer, until it is dam
   const result = JSON.parse(created.stdout) as { location: string };
   expect(result).toMatchObject({ buckets: { default: { keys: 1 } }, unreachable: [], sections: [] });
   const withKeys = await cli([peer.config, 'backup', 'create', folder, '--with-keys']);
-  expect(withKeys.stderr).toContain('SECURITY_DISABLED');
+  expect(withKeys.stderr).toMatch(/security.*INVALID_STATE/);
   await peer.kill();
   const verified = await cli(['backup', 'verify', folder, '--json']);
   expect(JSON.parse(verified.stdout)).toEqual(result);

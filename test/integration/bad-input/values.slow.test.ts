@@ -173,8 +173,8 @@ describe('unusual keys and values round-trip exactly', () => {
 
   test('the CLI rejects invalid keys and values with an error code and an exit code', async () => {
     const cases: [exitCode: number, errorCode: string, ...args: string[]][] = [
-      [2, 'KEY_EMPTY', 'get', ''],
-      [4, 'KEY_TOO_LONG', 'get', 'k'.repeat(1025)],
+      [2, 'KEY_INVALID', 'get', ''],
+      [2, 'KEY_INVALID', 'get', 'k'.repeat(1025)],
       [2, 'VALUE_INVALID', 'set', 'deep', '--json-value', `${'['.repeat(5000)}${']'.repeat(5000)}`],
       [2, 'VALUE_INVALID', 'set', 'k', '--json-value', '{no json'],
       [2, 'BUCKET_UNKNOWN', 'get', 'k', '--bucket', 'nowhere'],

@@ -84,7 +84,7 @@ describe('commands on a running peer', () => {
     const atLimit = '"'.repeat(limit / 2 - 1);
     expect(await cli([peer.config, 'set', 'large', '-'], { input: atLimit })).toEqual(ok);
     expect((await run('get', 'large')).stdout).toHaveLength(`${atLimit}\n`.length);
-    const tooLarge = { code: 4, stdout: '', stderr: expect.stringContaining('VALUE_TOO_LARGE') };
+    const tooLarge = { code: 4, stdout: '', stderr: expect.stringContaining('TOO_LARGE') };
     const withConfig = await cli([peer.config, 'set', 'large', '-'], { input: 'x'.repeat(limit) });
     expect(withConfig).toMatchObject(tooLarge);
     const withUrl = await cli(['--url', peer.url, 'set', 'large', '-'], { input: 'x'.repeat(limit) });
@@ -199,20 +199,13 @@ describe('commands on a running peer', () => {
   });
 
   test('rejects empty and oversized keys', async () => {
-    expect(await run('set', '', 'x')).toMatchObject({
-      code: 2,
-      stderr: expect.stringContaining('KEY_EMPTY'),
-    });
-    expect(await run('get', '')).toMatchObject({ code: 2, stderr: expect.stringContaining('KEY_EMPTY') });
+    const empty = { code: 2, stderr: expect.stringContaining('must not be empty (KEY_INVALID)') };
+    expect(await run('set', '', 'x')).toMatchObject(empty);
+    expect(await run('get', '')).toMatchObject(empty);
     const long = 'é'.repeat(513);
-    expect(await run('set', long, 'x')).toMatchObject({
-      code: 4,
-      stderr: expect.stringContaining('KEY_TOO_LONG'),
-    });
-    expect(await run('get', long)).toMatchObject({
-      code: 4,
-      stderr: expect.stringContaining('KEY_TOO_LONG'),
-    });
+    const oversized = { code: 2, stderr: expect.stringMatching(/1026 bytes.*KEY_INVALID/) };
+    expect(await run('set', long, 'x')).toMatchObject(oversized);
+    expect(await run('get', long)).toMatchObject(oversized);
   });
 });
 

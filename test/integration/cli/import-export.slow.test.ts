@@ -123,7 +123,7 @@ describe('import and export', () => {
       'limits',
     ]);
     expect(code).toBe(4);
-    expect(stderr).toMatch(/^line 7: .*VALUE_TOO_LARGE/m);
+    expect(stderr).toMatch(/^line 7: .*TOO_LARGE/m);
     expect((await run('keys', '--bucket', 'limits')).stdout).toBe('one\nthree\n');
   });
 

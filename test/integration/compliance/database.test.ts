@@ -190,7 +190,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     await large.set('k', 'é'.repeat(500_000));
     expect(await large.getMany(Array<string>(8).fill('k'))).toHaveLength(8);
     await expect(large.getMany(Array<string>(9).fill('k'))).rejects.toMatchObject({
-      code: 'BATCH_TOO_LARGE',
+      code: 'TOO_LARGE',
     });
     await large.close();
     await ownPeer.close();

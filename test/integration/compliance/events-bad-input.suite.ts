@@ -65,11 +65,6 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       ['setMany', [[['a', 1], ['b']]], 'pair 1 must be [key, value], not an array of length 1'],
       ['setMany', [['ab']], 'pair 0 must be [key, value], not a string'],
       ['setMany', [[['a', 1, 2]]], 'pair 0 must be [key, value], not an array of length 3'],
-      [
-        'setMany',
-        [Array.from({ length: 1001 }, (_, i) => [`k${i}`, 1])],
-        'at most 1000 [key, value] pairs are allowed in one call',
-      ],
       ['keys', ['prefix'], 'keys(options?)'],
       ['keys', [{ limit: 0 }], 'option "limit" must be an integer from 1 to 10000, not 0'],
       ['keys', [{ limit: 10_001 }], 'an integer from 1 to 10000'],
@@ -95,7 +90,6 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       ['sadd', ['a', 1], 'a set member must be a string, not a number'],
       ['sadd', ['a', ['x', null]], 'not null'],
       ['sadd', ['a', {}], 'a list of members, not an object'],
-      ['srem', ['a', Array.from({ length: 1001 }, String)], 'at most 1000 members are allowed in one call'],
       ['smembers', ['a', { limit: 0 }], 'option "limit" must be an integer from 1 to 10000, not 0'],
       ['smembers', ['a', { prefix: 'b' }], 'unknown option "prefix"'],
       ['buckets', [1], 'buckets(options?)'],
@@ -118,12 +112,22 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       expect(`${message} ${hint ?? ''}`).toContain(expected);
     });
 
+    test.each<[event: string, items: string, args: unknown[]]>([
+      ['setMany', '[key, value] pairs', [Array.from({ length: 1001 }, (_, i) => [`k${i}`, 1])]],
+      ['srem', 'members', ['a', Array.from({ length: 1001 }, String)]],
+    ])('rejects %s with 1,001 %s', async (event, items, args) => {
+      expect(await callForError(socket, event, ...args)).toMatchObject({
+        code: 'TOO_LARGE',
+        message: `at most 1000 ${items} are allowed in one call`,
+      });
+    });
+
     test('suggests the closest name for a misspelled option or event', async () => {
       expect(await callForError(socket, 'keys', { perfix: 'a' })).toMatchObject({
         hint: expect.stringContaining('did you mean prefix?'),
       });
       expect(await callForError(socket, 'gett', 'a')).toMatchObject({
-        code: 'EVENT_UNKNOWN',
+        code: 'ARGUMENT_INVALID',
         hint: expect.stringContaining('did you mean get?'),
       });
       const { hint } = await callForError(socket, 'completely different');
@@ -132,37 +136,39 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     });
 
     test.each(['__proto__', 'constructor', 'toString', 'error', 'connection', '', 'x'.repeat(100_000)])(
-      'rejects the event %.20s with EVENT_UNKNOWN',
+      'rejects the event %.20s with ARGUMENT_INVALID',
       async (event) => {
         const { code, message } = await callForError(socket, event, 1);
-        expect(code).toBe('EVENT_UNKNOWN');
+        expect(code).toBe('ARGUMENT_INVALID');
+        expect(message).toContain('unknown event');
         expect(message.length).toBeLessThan(200);
       },
     );
 
-    test.each<[code: string, key: string]>([
-      ['KEY_EMPTY', ''],
-      ['KEY_INVALID', '\ud800'],
-      ['KEY_INVALID', 'a\udc00b'],
-      ['KEY_TOO_LONG', 'k'.repeat(1025)],
-      ['KEY_TOO_LONG', 'é'.repeat(513)],
-    ])('returns %s for a bad key in every event that takes a key', async (code, key) => {
-      expect(await callForError(socket, 'get', key)).toMatchObject({ code });
-      expect(await callForError(socket, 'set', key, 1)).toMatchObject({ code });
-      expect(await callForError(socket, 'delete', key)).toMatchObject({ code });
-      expect(await callForError(socket, 'incr', key)).toMatchObject({ code });
-      expect(await callForError(socket, 'sadd', key, 'm')).toMatchObject({ code });
-      expect(await callForError(socket, 'smembers', key)).toMatchObject({ code });
-      expect(await callForError(socket, 'explain', key)).toMatchObject({ code });
+    test.each<[cause: string, key: string]>([
+      ['must not be empty', ''],
+      ['unpaired surrogate', '\ud800'],
+      ['unpaired surrogate', 'a\udc00b'],
+      ['1025 bytes', 'k'.repeat(1025)],
+      ['1026 bytes', 'é'.repeat(513)],
+    ])('reports "%s" for a bad key in every event that takes a key', async (cause, key) => {
+      const error = { code: 'KEY_INVALID', message: expect.stringContaining(cause) };
+      expect(await callForError(socket, 'get', key)).toMatchObject(error);
+      expect(await callForError(socket, 'set', key, 1)).toMatchObject(error);
+      expect(await callForError(socket, 'delete', key)).toMatchObject(error);
+      expect(await callForError(socket, 'incr', key)).toMatchObject(error);
+      expect(await callForError(socket, 'sadd', key, 'm')).toMatchObject(error);
+      expect(await callForError(socket, 'smembers', key)).toMatchObject(error);
+      expect(await callForError(socket, 'explain', key)).toMatchObject(error);
       const pairs = [
         ['fine', 1],
         [key, 1],
       ];
-      expect(await callForError(socket, 'setMany', pairs)).toMatchObject({ code });
+      expect(await callForError(socket, 'setMany', pairs)).toMatchObject(error);
       if (key === '') return;
-      expect(await callForError(socket, 'keys', { prefix: key })).toMatchObject({ code });
-      expect(await callForError(socket, 'entries', { after: key })).toMatchObject({ code });
-      expect(await callForError(socket, 'watch', { prefix: key })).toMatchObject({ code });
+      expect(await callForError(socket, 'keys', { prefix: key })).toMatchObject(error);
+      expect(await callForError(socket, 'entries', { after: key })).toMatchObject(error);
+      expect(await callForError(socket, 'watch', { prefix: key })).toMatchObject(error);
     });
 
     test('reports the length and the limit for a key that is too long', async () => {
@@ -208,7 +214,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
     test('rejects values that are too large', async () => {
       const large = 'x'.repeat(2 ** 20);
       const { code, message } = await callForError(socket, 'set', 'large', large);
-      expect(code).toBe('VALUE_TOO_LARGE');
+      expect(code).toBe('TOO_LARGE');
       expect(message).toMatch(/1048578.*1048576/);
       expect(await callForError(socket, 'set', 'large', `"${large}"`, { raw: true })).toMatchObject({
         code,
@@ -275,7 +281,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
         code: 'ARGUMENT_INVALID',
       });
       expect(await callForError(socket, 'get', binary)).toMatchObject({ code: 'ARGUMENT_INVALID' });
-      expect(await callForError(socket, 'nothing', binary)).toMatchObject({ code: 'EVENT_UNKNOWN' });
+      expect(await callForError(socket, 'nothing', binary)).toMatchObject({ code: 'ARGUMENT_INVALID' });
     });
 
     test('rejects deep nesting next to an attachment', async () => {
@@ -295,7 +301,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       });
       const numbered = nextEvent(socket, 'failed');
       sendRaw(socket, '2[5]');
-      expect(await numbered).toMatchObject({ event: '5', error: { code: 'EVENT_UNKNOWN' } });
+      expect(await numbered).toMatchObject({ event: '5', error: { code: 'ARGUMENT_INVALID' } });
     });
 
     test.each([

@@ -118,7 +118,7 @@ export function describePolicies(title: string, open: Open): void {
         await value('set', 'deep', JSON.parse(deepJson), { bucket, context });
         expect(await read('deep')).toMatchObject({ ok: true });
         await value('set', 'deep', Buffer.from('bytes'), { bucket, context });
-        expect(await read('deep')).toMatchObject({ error: { code: 'VALUE_TOO_LARGE' } });
+        expect(await read('deep')).toMatchObject({ error: { code: 'TOO_LARGE' } });
         await value('delete', 'deep', { bucket });
       });
 
@@ -344,7 +344,7 @@ export function describePolicies(title: string, open: Open): void {
         expect(await value('sadd', 's\u0001', 'a\u0000b', { bucket })).toEqual({ added: 1 });
         expect(await value('smembers', 's\u0001', { bucket })).toEqual(['a\u0000b']);
         expect(await error('sadd', 'k'.repeat(1000), 'm'.repeat(30), { bucket })).toMatchObject({
-          code: 'KEY_TOO_LONG',
+          code: 'KEY_INVALID',
         });
         expect(await error('sadd', 's', ['fine', '\ud800'], { bucket })).toMatchObject({
           code: 'KEY_INVALID',

@@ -86,7 +86,7 @@ export function describeEvents(title: string, open: () => Promise<EventsUnderTes
         ['many/c', 1],
         ['', 2],
       ]);
-      expect(error).toMatchObject({ code: 'KEY_EMPTY', message: expect.stringContaining('pair 1') });
+      expect(error).toMatchObject({ code: 'KEY_INVALID', message: expect.stringContaining('pair 1') });
       expect(await call(socket, 'get', 'many/c')).toMatchObject({ found: false });
     });
 

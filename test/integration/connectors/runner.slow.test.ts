@@ -176,8 +176,9 @@ test('stores rejected records and failed transforms as dead letters, until a ret
   await untilStatus({ state: 'streaming', deadLetters: 5 });
   expect(target.content).toEqual({ 'default/fine': 6 });
   const deadLetters = await listDeadLetters(peer, 'c');
-  const codes = deadLetters.map(({ error }) => error.code).sort();
-  expect(codes).toEqual(['RECORD_REJECTED', ...Array<string>(4).fill('TRANSFORM_FAILED')]);
+  const errors = deadLetters.map(({ error }) => error);
+  expect(errors.map(({ code }) => code)).toEqual(Array<string>(5).fill('RECORD_REJECTED'));
+  expect(errors.filter(({ message }) => message.startsWith('the transform'))).toHaveLength(4);
   isBroken = false;
   await retryDeadLetters(peer, 'c');
   await untilStatus({ deadLetters: 1 });
@@ -201,7 +202,11 @@ test('stops instead of skipping when the dead letters are full', async () => {
   ]);
   target.rejects = () => true;
   start({ maxDeadLetters: 2 });
-  await untilStatus({ state: 'retrying', deadLetters: 2, lastError: { code: 'DEAD_LETTERS_FULL' } });
+  await untilStatus({
+    state: 'retrying',
+    deadLetters: 2,
+    lastError: { code: 'LIMIT_REACHED', message: expect.stringContaining('dead letters is full') },
+  });
   target.rejects = () => false;
   await retryDeadLetters(peer, 'c');
   await untilStatus({ state: 'streaming', deadLetters: 0 });

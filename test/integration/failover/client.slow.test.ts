@@ -87,7 +87,7 @@ test('weights 1, 2 and 3 give shares within 5%, and caller errors open no circui
   await waitForStates(db, 'healthy', 'healthy', 'healthy');
   const reads = Array.from({ length: 600 }, () => getOutcomeCode(db.get('')));
   const codes = await Promise.all(reads);
-  expect(new Set(codes)).toEqual(new Set(['KEY_EMPTY']));
+  expect(new Set(codes)).toEqual(new Set(['KEY_INVALID']));
   expect(await countRequests(db)).toEqual([100, 200, 300]);
   const states = await db.endpoints();
   expect(states.map(({ circuit }) => circuit)).toEqual(['closed', 'closed', 'closed']);
@@ -198,7 +198,7 @@ test('a stalled client, and peers that are all silent, lose no connection', asyn
   // Block the event loop for 2.5 seconds.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2500);
   for (const proxy of proxies) proxy.heal();
-  expect(await write).toMatchObject({ code: 'KEY_EMPTY' });
+  expect(await write).toMatchObject({ code: 'KEY_INVALID' });
 });
 
 test('calls, long calls and streams end when no peer responds', async () => {

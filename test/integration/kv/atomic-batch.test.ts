@@ -40,10 +40,10 @@ test('a peer never exposes part of a batch, during catch-up or afterwards', asyn
   expect(partialCounts).toEqual([]);
 });
 
-test('a batch above the size limit is rejected with BATCH_TOO_LARGE', async () => {
+test('a batch above the size limit is rejected with TOO_LARGE', async () => {
   const peer = await open();
   const rows = listKeys('k', 9).map((key) => [key, 'v'.repeat(1_000_000)] as const);
-  expect(await getOutcomeCode(peer.setMany(rows))).toBe('BATCH_TOO_LARGE');
+  expect(await getOutcomeCode(peer.setMany(rows))).toBe('TOO_LARGE');
   expect(await http('GET', `${peer.url}/keys`)).toMatchObject([200, { keys: [] }]);
   expect(await getOutcomeCode(peer.setMany(rows.slice(1)))).toBe('done');
 });

@@ -300,7 +300,12 @@ describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a
     const responses: object[] = [];
     for (let i = 0; i < 40; i++) responses.push(await guest(`${i}`));
     expect(responses[30]).toMatchObject({ status: 200, value: 31 });
-    expect(responses.at(-1)).toMatchObject({ status: 429, code: 'IDEMPOTENCY_LIMIT', retryable: true });
+    expect(responses.at(-1)).toMatchObject({
+      status: 429,
+      code: 'RATE_LIMITED',
+      retryable: true,
+      error: expect.stringContaining('idempotency'),
+    });
     expect(await guest('0')).toEqual(responses[0]);
     expect(await bank('0')).toEqual(paid);
     expect(await bank('1')).toMatchObject({ status: 200, value: 2 });

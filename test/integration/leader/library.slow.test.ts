@@ -94,10 +94,10 @@ describe('bad input', () => {
   const large = 'x'.repeat(1_000_000);
 
   test.each<[string, string, () => Promise<unknown>]>([
-    ['a value over the size limit', 'VALUE_TOO_LARGE', () => follower.set('k', large + large)],
+    ['a value over the size limit', 'TOO_LARGE', () => follower.set('k', large + large)],
     [
       'a transaction over the limit for uncommitted entries',
-      'VALUE_TOO_LARGE',
+      'TOO_LARGE',
       () => follower.setMany(['1', '2', '3', '4', '5'].map((key) => [key, large] as const)),
     ],
     ['an internal key', 'KEY_INVALID', () => follower.set('\0voters', [])],

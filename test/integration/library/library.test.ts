@@ -87,7 +87,7 @@ describe('Peer', () => {
       ['a', 2],
       ['', 3],
     ];
-    await expect(peer.setMany(rows)).rejects.toMatchObject({ code: 'KEY_EMPTY' });
+    await expect(peer.setMany(rows)).rejects.toMatchObject({ code: 'KEY_INVALID' });
     expect(await peer.get('a')).toBeUndefined();
     const written = await peer.setMany(rows.slice(0, 2));
     const sequenceNumbers = written.map(({ version }) => version.split('.')[1]);
@@ -153,7 +153,7 @@ describe('Peer', () => {
   });
 
   test.each<[what: string, act: (peer: Peer) => unknown, code: string]>([
-    ['after, too long', (peer) => toArray(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_TOO_LONG'],
+    ['after, too long', (peer) => toArray(peer.entries({ after: 'x'.repeat(5000) })), 'KEY_INVALID'],
     ['after, a number', (peer) => toArray(peer.keys({ after: 5 as never })), 'ARGUMENT_INVALID'],
     ['prefix of a watch, a number', (peer) => peer.watch({ prefix: 5 as never }).next(), 'ARGUMENT_INVALID'],
     ['addPeer, null', (peer) => peer.addPeer(null as never), 'ARGUMENT_INVALID'],

@@ -56,7 +56,7 @@ describe.each<[string, () => Promise<Database>]>([
     const bytes = Uint8Array.of(0, 255);
     const calls = [db.set('a', 1n as never), db.get(''), db.get(1n as never), db.set('bytes', bytes)];
     const codes = await Promise.all(calls.map(getOutcomeCode));
-    expect(codes.slice(0, -1)).toEqual(['VALUE_INVALID', 'KEY_EMPTY', 'ARGUMENT_INVALID']);
+    expect(codes.slice(0, -1)).toEqual(['VALUE_INVALID', 'KEY_INVALID', 'ARGUMENT_INVALID']);
     expect(await db.get('bytes')).toEqual(bytes);
   });
 });

@@ -48,7 +48,7 @@ test('status, the metrics, the console and doctor warn from 70% of a capacity, u
 
 test('a single caller causes a warning before it has used up its fair share', async () => {
   const peer = await peers.open('a', { storage: 'memory', limits: { idempotencyBytes: 65_536 } });
-  // The loop fails with `IDEMPOTENCY_LIMIT` unless the warning comes first.
+  // The loop fails with `RATE_LIMITED` unless the warning comes first.
   for (let i = 0; !(await peer.status()).limitWarnings; i++) {
     await peer.set('key', i, { idempotencyKey: `request-${i}` });
   }

@@ -63,7 +63,7 @@ test.each<[string, (bytes: Buffer) => Buffer]>([
 test.each<[string, Partial<ConfigInput>, RegExp]>([
   ['lacks a bucket', { buckets: {} }, /once.*BUCKET_UNKNOWN/],
   ['has another policy', { buckets: { once: {} } }, /"fww" in the backup, but "lww"/],
-  ['has a lower limit', { limits: { valueBytes: 1000 } }, /"large" in 'once'.*VALUE_TOO_LARGE/],
+  ['has a lower limit', { limits: { valueBytes: 1000 } }, /"large" in 'once'.*TOO_LARGE/],
 ])('writes nothing if the cluster %s, unless other keys are selected', async (_, config, error) => {
   const peer = await open(config);
   await expectRefusal(peer, [file], error);

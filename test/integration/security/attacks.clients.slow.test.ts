@@ -107,10 +107,10 @@ describe('a token with limited grants', () => {
     const socket = await connectWithToken(await peers.open('a'));
     for (const option of ['pattern', 'prefix']) {
       const error = await callForError(socket, 'invalidate', { [option]: 'k*'.repeat(50_000) });
-      expect(error.code).toBe('KEY_TOO_LONG');
+      expect(error.code).toBe('KEY_INVALID');
     }
     const oversizedBatch = Array(1001).fill(0);
-    expect((await callForError(socket, 'batch', oversizedBatch)).code).toBe('ARGUMENT_INVALID');
+    expect((await callForError(socket, 'batch', oversizedBatch)).code).toBe('TOO_LARGE');
   });
 
   test('uses up more of its watch quota when it passes a long cursor', async () => {

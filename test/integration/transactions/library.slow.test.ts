@@ -158,7 +158,7 @@ describe.each<[string, () => Promise<Database>]>([
     ['a write to a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => start().set('a', 1).commit()],
     ['a read of a gossip bucket', 'UNSUPPORTED_BY_POLICY', () => run((tx) => tx.get('a'))],
     ['an unknown bucket', 'BUCKET_UNKNOWN', () => start().delete('a', { bucket: 'none' }).commit()],
-    ['an empty key', 'KEY_EMPTY', () => start().check('', null, eu).commit()],
+    ['an empty key', 'KEY_INVALID', () => start().check('', null, eu).commit()],
     [
       'a missing version',
       'ARGUMENT_INVALID',
@@ -185,7 +185,7 @@ describe.each<[string, () => Promise<Database>]>([
     ],
     [
       'too many bytes',
-      'VALUE_TOO_LARGE',
+      'TOO_LARGE',
       () => run((tx) => names(3).forEach((key) => tx.set(key, 'x'.repeat(400_000), us))),
     ],
     ['a range read', 'ARGUMENT_INVALID', () => run((tx) => (tx as unknown as Database).keys(eu))],

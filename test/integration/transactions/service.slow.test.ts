@@ -272,7 +272,7 @@ test('a client cannot send a step', async () => {
     { do: 'finish', id: us.id, commit: true },
     { bucket: 'us' },
   );
-  expect(ack.error?.code).toBe('EVENT_UNKNOWN');
+  expect(ack.error?.code).toBe('ARGUMENT_INVALID');
 });
 
 test('a quorum recovery of the decider unlocks the keys of all buckets', async () => {

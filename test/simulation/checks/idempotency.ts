@@ -21,7 +21,7 @@ const RETENTION_MS = 600_000;
 const DELETED_AFTER_MS = RETENTION_MS + 70_000;
 /** Each idempotency record counts as at least this many bytes towards the `idempotencyBytes` limit. */
 const MIN_RECORD_BYTES = 768;
-const TRANSIENT_CODES: readonly string[] = ['CATCHING_UP', 'CLOCK_DRIFT', 'IDEMPOTENCY_LIMIT'];
+const TRANSIENT_CODES: readonly string[] = ['CATCHING_UP', 'CLOCK_DRIFT', 'RATE_LIMITED'];
 
 /** An attempt that a peer actually executed, rather than answering it from an idempotency record. */
 interface Execution {
@@ -106,7 +106,7 @@ export class IdempotencyChecker {
       this.#count(wasExecutedHere ? 'replays' : 'remoteReplays');
     }
     if (outcome === 'ARGUMENT_INVALID') fail('retry', 'the key collides with another request');
-    if (outcome === 'IDEMPOTENCY_LIMIT') {
+    if (outcome === 'RATE_LIMITED') {
       if (idempotencyKey.startsWith(QUIET_CALLER)) fail('share', 'a caller without records is refused');
       this.#count('refusedKeys');
     }

@@ -248,9 +248,9 @@ describe('limits and invalid input', () => {
       return cluster.execute(one, write(...ops));
     };
     const withLongKeys = writeMany((i) => ({ key: `${'\u0002'.repeat(900)}${i}`, value: '1' }));
-    expect(withLongKeys).toMatchObject({ code: 'VALUE_TOO_LARGE' });
+    expect(withLongKeys).toMatchObject({ code: 'TOO_LARGE' });
     const onLargeSet = writeMany(() => ({ key: 'set', members: ['none'], areIn: false }));
-    expect(onLargeSet).toMatchObject({ code: 'VALUE_TOO_LARGE' });
+    expect(onLargeSet).toMatchObject({ code: 'TOO_LARGE' });
     expect(set(one, 'k')).toEqual(DONE);
   });
 

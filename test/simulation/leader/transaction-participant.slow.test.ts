@@ -52,7 +52,7 @@ test('a prepare refuses what a commit could not write, and locks nothing', () =>
   expect(run(prepare('t', reserved))).toMatchObject({ code: 'KEY_INVALID' });
   // Exactly 1 MiB, including the two quotes.
   const large = JSON.stringify('x'.repeat(2 ** 20 - 2));
-  expect(run(prepare('t', set('a', large)))).toMatchObject({ code: 'VALUE_TOO_LARGE' });
+  expect(run(prepare('t', set('a', large)))).toMatchObject({ code: 'TOO_LARGE' });
   expect(run(prepare('t', set('a'), FAR_FUTURE))).toMatchObject({ code: 'CLOCK_DRIFT' });
   expect(getRaftGroup(peer).transactions).toEqual([]);
   expect(run(prepare('t', set('a')))).toMatchObject(PREPARED);

@@ -60,7 +60,7 @@ const claimRecordsWithoutSending = rewriteChunks((chunk, from) => {
   return { ...chunk, claims, frames: buildFrames(getOnlyBucket(from).name, values) };
 });
 
-const refusal = new RumeurError('IDEMPOTENCY_LIMIT', 'the table is full');
+const refusal = new RumeurError('RATE_LIMITED', 'the table is full');
 
 const setOnce = (at: number, peer: number, n: number, caller = BUSY_CALLER): PlanAction => {
   const idempotencyKey = scopeToCaller(caller, `${n}`);

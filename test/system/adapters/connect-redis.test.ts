@@ -169,7 +169,7 @@ testDifferences('Migrate from connect-redis', {
     const deep = createSession(1, JSON.parse('['.repeat(256) + ']'.repeat(256)));
     await theirs.set('a', large);
     await theirs.set('a', deep);
-    await expect(ours.set('a', large)).rejects.toMatchObject({ code: 'VALUE_TOO_LARGE' });
+    await expect(ours.set('a', large)).rejects.toMatchObject({ code: 'TOO_LARGE' });
     await expect(ours.set('a', deep)).rejects.toMatchObject({ code: 'VALUE_INVALID' });
   },
   async 'Ids that differ only in an unpaired surrogate'() {

@@ -150,14 +150,14 @@ describe('a client in a browser', () => {
 
   test('reports each error in the ack, or in a "failed" event if the call has no ack', async () => {
     const codes: [string, string, ...unknown[]][] = [
-      ['KEY_EMPTY', 'get', ''],
+      ['KEY_INVALID', 'get', ''],
       ['KEY_INVALID', 'get', '\ud800'],
-      ['KEY_TOO_LONG', 'set', 'k'.repeat(1025), 1],
-      ['VALUE_TOO_LARGE', 'set', 'k', 'x'.repeat(2 ** 20)],
+      ['KEY_INVALID', 'set', 'k'.repeat(1025), 1],
+      ['TOO_LARGE', 'set', 'k', 'x'.repeat(2 ** 20)],
       ['ARGUMENT_INVALID', 'set', 'k'],
       ['ARGUMENT_INVALID', 'addPeer', 'no url at all'],
       ['BUCKET_UNKNOWN', 'get', 'k', { bucket: 'nowhere' }],
-      ['EVENT_UNKNOWN', 'gett', 'k'],
+      ['ARGUMENT_INVALID', 'gett', 'k'],
     ];
     for (const [code, event, ...args] of codes) {
       const ack = await call(event, ...args);

@@ -33,7 +33,7 @@ describe('a server bundle', () => {
     security: 'works',
     jwt: 'works',
     userModule: 'works',
-    driver: 'DRIVER_MISSING',
+    driver: 'CONFIG_INVALID',
     console: 'works',
   };
   const WITHOUT_CONSOLE = { ...WORKING, console: expect.stringContaining('dist/console is missing') };

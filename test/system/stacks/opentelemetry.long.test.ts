@@ -20,7 +20,7 @@ test('the recipe of the guide creates one span per call, under the active span',
   const { stdout } = await promisify(execFile)(process.execPath, ['app.mjs'], { cwd: project.directory });
   const spans = [
     { name: 'set default', status: STATUS_UNSET },
-    { name: 'get default', status: STATUS_ERROR, error: 'KEY_EMPTY' },
+    { name: 'get default', status: STATUS_ERROR, error: 'KEY_INVALID' },
   ];
   expect(JSON.parse(stdout)).toEqual({
     client: spans,

@@ -94,7 +94,7 @@ export class SoakWorkload {
     const admin = this.#admins[this.counts.buckets % this.#admins.length] as Database;
     const bucket = `job${this.counts.buckets}`;
     this.counts.buckets++;
-    await this.#retryChange(() => admin.createBucket(bucket), 'BUCKET_EXISTS');
+    await this.#retryChange(() => admin.createBucket(bucket), 'EXISTS');
     await this.#retry(() => admin.set('result', 1, { bucket }));
     await this.#retryChange(() => admin.deleteBucket(bucket), 'BUCKET_UNKNOWN');
   }

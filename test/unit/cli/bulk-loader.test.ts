@@ -75,7 +75,7 @@ describe('BulkLoader', () => {
 
   test('reports the invalid record of a rejected batch and writes the others', async () => {
     const writer = new FakeWriter();
-    writer.refused.set('k5', 'KEY_TOO_LONG').set('k1500', 'VALUE_TOO_LARGE');
+    writer.refused.set('k5', 'KEY_INVALID').set('k1500', 'TOO_LARGE');
     const { loader, finish, rejectedNumbers } = createLoader(writer);
     for (let i = 0; i < 3000; i++) await loader.add([entry(i)]);
     await finish();
@@ -117,7 +117,7 @@ test('a retry keeps a valid record if the peer rejects a later record with the s
   class StrictWriter extends FakeWriter {
     override async write(records: readonly ImportRecord[]): Promise<void> {
       if (records.some(({ value }) => value === '"large"')) {
-        throw new RumeurError('VALUE_TOO_LARGE', 'refused');
+        throw new RumeurError('TOO_LARGE', 'refused');
       }
       await super.write(records);
     }

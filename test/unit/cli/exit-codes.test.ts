@@ -9,21 +9,12 @@ test('maps every error code to an exit code', () => {
   expect(byExit).toEqual({
     0: [],
     1: ['NOT_FOUND'],
-    2: [
-      'ARGUMENT_INVALID',
-      'EVENT_UNKNOWN',
-      'KEY_EMPTY',
-      'KEY_INVALID',
-      'VALUE_INVALID',
-      'BUCKET_UNKNOWN',
-      'CONFIG_INVALID',
-    ],
+    2: ['ARGUMENT_INVALID', 'KEY_INVALID', 'VALUE_INVALID', 'BUCKET_UNKNOWN', 'CONFIG_INVALID'],
     3: ['PEER_UNREACHABLE', 'CLOSED'],
     4: expect.arrayContaining([
       'EXISTS',
       'UNSUPPORTED_BY_POLICY',
-      'KEY_TOO_LONG',
-      'VALUE_TOO_LARGE',
+      'TOO_LARGE',
       'READ_ONLY',
       'OVERLOADED',
       'IN_USE',

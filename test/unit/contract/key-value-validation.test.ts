@@ -41,10 +41,10 @@ describe('checkKey', () => {
     [7, 'ARGUMENT_INVALID', /not a number/],
     [Buffer.from('a'), 'ARGUMENT_INVALID', /not binary data/],
     [['a'], 'ARGUMENT_INVALID', /not an array/],
-    ['', 'KEY_EMPTY', /must not be empty/],
+    ['', 'KEY_INVALID', /must not be empty/],
     ['\ud834', 'KEY_INVALID', /surrogate/],
     ['a\udd1eb', 'KEY_INVALID', /surrogate/],
-    ['é'.repeat(513), 'KEY_TOO_LONG', /1026 bytes.*1024/],
+    ['é'.repeat(513), 'KEY_INVALID', /1026 bytes.*1024/],
   ])('rejects %.20p with %s', (key, code, message) => {
     const error = catchError(() => checkKey(key, limits));
     expect(error.code).toBe(code);
@@ -173,7 +173,7 @@ describe('encodeValue', () => {
     expect(encodeValue('éééé', small)).toBe('"éééé"');
     const error = catchError(() => encodeValue('ééééé', small));
     expect(error).toMatchObject({
-      code: 'VALUE_TOO_LARGE',
+      code: 'TOO_LARGE',
       message: expect.stringMatching(/12 bytes.*limit is 10$/),
     });
   });
@@ -181,7 +181,7 @@ describe('encodeValue', () => {
   test('rejects a value whose shared references would expand to a huge text, without serialising it', () => {
     let value: unknown = 'x';
     for (let i = 0; i < 90; i++) value = [value, value];
-    expect(catchError(() => encodeValue(value, limits)).code).toBe('VALUE_TOO_LARGE');
+    expect(catchError(() => encodeValue(value, limits)).code).toBe('TOO_LARGE');
   });
 });
 
@@ -211,7 +211,7 @@ describe('encodeRaw', () => {
     ['"\ud800"', 'VALUE_INVALID', /surrogate/],
     ['['.repeat(101) + ']'.repeat(101), 'VALUE_INVALID', /deeper than 100/],
     ['{"a":'.repeat(10_000), 'VALUE_INVALID', /deeper than 100/],
-    [`"${'x'.repeat(100_000)}"`, 'VALUE_TOO_LARGE', /100002 bytes.*100000/],
+    [`"${'x'.repeat(100_000)}"`, 'TOO_LARGE', /100002 bytes.*100000/],
   ])('rejects %.20p with %s', (text, code, message) => {
     const error = catchError(() => encodeRaw(text, limits));
     expect(error.code).toBe(code);

@@ -22,7 +22,7 @@ const deepText = '['.repeat(50_000) + ']'.repeat(50_000);
 
 describe('ClientEncoder', () => {
   test.each<[string, Packet]>([
-    ['an event', packet(['failed', { event: 'get', error: { code: 'KEY_EMPTY', hint: undefined } }])],
+    ['an event', packet(['failed', { event: 'get', error: { code: 'KEY_INVALID', hint: undefined } }])],
     ['an ack', packet([{ ok: true, value: null, found: false }], { type: PacketType.ACK, id: 7 })],
     ['an event of another namespace', packet(['a', 1], { nsp: '/other', id: 0 })],
     ['a connect', packet({ sid: 'x' }, { type: PacketType.CONNECT })],

@@ -32,8 +32,8 @@ interface KeyChange extends Partial<Pick<Entry, 'value' | 'meta'>> {
  *
  * If the request has an idempotency key, its outcome is recorded in the same transaction, even when the
  * outcome is a no-op or a rejection. A retry then gets the same outcome from any later leader.
- * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `VALUE_TOO_LARGE`,
- *   `ARGUMENT_INVALID`, `IDEMPOTENCY_LIMIT`, `KEY_LOCKED`
+ * @throws RumeurError `PRECONDITION_FAILED`, `KEY_INVALID`, `VALUE_INVALID`, `TOO_LARGE`,
+ *   `ARGUMENT_INVALID`, `RATE_LIMITED`, `KEY_LOCKED`
  */
 export function executeTransaction(
   turn: Turn,

@@ -30,7 +30,7 @@ export function findRecord(
   return record;
 }
 
-/** @throws RumeurError `KEY_LOCKED` if another attempt is prepared (rule "one attempt"); `IDEMPOTENCY_LIMIT` */
+/** @throws RumeurError `KEY_LOCKED` if another attempt is prepared (rule "one attempt"); `RATE_LIMITED` */
 export function checkRecordable(pending: PendingState, table: IdempotencyTable, recordId: string): void {
   pending.locks.checkWritable(recordId);
   const rejection = table.checkCapacity(recordId);

@@ -66,7 +66,7 @@ export class PendingState {
     });
   }
 
-  /** Appends all entries atomically. @throws RumeurError `VALUE_TOO_LARGE`, `KEY_INVALID` */
+  /** Appends all entries atomically. @throws RumeurError `TOO_LARGE`, `KEY_INVALID` */
   appendTransaction(entries: readonly Entry[]): void {
     const bytes = entries.reduce((sum, entry) => sum + checkAndWeigh(entry), 0);
     if (bytes > MAX_TRANSACTION_BYTES) throw createTooLargeError('transaction', bytes, MAX_TRANSACTION_BYTES);

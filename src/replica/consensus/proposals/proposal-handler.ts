@@ -146,7 +146,7 @@ export class ProposalHandler {
   }
 
   /**
-   * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `CONFIG_CHANGE_IN_PROGRESS`, `CATCHING_UP`
+   * @throws RumeurError `ARGUMENT_INVALID`, `PEER_UNREACHABLE`, `CATCHING_UP`
    */
   #resolveVoters(peers: readonly PeerId[]): Voter[] {
     const [current = [], next] = this.#leader.voterSets;
@@ -154,7 +154,7 @@ export class ProposalHandler {
       throw new RumeurError('ARGUMENT_INVALID', 'the list of voters must not be empty or contain duplicates');
     }
     if (next) {
-      throw new RumeurError('CONFIG_CHANGE_IN_PROGRESS', 'another voter change is in progress', {
+      throw new RumeurError('CATCHING_UP', 'another voter change is in progress', {
         hint: 'try again when that change is committed',
       });
     }

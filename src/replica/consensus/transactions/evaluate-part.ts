@@ -18,7 +18,7 @@ export interface EvaluatedPart {
 
 /**
  * Evaluates checks and ops against the pending state, without changing it. All checks precede the ops.
- * @throws RumeurError `KEY_LOCKED`, `KEY_INVALID`, `VALUE_TOO_LARGE`, `MEMORY_FULL`
+ * @throws RumeurError `KEY_LOCKED`, `KEY_INVALID`, `TOO_LARGE`, `MEMORY_FULL`
  */
 export function evaluatePart(
   turn: Turn,

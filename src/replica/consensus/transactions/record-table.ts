@@ -68,7 +68,7 @@ export class RecordTable {
     return [...this.#rows.values()].map(({ record }) => record);
   }
 
-  /** Logs a prepare record and locks its keys. @throws RumeurError `VALUE_TOO_LARGE`, `OVERLOADED` */
+  /** Logs a prepare record and locks its keys. @throws RumeurError `TOO_LARGE`, `OVERLOADED` */
   add(turn: Turn, record: TransactionRecord): void {
     const value = JSON.stringify(record);
     const bytes = Buffer.byteLength(value);

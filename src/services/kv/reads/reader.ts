@@ -136,13 +136,13 @@ export class Reader {
     return visible;
   }
 
-  /** @throws `BATCH_TOO_LARGE` as soon as the values exceed `MAX_PAGE_BYTES` */
+  /** @throws `TOO_LARGE` as soon as the values exceed `MAX_PAGE_BYTES` */
   async readMany(bucket: BucketState, keys: readonly string[]): Promise<(string | undefined)[]> {
     let size = 0;
     const addToSize = (text = ''): void => {
       size += Buffer.byteLength(text);
       if (size <= MAX_PAGE_BYTES) return;
-      throw new RumeurError('BATCH_TOO_LARGE', `the values exceed ${MAX_PAGE_BYTES} bytes in total`, {
+      throw new RumeurError('TOO_LARGE', `the values exceed ${MAX_PAGE_BYTES} bytes in total`, {
         hint: 'read fewer keys at once',
       });
     };

@@ -103,7 +103,7 @@ export class SetReader {
 
   /**
    * Returns `undefined` for an empty set.
-   * @throws `VALUE_TOO_LARGE`
+   * @throws `TOO_LARGE`
    */
   entry(bucket: BucketState, key: string): SlicedRead<Row | undefined> {
     return this.#read(bucket, new SetRow(key), new TurnBudget());
@@ -191,14 +191,14 @@ class SetRow {
     return this.#bytes > this.#maxBytes;
   }
 
-  /** @throws `VALUE_TOO_LARGE` */
+  /** @throws `TOO_LARGE` */
   add(member: string, entry: Entry): void {
     const text = JSON.stringify(member);
     this.#members.push(text);
     this.#bytes += text.length + 1;
     if (this.#bytes > MAX_SET_BYTES && !this.isOmitted) {
       const message = `the set '${this.key}' has more than ${MAX_SET_BYTES} bytes of members`;
-      throw new RumeurError('VALUE_TOO_LARGE', message, { hint: 'read it in pages with smembers' });
+      throw new RumeurError('TOO_LARGE', message, { hint: 'read it in pages with smembers' });
     }
     if (!this.#greatest || compareEntries(entry, this.#greatest) > 0) this.#greatest = entry;
   }

@@ -41,7 +41,7 @@ function findProblem(selectors: Readonly<Record<string, string | undefined>>): s
 /**
  * Validates the options of `invalidate` and returns its filter, which has at least one selector.
  *
- * @throws RumeurError `ARGUMENT_INVALID`, `KEY_INVALID`, `KEY_TOO_LONG`
+ * @throws RumeurError `ARGUMENT_INVALID`, `KEY_INVALID`
  */
 function parseInvalidateFilter(
   options: OptionalFields<InvalidateFilter> & BulkDeleteOptions,

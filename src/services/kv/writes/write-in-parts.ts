@@ -1,10 +1,4 @@
-import { type ErrorCode, toRumeurError } from '../../../model/base/errors.js';
-
-/**
- * The errors for a batch that is too large. Such a batch wrote nothing. Leader buckets report
- * `VALUE_TOO_LARGE`.
- */
-const SIZE_ERRORS: readonly ErrorCode[] = ['BATCH_TOO_LARGE', 'VALUE_TOO_LARGE'];
+import { toRumeurError } from '../../../model/base/errors.js';
 
 /**
  * Writes ops that do not need to be atomic. If a batch is rejected as too large, it is split in half and
@@ -21,7 +15,7 @@ export async function writeInParts<Op, Result>(
   try {
     return await write(ops);
   } catch (error) {
-    const isTooLarge = SIZE_ERRORS.includes(toRumeurError(error).code);
+    const isTooLarge = toRumeurError(error).code === 'TOO_LARGE';
     if (!isTooLarge || ops.length < 2) throw error;
     const half = Math.ceil(ops.length / 2);
     const first = await writeInParts(ops.slice(0, half), write);

@@ -55,7 +55,7 @@ export class Forwarder {
     const bytes = CALL_OVERHEAD_BYTES + payloadBytes;
     // Such a call would not fit even if no other call were waiting.
     if (bytes > MAX_PENDING_BYTES) {
-      throw new RumeurError('BATCH_TOO_LARGE', `a call of ${payloadBytes} bytes is too large to forward`, {
+      throw new RumeurError('TOO_LARGE', `a call of ${payloadBytes} bytes is too large to forward`, {
         hint: 'split it into smaller calls',
       });
     }

@@ -80,12 +80,12 @@ export class RelayStream {
     return this.#outgoingLength + this.#engine.inspector.relayLinks.measureBacklog(this.link, this.#enqueued);
   }
 
-  /** @throws `BATCH_TOO_LARGE` */
+  /** @throws `TOO_LARGE` */
   send(sent: Packet): void {
     const line = `${JSON.stringify(sent)}\n`;
     const mayBeTooLarge = MAX_BYTES_PER_CODE_UNIT * line.length > MAX_PACKET_BYTES;
     if (mayBeTooLarge && Buffer.byteLength(line) > MAX_PACKET_BYTES) {
-      throw new RumeurError('BATCH_TOO_LARGE', 'the call or its reply is too large to be forwarded', {
+      throw new RumeurError('TOO_LARGE', 'the call or its reply is too large to be forwarded', {
         hint: 'split the call, or send it to a holder of the bucket',
       });
     }

@@ -243,7 +243,7 @@ describe.each(MODES)('the Socket.IO adapter, %s', (mode) => {
     for (const junk of [null, 7, { from: 'x', frame: { seq: 'x' } }]) await dbs[1].publish(name, junk);
     a.io.emit('end');
     await readAll();
-    expect(a.errors.map(({ code }) => code)).toEqual(['VALUE_INVALID', 'VALUE_TOO_LARGE']);
+    expect(a.errors.map(({ code }) => code)).toEqual(['VALUE_INVALID', 'TOO_LARGE']);
     expect(b.errors.map(({ message }) => message)).toEqual(['listener failed']);
   });
 

@@ -27,7 +27,7 @@ describe('a request fails with the real error', () => {
 
   test.each([
     ['VALUE_INVALID', circular],
-    ['VALUE_TOO_LARGE', 'x'.repeat(2 ** 24)],
+    ['TOO_LARGE', 'x'.repeat(2 ** 24)],
   ])('if it or its response cannot be sent: %s', async (code, value) => {
     const [a, b] = await startPair();
     b.io.on('ask', (ack: Ack) => ack(value));

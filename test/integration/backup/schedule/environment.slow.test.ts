@@ -36,7 +36,7 @@ async function open(fields: Partial<ConfigInput>, clock: () => number) {
 
 test('a missing S3 driver fails the start, before the peer creates a file', async () => {
   await expect(open({ backup: { to: 's3://backups' } }, Date.now)).rejects.toMatchObject({
-    code: 'DRIVER_MISSING',
+    code: 'CONFIG_INVALID',
     hint: expect.stringContaining('npm install @aws-sdk/client-s3'),
   });
   expect(readdirSync(folder)).toEqual([]);

@@ -73,13 +73,13 @@ test('an error in the body of a 200 response fails the upload and aborts it', as
 
 test('a web page is not an empty listing', async () => {
   const target = await serve((_, response) => response.end('<html></html>'));
-  await expect(target.list()).rejects.toMatchObject({ code: 'BACKUP_TARGET_FAILED' });
+  await expect(target.list()).rejects.toMatchObject({ code: 'TARGET_FAILED' });
 });
 
 test('an invalid token does not appear in the error', async () => {
   const target = await serve((_, response) => response.end(), 20_000, 's3cr3t\ns3cr3t');
   const error: unknown = await target.list().catch((thrown: unknown) => thrown);
-  expect(error).toMatchObject({ code: 'BACKUP_TARGET_FAILED' });
+  expect(error).toMatchObject({ code: 'TARGET_FAILED' });
   expect(inspect(error)).not.toContain('s3cr3t');
 });
 

@@ -120,7 +120,7 @@ describe('clusters that are linked by connectors', () => {
     await waitForValue(head, 'gone', undefined);
 
     link(head, shop);
-    expect(await waitForError(head, 'CONNECTOR_LOOP')).toBe(
+    expect(await waitForError(head, 'TARGET_INVALID')).toBe(
       'the key "total" would return to a bucket that it came from: default -(up)-> default -(up)-> default -(up)-> default',
     );
     expect(await shop.entry('total')).toMatchObject({ value: 2, version });
@@ -160,7 +160,7 @@ describe('clusters that are linked by connectors', () => {
     );
     link(peer, peer, { from: { bucket: '*l*' }, to: { type: 'rumeur', bucket: 'all', keyPrefix: 'eu/' } });
     await waitForValue(peer, 'eu/orders-lyon/h', 'h', 'all');
-    expect(await waitForError(peer, 'CONNECTOR_LOOP')).toMatch(/orders-lyon -\(up\)-> all -\(up\)-> all$/);
+    expect(await waitForError(peer, 'TARGET_INVALID')).toMatch(/orders-lyon -\(up\)-> all -\(up\)-> all$/);
     expect(await peer.keys({ bucket: 'all' }).toArray()).toHaveLength(8);
   }, 60_000);
 
@@ -170,7 +170,7 @@ describe('clusters that are linked by connectors', () => {
     const headStatus = await head.status();
     await shop.set('a', 1, { tags: [`via:0:up:default:${headStatus.id}`] });
     link(shop, head);
-    await waitForError(shop, 'CONNECTOR_LOOP');
+    await waitForError(shop, 'TARGET_INVALID');
     await shop.set('b', 2);
     await waitForValue(head, 'b', 2);
     expect(await head.has('a')).toBe(false);

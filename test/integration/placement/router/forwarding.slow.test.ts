@@ -53,7 +53,7 @@ test('a peer without a copy forwards reads and writes for the library, a client 
   expect(await a.bucket('orders').has('n')).toBe(true);
   // No retry could find room for this call.
   const hugeBatch = Array.from({ length: 34 }, (_, i) => ({ key: `k${i}`, value: 'x'.repeat(1e6) }));
-  await expect(b.batch(hugeBatch, { bucket: 'orders' })).rejects.toMatchObject({ code: 'BATCH_TOO_LARGE' });
+  await expect(b.batch(hugeBatch, { bucket: 'orders' })).rejects.toMatchObject({ code: 'TOO_LARGE' });
   using snapshot = await b.snapshot();
   await expect(snapshot.get('n', { bucket: 'orders' })).rejects.toMatchObject({ code: 'INVALID_STATE' });
 });

@@ -22,7 +22,7 @@ export async function create(context: RunContext, { name, policy, layout }: Plan
   const args = ['bucket', 'create', name, '--policy', policy];
   if (layout === 'placed') args.push(...chooseSelectors(context));
   if (layout === 'sharded') args.push('--shards', choose.one(['2', '4', '8']), ...chooseReplicas(context));
-  await operate(context, choose.one(deployment.permanentPeers), args, 'BUCKET_EXISTS');
+  await operate(context, choose.one(deployment.permanentPeers), args, 'EXISTS');
 }
 
 export const createBucket: OperatorAction = (context) => {

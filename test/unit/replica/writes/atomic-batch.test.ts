@@ -55,7 +55,7 @@ describe('the writer', () => {
   test('rejects a batch that is too large, counted in UTF-8, and writes nothing', () => {
     const subject = new TestReplica();
     const half = 'é'.repeat(MAX_BATCH_BYTES / 4);
-    expect(subject.write(['a', half], ['b', half])).toMatchObject({ code: 'BATCH_TOO_LARGE' });
+    expect(subject.write(['a', half], ['b', half])).toMatchObject({ code: 'TOO_LARGE' });
     expect(subject.covered).toBe('');
     expect(subject.write(['a', half], ['b', half.slice(1000)])).toHaveLength(2);
   });

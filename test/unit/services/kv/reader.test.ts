@@ -66,7 +66,7 @@ describe('size limits', () => {
     const elements = Array.from({ length: 9000 }, (_, i) => String(i).padStart(4, '0') + padding);
     const cells = elements.map((element): Cell => [write(toSetMemberKey('k', element), 'true')]);
     const { reader, bucket } = open('set', cells);
-    const tooLarge = expect.objectContaining({ code: 'VALUE_TOO_LARGE' });
+    const tooLarge = expect.objectContaining({ code: 'TOO_LARGE' });
     await expect(reader.read(bucket, 'k')).rejects.toEqual(tooLarge);
     await expect(reader.scan(bucket, { limit: 10 })).rejects.toEqual(tooLarge);
     expect(reader.scan(bucket, { limit: 10, keysOnly: true })).toMatchObject({ rows: [{ key: 'k' }] });
