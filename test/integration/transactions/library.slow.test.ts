@@ -171,7 +171,7 @@ describe.each<[string, () => Promise<Database>]>([
     ['an increment of text', 'VALUE_INVALID', () => start().set('a', 'x', us).incr('a', 1, us).commit()],
     [
       'too many writes',
-      'ARGUMENT_INVALID',
+      'TOO_LARGE',
       () => {
         const operation = start();
         for (const key of names(999)) operation.set(key, 1, eu);
@@ -180,7 +180,7 @@ describe.each<[string, () => Promise<Database>]>([
     ],
     [
       'too many buffered writes',
-      'ARGUMENT_INVALID',
+      'TOO_LARGE',
       () => run((tx) => names(997).forEach((key) => tx.set(key, 1, eu))),
     ],
     [
