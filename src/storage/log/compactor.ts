@@ -78,8 +78,16 @@ export class Compactor {
       this.#collect(location, copies);
     }
     // A step that copies nothing still costs one byte, so that every step reduces the budget.
-    if (!this.#isPurging) this.#budget -= Math.max(bytes, 1);
+    this.charge(Math.max(bytes, 1));
     return bytes === 0 ? undefined : copies.frames();
+  }
+
+  /**
+   * Deducts the cost of a step from the budget. Every copy must be charged: one that fills a segment creates
+   * the next segment to compact, so free copies would never end.
+   */
+  charge(bytes: number): void {
+    if (!this.#isPurging) this.#budget -= bytes;
   }
 
   #collect({ frame, base }: FrameLocation, copies: FrameBuilder): void {

@@ -213,7 +213,8 @@ export class Log {
     const history = this.state.removals.findCopy(oldest);
     if (history) {
       this.state.removals.apply(history, this.#segment);
-      this.#append([], { removalChanges: [encodeRemovals(history)] });
+      const bytes = this.#append([], { removalChanges: [encodeRemovals(history)] });
+      this.#compactor.charge(bytes);
       return true;
     }
     const frames = this.#compactor.next(oldest);

@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import type { BucketName } from '../../model/base/ids.js';
 import type { ForgottenRemovals, Removal, RemovalList } from '../../model/removal.js';
 import { stampToText } from '../../model/timestamp.js';
@@ -9,7 +10,7 @@ import { type EncodedRemovals, parseStamp, toVectorRows } from './metadata-recor
 const REMOVAL_BYTES = 64;
 
 const countBytes = (removals: readonly Removal[]): number =>
-  removals.reduce((sum, { key }) => sum + REMOVAL_BYTES + key.length, 0);
+  removals.reduce((sum, { key }) => sum + REMOVAL_BYTES + Buffer.byteLength(key), 0);
 
 interface LoggedHistory {
   /** Changes in place, so callers get a copy. */
