@@ -82,3 +82,28 @@ test('an invalidation also deletes an earlier write that arrives late', async ()
   });
   await eventually('peer two has deleted the value', async () => !(await two.has('late')));
 });
+
+test('concurrent invalidations of a common tag yield to the event loop after each page', async () => {
+  const [one] = peers;
+  const pages = 5;
+  const calls = 10;
+  for (let page = 0; page < pages; page++) {
+    await one.batch(
+      Array.from({ length: 1000 }, (_, i) => ({ key: `many:${page}:${i}`, value: 1, tags: ['common'] })),
+    );
+  }
+  const invalidateNothing = (): Promise<number> => one.invalidate({ tag: 'common', prefix: 'none:' });
+  await invalidateNothing();
+
+  let turns = 0;
+  const countTurn = (): void => {
+    turns++;
+    next = setImmediate(countTurn);
+  };
+  let next = setImmediate(countTurn);
+  await Promise.all(Array.from({ length: calls }, invalidateNothing));
+  clearImmediate(next);
+
+  expect(turns).toBeGreaterThanOrEqual(calls * (pages - 1));
+  expect(await one.invalidate({ tag: 'common' })).toBe(pages * 1000);
+});

@@ -115,6 +115,8 @@ export class Invalidations {
   readonly #scheduled = new Set<BucketName>();
   /** Resolves when the last queued rule has been applied. */
   #queue: Promise<unknown> = Promise.resolve();
+  /** Resolves in the last turn of the event loop that an invalidation has reserved. */
+  #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(store: InvalidationStore) {
     this.#store = store;
@@ -381,10 +383,33 @@ export class Invalidations {
   /** Yields pages of candidate keys: a superset of the keys that the invalidation selects. */
   async *#findCandidates(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
     const tagged = filter.tag === undefined ? undefined : await this.#findTagged(bucket, filter.tag);
-    if (tagged) {
-      for (let i = 0; i < tagged.length; i += KEYS_PER_COMMIT) yield tagged.slice(i, i + KEYS_PER_COMMIT);
-      return;
+    if (tagged) yield* this.#pageTagged(tagged);
+    else yield* this.#pageRange(bucket, filter);
+  }
+
+  async *#pageTagged(tagged: ReadonlySet<string>): AsyncGenerator<string[]> {
+    // Keys that get the tag from now on follow the present ones. This limit keeps them from prolonging the loop.
+    let remaining = tagged.size;
+    let page: string[] = [];
+    for (const key of tagged) {
+      page.push(key);
+      remaining--;
+      if (remaining === 0) break;
+      if (page.length < KEYS_PER_COMMIT) continue;
+      yield page;
+      page = [];
+      await this.#takeTurn();
     }
+    yield page;
+  }
+
+  /** Waits for a turn of the event loop that no other invalidation uses, so that their work does not add up. */
+  #takeTurn(): Promise<void> {
+    this.#lastTurn = this.#lastTurn.then(() => nextTurn());
+    return this.#lastTurn;
+  }
+
+  async *#pageRange(bucket: BucketName, filter: RuleFilter): AsyncGenerator<string[]> {
     const range = {
       prefix: getCommonPrefix(filter),
       ...(filter.from !== undefined && { from: filter.from }),
@@ -399,7 +424,7 @@ export class Invalidations {
       const page = await this.#store.scan(bucket, rest);
       yield page.rows.map(({ key }) => key);
       after = page.after;
-      await nextTurn();
+      if (after !== undefined) await this.#takeTurn();
     } while (after !== undefined);
   }
 
@@ -407,7 +432,7 @@ export class Invalidations {
    * Returns the keys that have the tag, or `undefined` if the tag index is too large. The index is built on
    * first use.
    */
-  async #findTagged(bucket: BucketName, tag: string): Promise<string[] | undefined> {
+  async #findTagged(bucket: BucketName, tag: string): Promise<ReadonlySet<string> | undefined> {
     await this.#store.whenOrdered(bucket);
     const view = this.#store.view(bucket);
     const now = performance.now();

@@ -68,18 +68,24 @@ export class TagIndex {
 
   update(key: string, before: Cell, after: Cell): void {
     if (this.hasOverflowed) return;
-    for (const tag of getTags(before)) this.#remove(tag, key);
-    for (const tag of getTags(after)) this.#add(tag, key);
+    const tags = getTags(after);
+    for (const tag of getTags(before)) {
+      // A key that keeps its tag also keeps its position, on which a running invalidation relies.
+      if (!tags.includes(tag)) this.#remove(tag, key);
+    }
+    for (const tag of tags) this.#add(tag, key);
     if (this.bytes <= this.#maxBytes) return;
     this.#keysByTag = undefined;
     this.bytes = 0;
   }
 
-  /** Returns the keys that have the tag, or `undefined` if the index has overflowed. */
-  findKeys(tag: string): string[] | undefined {
+  /**
+   * Returns the keys that have the tag, or `undefined` if the index has overflowed. The set is not a copy:
+   * later updates remove keys from it, and add keys at its end.
+   */
+  findKeys(tag: string): ReadonlySet<string> | undefined {
     if (!this.#keysByTag) return undefined;
-    const keys = this.#keysByTag.get(tag) ?? [];
-    return [...keys];
+    return this.#keysByTag.get(tag) ?? new Set();
   }
 
   #add(tag: string, key: string): void {

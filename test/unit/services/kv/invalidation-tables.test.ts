@@ -142,8 +142,8 @@ describe('the tag index', () => {
     const index = new TagIndex();
     index.update('k', [], tagged('old'));
     index.update('k', tagged('old'), tagged('new'));
-    expect(index.findKeys('old')).toEqual([]);
-    expect(index.findKeys('new')).toEqual(['k']);
+    expect(index.findKeys('old')).toEqual(new Set());
+    expect(index.findKeys('new')).toEqual(new Set(['k']));
     index.update('k', tagged('new'), []);
     expect(index.bytes).toBe(0);
   });
