@@ -81,7 +81,8 @@ export const command: CommandModule = {
     if (!cliSession.json) {
       printDiagnostic(dryRun ? 'dry run: nothing was written' : `finished in ${formatSeconds(seconds)}`);
     }
-    return countOutcome(job.reports, 'immutable') > 0 ? EXIT.refused : EXIT.done;
+    const refusedKeys = countOutcome(job.reports, 'immutable') + countOutcome(job.reports, 'oversized');
+    return refusedKeys > 0 ? EXIT.refused : EXIT.done;
   },
 };
 

@@ -22,6 +22,7 @@ import {
   addOutcome,
   addOutcomes,
   type RestoreEntry,
+  type RestoreLimits,
   type RestoreOutcome,
   type RestoreReport,
 } from '../../src/contract/types/restore.js';
@@ -83,7 +84,9 @@ export class RestoreJob {
     for await (const { bucket, policy, records, skipped } of this.#read('verify')) {
       for (const record of records) this.#checkLimits(bucket, policy, record);
       for (const { key, reason } of skipped) addOutcome(this.#getReport(bucket), reason, [key]);
-      if (this.#plan.replace) this.#keptKeys.add(bucket, policy, records);
+      if (!this.#plan.replace) continue;
+      const oversized = skipped.filter(({ reason }) => reason === 'oversized');
+      this.#keptKeys.add(bucket, policy, [...records, ...oversized]);
     }
   }
 
@@ -96,11 +99,6 @@ export class RestoreJob {
     if (isPlainValue && isShort) return;
     try {
       parseKeyEntries(policy, limits, entries);
-      const max = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
-      if (!isPlainValue && Buffer.byteLength(JSON.stringify(entries)) > max) {
-        const parts = policy.aggregate ? 'increments' : 'siblings';
-        throw new RumeurError('TOO_LARGE', `its ${parts} exceed ${max} bytes in total`);
-      }
     } catch (cause) {
       const { code, message } = toRumeurError(cause);
       throw new RumeurError(code, `cannot restore ${JSON.stringify(key)} in '${bucket}': ${message}`, {
@@ -215,8 +213,10 @@ export class RestoreJob {
       if (isReserved || !key.startsWith(prefix)) continue;
       const visible = filterVisible(cell, now);
       const ephemeralOwner = visible[0]?.meta?.owner;
+      const entries = this.#toEntries(policy, visible, cell);
       if (ephemeralOwner) skipped.push({ key, reason: 'ephemeral' });
-      else if (visible.length > 0) records.push({ key, entries: this.#toEntries(policy, visible, cell) });
+      else if (isOversized(policy, peer.limits, entries)) skipped.push({ key, reason: 'oversized' });
+      else if (entries.length > 0) records.push({ key, entries });
       else if (withoutShadowed(cell).some(hasValue)) skipped.push({ key, reason: 'expired' });
     }
     return { source: source.name, bucket, policy, records, skipped };
@@ -231,6 +231,18 @@ export class RestoreJob {
   close(): void {
     this.#keptKeys.close();
   }
+}
+
+/**
+ * Whether a counter or the siblings of a key exceed what one request can write. Each peer enforces the limits
+ * only on its own writes, so concurrent writes can cause this. Such a key must not stop the whole restore.
+ */
+function isOversized(policy: Policy, limits: RestoreLimits, entries: readonly RestoreEntry[]): boolean {
+  if (!policy.aggregate && entries.length <= 1) return false;
+  if (policy.aggregate && entries.some(({ value }) => !Number.isSafeInteger(Number(value)))) return true;
+  if (entries.length > limits.siblings) return true;
+  const maxBytes = Math.min(maxMessageBytes(limits) - MAX_CALL_BYTES, MAX_VALUE_BYTES);
+  return Buffer.byteLength(JSON.stringify(entries)) > maxBytes;
 }
 
 function estimateBytes({ entries }: RestoreRecord): number {

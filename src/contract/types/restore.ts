@@ -17,9 +17,10 @@ export interface RestoreEntry {
 
 /**
  * The reasons why a restore skips a key: it has a different value and `replace` is off, its value in the
- * backup has expired, it is ephemeral in the backup or at the peer, or its policy forbids changing it.
+ * backup has expired, it is ephemeral in the backup or at the peer, its policy forbids changing it, or
+ * concurrent writes have made its counter or its siblings larger than one write can be.
  */
-const SKIP_REASONS = ['exists', 'expired', 'ephemeral', 'immutable'] as const;
+const SKIP_REASONS = ['exists', 'expired', 'ephemeral', 'immutable', 'oversized'] as const;
 export const RESTORE_OUTCOMES = ['created', 'replaced', 'deleted', 'unchanged', ...SKIP_REASONS] as const;
 export type RestoreOutcome = (typeof RESTORE_OUTCOMES)[number];
 

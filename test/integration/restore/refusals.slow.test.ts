@@ -8,6 +8,7 @@ import { readHeader } from '../../../src/backup/format/read-backup.js';
 import { openSource } from '../../../src/backup/targets/locations.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { compareUtf8 } from '../../../src/model/base/bytes.js';
+import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
@@ -118,4 +119,33 @@ test('the key sorter merges the runs in its temporary file', () => {
   for (const key of keys) sorter.add(key);
   expect([...sorter.sorted()]).toEqual(keys.toSorted(compareUtf8));
   sorter.close();
+});
+
+test('skips and reports the keys that concurrent writes have pushed beyond a limit', async () => {
+  const config = {
+    buckets: { likes: { policy: 'counter' }, drafts: { policy: 'siblings' } },
+    limits: { siblings: 2 },
+  } as const;
+  const origin = await open(config);
+  const writers = [origin, await open(config), await open(config)];
+  for (const [i, writer] of writers.entries()) {
+    await writer.incr('huge', Number.MAX_SAFE_INTEGER, { bucket: 'likes' });
+    await writer.incr('normal', 1, { bucket: 'likes' });
+    await writer.set('contested', i, { bucket: 'drafts' });
+  }
+  for (const writer of writers.slice(1)) await origin.addPeer(writer.url);
+  await eventually('the origin has all writes', async () => {
+    const { values } = await origin.bucket('drafts').siblings('contested');
+    return values.length === 3 && (await origin.get('normal', { bucket: 'likes' })) === 3;
+  });
+  const backup = await saveBackup(origin, peers.folder);
+  const target = await open(config);
+  await target.incr('huge', 5, { bucket: 'likes' });
+
+  const { code, stdout } = await runRestore(target, backup, '--mode', 'replace');
+
+  expect(code).toBe(4);
+  expect(stdout).toContain('likes: 1 skipped (counter or siblings beyond the limit): huge');
+  expect(stdout).toContain('drafts: 1 skipped (counter or siblings beyond the limit): contested');
+  expect(await target.getMany(['normal', 'huge'], { bucket: 'likes' })).toEqual([3, 5]);
 });
