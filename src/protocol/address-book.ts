@@ -86,13 +86,12 @@ export interface AddressBookOptions {
  * Backoff And Jitter", 2015), so that disconnected peers do not all reconnect at once.
  */
 export class AddressBook {
-  /** Whether DNS has returned any address since startup. */
-  isResolved = false;
   readonly #addresses = new Map<string, KnownAddress>();
   readonly #options: AddressBookOptions;
   readonly #configured: readonly string[];
   readonly #random: Random;
   #changed = false;
+  #hasDnsAddresses = false;
   /** The pinned peers, by the reason for the pin. Their addresses are never dropped (see `pin`). */
   readonly #pinned = new Map<string, readonly PinnedPeer[]>();
 
@@ -144,6 +143,14 @@ export class AddressBook {
   get configuredSize(): number {
     const known = this.#configured.filter((url) => this.#addresses.has(url));
     return new Set(known).size;
+  }
+
+  /**
+   * Whether the config has DNS entries for which DNS lists no address, not even that of this peer. The entries
+   * may name other peers, so this peer must not conclude that it is alone.
+   */
+  get awaitsDns(): boolean {
+    return this.#options.usesDns === true && !this.#hasDnsAddresses;
   }
 
   get isFull(): boolean {
@@ -407,7 +414,7 @@ export class AddressBook {
    */
   setResolved(urls: readonly string[], findLink: (id: PeerId) => Link | undefined): void {
     const answer = new Set(urls);
-    if (urls.length > 0) this.isResolved = true;
+    this.#hasDnsAddresses = urls.length > 0;
     for (const [url, address] of this.#addresses) {
       const { record } = address;
       if (record.source !== 'dns' && record.source !== 'gossip') continue;

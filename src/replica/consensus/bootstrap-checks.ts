@@ -16,7 +16,7 @@ const STILL_CONNECTING = 'this peer is still connecting to other peers';
 /** Waits until every seed has answered, and every neighbour has reported what it knows of the bucket. */
 export function explainUnmetSeed(context: GroupContext, { now }: Turn): string | undefined {
   const { core, log, peers } = context;
-  if (core.options.usesDns && !core.addresses.isResolved) return 'DNS has not returned any address yet';
+  if (core.addresses.awaitsDns) return 'DNS has not returned any address yet';
   for (const address of core.addresses.active()) {
     if (!isAwaited(core, address)) continue;
     if (address.failures === 0) return STILL_CONNECTING;
@@ -41,8 +41,8 @@ const listSeeds = ({ addresses }: ReplicaCore): KnownAddress[] =>
 
 /** Objects to another peer's bootstrap while a seed of this peer is unreached, and so may have the bucket. */
 export function explainUnknownSeed(core: ReplicaCore): string | undefined {
-  const { name, usesDns } = core.options;
-  if (usesDns && !core.addresses.isResolved) return `DNS has not returned any address to ${name} yet`;
+  const { name } = core.options;
+  if (core.addresses.awaitsDns) return `DNS has not returned any address to ${name} yet`;
   for (const seed of listSeeds(core)) {
     const { url } = seed.record;
     const peer = resolvePeerId(core, url);

@@ -354,7 +354,8 @@ function countNeededAcks(wanted: Request['wanted'], { size }: QuorumBase): numbe
 /**
  * The size includes each seed address that was never reached, because the peer at that address may be a
  * holder. In two cases, such an address counts only until another member is known:
- * - It comes from DNS, which also lists stopped peers, and second addresses of the same peer.
+ * - It comes from DNS, which also lists stopped peers, and second addresses of the same peer. A name that
+ *   does not resolve counts as one such address.
  * - The bucket is placed, so few peers hold it.
  */
 function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
@@ -367,7 +368,7 @@ function findQuorumBase(core: ReplicaCore, bucket: BucketName): QuorumBase {
   if (!actsAsMember(core)) peers.delete(self.peer);
   const linkedAt = new Set([...links.values()].flatMap(({ url, hello }) => [url, hello?.url]));
   const isPlaced = placement.isPlaced(bucket);
-  let unreachedSeeds = 0;
+  let unreachedSeeds = addresses.awaitsDns && !members.hasOthers ? 1 : 0;
   for (const { record } of addresses.active()) {
     const countsOnlyWhileAlone = isPlaced || record.source === 'dns';
     if (countsOnlyWhileAlone && members.hasOthers) continue;

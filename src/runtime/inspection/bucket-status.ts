@@ -65,6 +65,7 @@ export function isCutOff({ addresses, members, self }: ReplicaCore, links: reado
   if (hasPermanentNeighbour) return false;
   // A member has no address here if it only dialled in, or has left DNS.
   if (members.listActive().some(({ peer }) => peer !== self.peer)) return true;
+  if (addresses.awaitsDns) return true;
   return [...addresses.active()].some(({ record }) => {
     const isBanned = record.id !== undefined && members.isBanned(record.id);
     return !record.temporary && !isBanned;

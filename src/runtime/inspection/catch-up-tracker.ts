@@ -47,9 +47,7 @@ export class CatchUpTracker {
     });
     // A partial view never dials most of its addresses.
     const awaitsDial = isDialling && !core.isPartialView;
-    // Until DNS has returned an address, assume that the name lists other peers.
-    const awaitsDns = core.options.usesDns === true && core.addresses.size === 0;
-    const expectsOthers = others.length > 0 || awaitsDns;
+    const expectsOthers = others.length > 0 || core.addresses.awaitsDns;
     return {
       source: source?.hello?.name,
       isWaiting: ahead.length > 0 || awaitsDial,

@@ -4,12 +4,24 @@ import { parseAddedPeer, parseDnsEntry } from '../../../src/config/dns-peers.js'
 import { EnvironmentOverrides } from '../../../src/config/environment.js';
 import type { PeerSessionId } from '../../../src/model/base/ids.js';
 import { Random } from '../../../src/model/base/random.js';
+import type { Quorum } from '../../../src/model/quorum.js';
 import { AddressBook } from '../../../src/protocol/address-book.js';
 import { applySearchList } from '../../../src/net/resolve-dns-peers.js';
 import { id, listNeighbours, peerId, TestReplica } from '../../unit/replica/builders.js';
 
 const ONE = 'http://10.0.0.1:1';
 const TWO = 'http://10.0.0.2:1';
+
+/** Writes a key, and returns the outcome of waiting for its acks. */
+function confirmWrite(subject: TestReplica, wanted: Quorum): unknown {
+  subject.write(['key', 'value']);
+  const { name: bucket, vector } = subject.bucket;
+  const dots = vector.clone();
+  subject.handle({ kind: 'confirm', request: 1, bucket, dots, wanted, withinMs: 1000 });
+  subject.advance(2000);
+  expect(subject.replies).toHaveLength(1);
+  return subject.replies.pop()?.outcome;
+}
 
 describe('DNS entries in the config', () => {
   test('are distinguished from a host called dns, also in PEERS', () => {
@@ -34,6 +46,17 @@ describe('DNS entries in the config', () => {
     subject.handle({ kind: 'resolved', urls: ['http://subject:1'] });
     subject.advance(1000);
     expect(subject.logEvents).toContain('bootstrapped');
+  });
+
+  test.each(['majority', 'all'] as const)('count for the quorum %s while DNS lists no address', (wanted) => {
+    const subject = new TestReplica({ usesDns: true, durable: true });
+    expect(confirmWrite(subject, wanted)).toMatchObject({ isReached: false });
+    subject.handle({ kind: 'resolved', urls: [ONE] });
+    expect(confirmWrite(subject, wanted)).toMatchObject({ isReached: false });
+    subject.handle({ kind: 'resolved', urls: [] });
+    expect(confirmWrite(subject, wanted)).toMatchObject({ isReached: false });
+    subject.handle({ kind: 'resolved', urls: ['http://subject:1'] });
+    expect(confirmWrite(subject, wanted)).toMatchObject({ isReached: true });
   });
 
   test('are refused by addPeer', () => {

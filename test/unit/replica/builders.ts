@@ -27,7 +27,12 @@ import type { BucketState } from '../../../src/replica/core/bucket-state.js';
 import { activeLinks } from '../../../src/replica/core/replica-core.js';
 import { Replica, type ReplicaSettings } from '../../../src/replica/replica.js';
 import type { LocalOp } from '../../../src/model/write-op.js';
-import type { ReplicaInput, Effects, WriteOutcome } from '../../../src/replica/core/inputs-and-effects.js';
+import type {
+  ReplicaInput,
+  ReplicaReply,
+  Effects,
+  WriteOutcome,
+} from '../../../src/replica/core/inputs-and-effects.js';
 import { TestStore } from './store.js';
 
 /** The wall clock at the beginning of every test. */
@@ -179,6 +184,7 @@ export class TestReplica {
   #outbox: { link: LinkId; message: PeerMessage }[] = [];
   readonly closes: LinkId[] = [];
   readonly dials: string[] = [];
+  readonly replies: ReplicaReply[] = [];
   readonly logEvents: string[] = [];
   /** The logged messages above debug level. */
   readonly logMessages: string[] = [];
@@ -217,6 +223,7 @@ export class TestReplica {
     for (const { link, bytes } of step.sends) this.#outbox.push({ link, message: decodeMessage(bytes) });
     this.closes.push(...step.closes.map(({ link }) => link));
     this.dials.push(...step.dials);
+    this.replies.push(...step.replies);
     for (const { event, level, message } of step.logEvents) {
       this.logEvents.push(event);
       if (level !== 'debug') this.logMessages.push(message);

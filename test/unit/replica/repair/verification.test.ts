@@ -14,10 +14,9 @@ const LINK = 1 as LinkId;
 /** The id of the verify requests. */
 const VERIFY_REQUEST = 1000;
 
-/** A replica that records the raw bytes that it sends, and its replies. */
+/** A replica that records the raw bytes that it sends. */
 class RecordingReplica extends TestReplica {
   readonly sentBytes: Uint8Array[] = [];
-  readonly replies: ReplicaReply[] = [];
 
   constructor(letter: string, settings: Partial<ReplicaSettings> = {}) {
     const ids = { peerId: peerId(letter), writerId: writerId(letter.toLowerCase()) };
@@ -27,7 +26,6 @@ class RecordingReplica extends TestReplica {
   override handle(input: ReplicaInput): Effects {
     const step = super.handle(input);
     this.sentBytes.push(...step.sends.map(({ bytes }) => bytes));
-    this.replies.push(...step.replies);
     return step;
   }
 

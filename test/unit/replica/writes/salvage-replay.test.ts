@@ -3,7 +3,7 @@ import type { LinkId } from '../../../../src/model/base/ids.js';
 import { sealEntry, type UnsealedEntry } from '../../../../src/model/entry.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
 import type { StoreBatch } from '../../../../src/replica/state/store-interface.js';
-import type { ReplicaInput, ReplicaReply, Effects } from '../../../../src/replica/core/inputs-and-effects.js';
+import type { ReplicaInput, Effects } from '../../../../src/replica/core/inputs-and-effects.js';
 import {
   BUCKET,
   chunk,
@@ -25,7 +25,6 @@ const NO_PROGRESS_MS = 30_000;
 
 /** A peer that restarts with an empty store after corruption. */
 class RecoveringReplica extends TestReplica {
-  readonly replies: ReplicaReply[] = [];
   readonly batches: StoreBatch[] = [];
 
   /** @param other The address of another peer, or `null` if this peer knows of no other peers. */
@@ -36,7 +35,6 @@ class RecoveringReplica extends TestReplica {
 
   override handle(input: ReplicaInput): Effects {
     const step = super.handle(input);
-    this.replies.push(...step.replies);
     if (step.persist) this.batches.push(step.persist);
     return step;
   }
