@@ -17,7 +17,7 @@ export const command: CommandModule = {
     details: `Drains the peer's clients, replaces it as a voter, hands over its writes, and evicts it. The peer
       then stays alive but not ready, also after a restart, until you empty its data directory. If the peer is
       unreachable, the command replaces and evicts it, and says what may be lost. It first asks all peers, and
-      refuses if the cluster would lose a bucket, a quorum or its last admin.
+      refuses if the cluster would lose a bucket or a quorum.
       After an interruption, run it again. Progress goes to stderr.`,
     examples: ['config3 decommission --dry-run', 'config3 decommission', 'config1 decommission config3'],
   },

@@ -46,8 +46,7 @@ export const command: CommandModule = {
     const certificate = readOwnCertificate(config);
     const pin = getFingerprint(certificate);
     const { state } = trustStore;
-    const admins = [...state.members.keys()].filter((key) => state.getRole(key) === 'admin');
-    const pins = isForCluster ? [pin, ...admins] : [pin];
+    const pins = isForCluster ? [pin, ...state.members.keys()] : [pin];
     const forms = {
       fingerprint: isForCluster ? formatClusterFingerprint(trustStore) : trustStore.self,
       pem: certificate.toString().trimEnd(),

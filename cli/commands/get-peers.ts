@@ -12,8 +12,8 @@ export const command: CommandModule = {
     details: `Prints each peer's address, id, name, state, round-trip time and labels. The state is
       connected, connecting, suspect (not responding, or link lost), down (suspect for a long time, and no other peer has
       heard from it) or alive (not linked in a partial view, and not reported down). In a secure cluster, the
-      table also shows each member's fingerprint, or that the link is not encrypted. It shows the roles if
-      any peer is not an admin. The cause and the fix of each failed link follow the table.`,
+      table also shows each member's fingerprint, or that the link is not encrypted.
+      The cause and the fix of each failed link follow the table.`,
     examples: ['config1 getPeers', 'config1 members --json'],
   },
 
@@ -45,7 +45,6 @@ function formatPeers(peers: readonly PeerInfo[], hasKeys: boolean): string {
     'round trip': ({ rttMs }) => (rttMs === null ? '-' : `${rttMs.toFixed(1)} ms`),
   };
   if (hasKeys) columns['fingerprint'] = formatFingerprint;
-  if (peers.some(({ peerRole }) => peerRole)) columns['role'] = formatRole;
   if (peers.some(({ labels }) => labels)) {
     columns['labels'] = ({ labels }) => formatLabels(labels).join(' ') || '-';
   }
@@ -62,9 +61,4 @@ function formatUrl({ url, temporary }: PeerInfo): string {
 function formatFingerprint(peer: PeerInfo): string {
   if (isUnencrypted(peer)) return 'not encrypted';
   return peer.fingerprint ?? '-';
-}
-
-function formatRole({ id, peerRole }: PeerInfo): string {
-  if (peerRole) return peerRole;
-  return id === null ? '-' : 'admin';
 }

@@ -134,8 +134,7 @@ function formatProblems(status: Status): string[] {
   ];
 }
 
-function formatBucketState({ inSync, localOnly }: BucketStatus): string {
-  if (localOnly) return pc.yellow('read-only: a member shares no config bucket');
+function formatBucketState({ inSync }: BucketStatus): string {
   return inSync ? pc.green('in sync') : pc.yellow('catching up');
 }
 

@@ -18,7 +18,6 @@ export const isUnencrypted = ({ state, fingerprint }: PeerInfo): boolean =>
 export function formatSecurityStatus(status: Status, members: readonly PeerInfo[], now: number): string[] {
   const { fingerprint, insecure, certificateExpiresAt = Infinity } = status;
   const lines = fingerprint === undefined ? [] : [`fingerprint ${fingerprint}`];
-  if (status.peerRole === 'member') lines.push('role member');
   if (insecure) {
     lines.push(pc.red('insecure: anyone who can reach the port can read and write all data, unencrypted'));
   }

@@ -4,11 +4,7 @@ import { formatDuration, formatElapsed } from '../../src/reporting/format.js';
 
 /** Shows the latest backup that any peer knows of. Renders nothing if no peer schedules backups. */
 export function BackupAge({ clusterStatus }: { readonly clusterStatus: ClusterStatus }): VNode | null {
-  // Skip other peers with the role `member`, because their backups cover only their own buckets.
-  const peers = clusterStatus.peers.filter(
-    ({ id, status }) => id === clusterStatus.self || status?.peerRole !== 'member',
-  );
-  const backups = peers.flatMap(({ status }) => status?.backup ?? []);
+  const backups = clusterStatus.peers.flatMap(({ status }) => status?.backup ?? []);
   const newestFirst = backups.sort((a, b) => (b.lastSuccessAt ?? 0) - (a.lastSuccessAt ?? 0));
   const [latest] = newestFirst;
   if (!latest) return null;

@@ -115,7 +115,6 @@ function PeerDetails(props: Props & { readonly peer: ClusterPeer }): VNode {
       </a>
     ),
     Fingerprint: fingerprint && <code class="fingerprint">{fingerprint}</code>,
-    Role: status?.peerRole,
     Labels: formatLabels(status?.labels).join(' '),
     Buckets: clusterStatus.placement && formatList(Object.keys(status?.buckets ?? {}), Infinity),
     Uptime: status && `${formatElapsed(status.uptimeMs)}, version ${status.version}`,

@@ -57,7 +57,7 @@ export interface RunConnectorOptions extends AbortOption {
 /**
  * Runs a connector until `signal` is aborted or the database is closed, and then resolves. Any number of
  * processes may run the same name: one holds the lock, and the others wait to take over. The runner retries
- * after every failure, which it logs and shows in the status. It needs the rights of an admin.
+ * after every failure, which it logs and shows in the status. It needs the grant `admin *:*`.
  * @param name 1 to 64 characters from `a-z 0-9 _ -`
  * @throws `CONFIG_INVALID` for an invalid definition
  */

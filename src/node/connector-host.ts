@@ -7,7 +7,7 @@ import { unlessAborted, waitAtMost } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
 import type { ConnectorStatus } from '../contract/schemas/connectors.js';
-import { RumeurError, toRumeurError } from '../model/base/errors.js';
+import { toRumeurError } from '../model/base/errors.js';
 import type { Dispatcher } from '../services/dispatcher.js';
 import { createLocalInvoker } from './local-invoker.js';
 import { createEmbeddedDatabase } from './embedded-database.js';
@@ -31,8 +31,6 @@ export interface ConnectorHostDependencies {
   readonly config: Config;
   readonly dispatcher: Dispatcher;
   readonly logger: Logger;
-  /** Whether this peer has the role `member`. That can change while it runs, through `join`. */
-  readonly isRestricted: () => boolean;
 }
 
 /** A failure of a connector is logged, and never reaches the peer. */
@@ -44,12 +42,7 @@ export class ConnectorHost {
 
   constructor(dependencies: ConnectorHostDependencies) {
     this.#dependencies = dependencies;
-    const invoker = createInvoker(dependencies.dispatcher);
-    const call: Invoker['call'] = (...args) => {
-      this.#checkRole();
-      return invoker.call(...args);
-    };
-    const guard = new CallGuard({ ...invoker, call }, new Lifetime());
+    const guard = new CallGuard(createInvoker(dependencies.dispatcher), new Lifetime());
     this.#db = createEmbeddedDatabase(guard);
     const connectors = Object.entries(dependencies.config.connectors ?? {});
     this.#runs = connectors.map(([name, definition]) => this.#run(name, definition as ConnectorDefinition));
@@ -69,7 +62,6 @@ export class ConnectorHost {
     try {
       // A peer that has not caught up could create a second state bucket, or sweep keys that it lacks.
       await unlessAborted(signal, () => status.whenReady(Infinity));
-      this.#checkRole();
       await runConnector(this.#db, name, definition, {
         signal,
         runnerName: config.name,
@@ -79,14 +71,6 @@ export class ConnectorHost {
       if (signal.aborted) return;
       const { code, message, hint } = toRumeurError(thrown);
       logger.error({ ...fields, code, hint }, `connector ${name} does not run at this peer: ${message}`);
-    }
-  }
-
-  #checkRole(): void {
-    if (this.#dependencies.isRestricted()) {
-      throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot run connectors', {
-        hint: 'move "connectors" to the config of a peer with the role "admin"',
-      });
     }
   }
 }

@@ -272,9 +272,7 @@ export class PeerNode {
   async #hostConnectors(): Promise<void> {
     const { ConnectorHost } = await import('./connector-host.js');
     const { config, dispatcher, logger } = this;
-    const trustStore = this.#security?.keyring.trustStore;
-    const isRestricted = (): boolean => trustStore?.state.isRestricted ?? false;
-    this.#connectorHost = new ConnectorHost({ config, dispatcher, logger, isRestricted });
+    this.#connectorHost = new ConnectorHost({ config, dispatcher, logger });
   }
 
   /**
@@ -371,7 +369,7 @@ function serveNodeSummary({ secureChannels }: SecurityModule, { diagnostics }: S
   secureChannels.innerServer.on('request', ({ socket }, response) => {
     response.setHeader('connection', 'close');
     if (secureChannels.isMemberConnection(socket)) {
-      response.end(diagnostics.monitor.nodeSummary({ isRedacted: true }));
+      response.end(diagnostics.monitor.nodeSummary());
     } else {
       response.writeHead(403).end();
     }

@@ -187,7 +187,7 @@ const graftDots = checked(vectors, (buckets) => {
   }
 });
 
-const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq), reservedFor: orNull(text) });
+const idleWriter = record({ writerId, stamp, lastSeqs: byBucket(seq) });
 
 const groupHeartbeat = record({ bucket, term: uint, round: uint, commitIndex: uint });
 
@@ -360,7 +360,7 @@ export const MESSAGE_TABLE = {
     41,
     withOptional(
       record({ sender: session, round: uint, hops: uint, traced: listOf(traced, MAX_TRACED_WRITES) }),
-      { checkupFor: peer, isRedacted: flag, vectorsOf: vectorSelection },
+      { checkupFor: peer, vectorsOf: vectorSelection },
     ),
   ],
   statusResponse: [42, record({ to: session, round: uint, text: statusText })],
@@ -475,10 +475,7 @@ export type TracedWrite = FieldValue<typeof traced>;
 export type StatusRequest = MessageOfType<'statusRequest'>;
 export type StatusResponse = MessageOfType<'statusResponse'>;
 export type PastWritersMessage = MessageOfType<'pastWriters'>;
-/**
- * A writer id that no peer uses. None of its writes is later than `stamp`. If a peer with the role `member`
- * handed it in, `reservedFor` is the key of that peer.
- */
+/** A writer id that no peer uses. None of its writes is later than `stamp`. */
 export type IdleWriter = FieldValue<typeof idleWriter>;
 export type WriterTransfer = MessageOfType<'writerTransfer'>;
 export type TransientHeader = Pick<AckRequest, keyof typeof transientHeader>;

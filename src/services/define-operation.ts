@@ -134,8 +134,6 @@ export interface Router {
    * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
    */
   submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
-  /** Runs a call once, at a random neighbour with the role `admin`. @throws `PEER_UNREACHABLE` */
-  callAdmin(call: RoutedCall['runRemote']): MaybePromise<Reply>;
 }
 
 /** The client or program that calls a handler. `S` names the services that the receiving code may use. */
@@ -375,7 +373,6 @@ export function buildOperation<
   const needsLeader = accessesLeader(spec);
   const hasBucket = needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent';
   const isRouted = hasBucket && !spec.isLocal;
-  const access = spec.access === 'read' ? 'read' : 'write';
   const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
     // The values that `execute` passes have the types that the definition declares.
     const handleParsed = handle as unknown as Operation<R>['run'];
@@ -392,10 +389,7 @@ export function buildOperation<
       const bucket = needsLeader ? findLeaderBucket(consensus, options) : getBucket(options);
       // The handler reports that there is no default leader bucket.
       if (bucket === undefined) return execute(caller, rawArgs, options);
-      if (placement.isPlain(bucket)) {
-        placement.checkPlainAccess(bucket, access);
-        return execute(caller, rawArgs, options);
-      }
+      if (placement.isPlain(bucket)) return execute(caller, rawArgs, options);
       if (route) return route(operation, caller, rawArgs, options, bucket);
       return caller.router.route(operation, caller, rawArgs, options, bucket);
     };

@@ -111,11 +111,7 @@ const VARIANTS: Readonly<Record<string, readonly object[]>> = {
   differ: [{ bucket: 'default', patches }],
   deltaRequest: [{ patches }],
   members: [{ patches }, { records: [placedMember] }],
-  statusRequest: [
-    { checkupFor: PEER },
-    { isRedacted: true },
-    { vectorsOf: { peer: PEER, buckets: ['default'] } },
-  ],
+  statusRequest: [{ checkupFor: PEER }, { vectorsOf: { peer: PEER, buckets: ['default'] } }],
   forward: Object.values(COMMANDS).map((command) => ({ command })),
   forwardResult: [
     { response: { verdict: { failed: [0] }, replayOf: 't' } },

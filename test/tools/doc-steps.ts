@@ -50,7 +50,7 @@ export class Clipboard {
   readonly #copied = new Map<string, string>();
 
   copy(command: string, printed: string): void {
-    if (/ invite( --role .*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
+    if (/ invite( --label .*)?$/.test(command)) this.#copied.set('<invitation>', printed.trim());
     if (/ fingerprint( --cluster)?$/.test(command)) this.#copied.set('<fingerprint>', printed.trim());
   }
 

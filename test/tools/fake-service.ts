@@ -56,7 +56,7 @@ export class FakeService {
       this.#rows(name);
       return name;
     };
-    const placement = { isPlain: () => true, checkPlainAccess: () => undefined, list, resolveOne };
+    const placement = { isPlain: () => true, list, resolveOne };
     return {
       ...services,
       placement,

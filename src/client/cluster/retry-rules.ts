@@ -50,8 +50,6 @@ export function classifyError(error: RumeurError, route: CallRoute, isLeaderBuck
   const { code, retryable } = error;
   if (isNotStarted(error)) return 'retry';
   if (code === 'SESSION_BEHIND') return 'elsewhere';
-  // The role of the peer forbids the call, not the caller's token.
-  if (error.details?.['peerRole']) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
   const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);

@@ -23,8 +23,6 @@ export const bucketWarning = z.strictObject({
     'too-few-peers',
     'unavailable',
     'isolated',
-    'former-holder',
-    'stranded-copy',
     'config-differs',
   ]),
   message: z.string(),
@@ -74,8 +72,7 @@ export const placementSummary = bucketDetails
   .extend({
     /**
      * How this peer serves the bucket: from a copy of at least one shard, only by forwarding, or not at all.
-     * With discovery off, a peer serves no bucket whose holders are not among its peers. A `member` serves
-     * only the buckets that are placed on it.
+     * With discovery off, a peer serves no bucket whose holders are not among its peers.
      */
     access: z.enum(['local', 'forwarded', 'none']),
     /**

@@ -113,8 +113,6 @@ const peerSummary = z.object({
   uptimeMs: number,
   /** The labels that count for placement; absent if the peer has none. */
   labels: z.record(text, text).exactOptional(),
-  /** Present if the peer was invited as a `member`. */
-  peerRole: z.literal('member').exactOptional(),
   /** Why the peer rejects all writes; absent if it does not. */
   failure: z.object({ code, message: text }).exactOptional(),
   /** The memory pressure on the peer's heap; absent if the state is `ok`. */

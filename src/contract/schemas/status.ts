@@ -75,8 +75,6 @@ export const peerInfo = z.strictObject({
   fingerprint: text.exactOptional(),
   /** The labels that count for placement. Absent if the remote peer has none, or is not a member. */
   labels: z.record(text, text).exactOptional(),
-  /** Present if the remote peer was invited as a `member`. Any other peer has the rights of an admin. */
-  peerRole: z.literal('member').exactOptional(),
 });
 /** One row of `getPeers`. @interface */
 export type PeerInfo = Infer<typeof peerInfo>;
@@ -139,11 +137,6 @@ export const bucketStatus = z.strictObject({
    */
   writers: z.strictObject({ count, hash: text }).exactOptional(),
   inSync: z.boolean(),
-  /**
-   * Present if the bucket is not replicated and refuses writes, because the peer is a `member` and only its
-   * config declares it.
-   */
-  localOnly: z.literal(true).exactOptional(),
 });
 /** The state of one bucket at this peer. @interface */
 export type BucketStatus = Infer<typeof bucketStatus>;
@@ -300,8 +293,6 @@ export const status = z.strictObject({
   cluster: text,
   /** The labels that count for placement. Absent if the peer has none. */
   labels: z.record(text, text).exactOptional(),
-  /** Present if the peer was invited as a `member`. Any other peer has the rights of an admin. */
-  peerRole: z.literal('member').exactOptional(),
   /** The fingerprint of the peer's public key. Present only if security is on. */
   fingerprint: text.exactOptional(),
   /** When the peer's certificate expires, in milliseconds since 1970. Present only if security is on. */

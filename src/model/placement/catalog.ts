@@ -1,4 +1,3 @@
-import { getOrCreate } from '../base/collections.js';
 import type { BucketName } from '../base/ids.js';
 import { parseBucketNumber } from './bucket-ids.js';
 import { DeletedSerials } from './deleted-serials.js';
@@ -8,14 +7,7 @@ import { supersedes } from './supersedes.js';
 
 const NO_DEFINITIONS: readonly BucketDefinition[] = [];
 
-/** The winning statement of each kind about one bucket. */
-interface LatestStatements extends BucketRef {
-  define?: BucketDefinition;
-  layout?: ShardLayout;
-  settle?: Extract<CatalogStatement, { kind: 'settle' }>;
-}
-
-export type ReadonlyCatalog = Omit<Catalog, 'add' | 'clear' | 'deleted'>;
+export type ReadonlyCatalog = Omit<Catalog, 'add' | 'deleted'>;
 
 /**
  * The bucket definitions of a cluster, computed from a set of statements. The result does not depend on the
@@ -26,7 +18,8 @@ export class Catalog {
   readonly deleted = new DeletedSerials();
   /** The definitions that are not deleted, by qualified name. */
   readonly #definitions = new Map<string, BucketDefinition>();
-  readonly #latest = new Map<string, LatestStatements>();
+  /** By qualified name. A layout can arrive before its definition. */
+  readonly #layouts = new Map<string, ShardLayout>();
   /** The qualified names in the `delete` statements. */
   readonly #deletedNames = new Set<string>();
   readonly #byName = new Map<string, readonly BucketDefinition[]>();
@@ -57,20 +50,20 @@ export class Catalog {
       this.#remove(statement);
       return true;
     }
-    const { name, id, kind } = statement;
-    const latest = getOrCreate(this.#latest, key, (): LatestStatements => ({ name, id }));
-    const current = latest[kind];
+    const current = statement.kind === 'layout' ? this.#layouts.get(key) : this.#definitions.get(key);
     if (current && !supersedes(statement, current)) return false;
-    Object.assign(latest, { [kind]: statement });
-    const definition = toDefinition(latest);
-    if (definition) this.#definitions.set(key, definition);
-    this.#updateNameIndex(statement, definition);
+    if (statement.kind === 'layout') {
+      this.#layouts.set(key, statement);
+    } else {
+      this.#definitions.set(key, statement);
+      this.#updateNameIndex(statement, statement);
+    }
     return true;
   }
 
   #applySummary(summary: DeletionSummary): boolean {
     if (!this.deleted.add(summary)) return false;
-    for (const bucket of this.#latest.values()) {
+    for (const bucket of [...this.#definitions.values(), ...this.#layouts.values()]) {
       if (bucket.id.startsWith(summary.page) && this.isDeleted(bucket)) this.#remove(bucket);
     }
     return true;
@@ -78,7 +71,7 @@ export class Catalog {
 
   #remove(bucket: BucketRef): void {
     const key = toQualifiedName(bucket);
-    this.#latest.delete(key);
+    this.#layouts.delete(key);
     this.#definitions.delete(key);
     this.#updateNameIndex(bucket, undefined);
   }
@@ -89,13 +82,6 @@ export class Catalog {
     named.sort((a, b) => (a.id < b.id ? -1 : 1));
     if (named.length === 0) this.#byName.delete(name);
     else this.#byName.set(name, named);
-  }
-
-  /** Forgets all statements. The eviction of a key can invalidate statements that it has signed. */
-  clear(): void {
-    const tables = [this.#latest, this.#definitions, this.deleted, this.#deletedNames, this.#byName];
-    for (const table of tables) table.clear();
-    this.#version++;
   }
 
   /** Lists the definitions that are not deleted. */
@@ -118,7 +104,7 @@ export class Catalog {
   }
 
   getLayout(bucket: BucketRef): ShardLayout | undefined {
-    return this.#latest.get(toQualifiedName(bucket))?.layout;
+    return this.#layouts.get(toQualifiedName(bucket));
   }
 
   isDeleted(bucket: BucketRef): boolean {
@@ -126,13 +112,4 @@ export class Catalog {
     if (number && this.deleted.has(number)) return true;
     return this.#deletedNames.has(toQualifiedName(bucket));
   }
-}
-
-function toDefinition({ define, settle }: LatestStatements): BucketDefinition | undefined {
-  if (!define?.formerOn) return define;
-  // An older `settle` statement does not cover the former holders of this revision.
-  if (!settle || settle.revision < define.revision) return define;
-  const settled = { ...define };
-  delete settled.formerOn;
-  return settled;
 }

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../base/collections.js';
-import { equal, has, intersect, type Intervals, NO_INTERVALS, subtract, union } from '../base/intervals.js';
+import { equal, has, type Intervals, NO_INTERVALS, subtract, union } from '../base/intervals.js';
 import type { BucketNumber } from './bucket-ids.js';
 import type { DeletionSummary } from './statements.js';
 
@@ -35,10 +35,6 @@ export class DeletedSerials {
     return hasChanged;
   }
 
-  clear(): void {
-    this.#pages.clear();
-  }
-
   has({ series, serial }: BucketNumber): boolean {
     return has(this.#get(series), serial);
   }
@@ -47,24 +43,10 @@ export class DeletedSerials {
     return serials.every(([series, ranges]) => subtract(ranges, this.#get(series)).length === 0);
   }
 
-  /** Returns the part of a summary that this set has too. */
-  intersect(summary: DeletionSummary): DeletionSummary {
-    const common = summary.serials.map(([series, ranges]): [string, Intervals] => [
-      series,
-      intersect(ranges, this.#get(series)),
-    ]);
-    return { ...summary, serials: common.filter(([, ranges]) => ranges.length > 0) };
-  }
-
   /** Returns a summary with the deletions of `summary`, and those that this set has in the same page. */
   extend(summary: DeletionSummary): DeletionSummary {
     const merged = new DeletedSerials([this.#summarize(summary.page), summary]);
     return merged.#summarize(summary.page);
-  }
-
-  /** Returns one summary for each page. */
-  list(): DeletionSummary[] {
-    return Array.from(this.#pages.keys(), (page) => this.#summarize(page));
   }
 
   #summarize(page: string): DeletionSummary {

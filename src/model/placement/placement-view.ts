@@ -1,5 +1,4 @@
 import type { BucketName, PeerId } from '../base/ids.js';
-import type { PeerRole } from '../security/role.js';
 import type { ReadonlyCatalog } from './catalog.js';
 import type { CopyState } from './copy-state.js';
 import type { ShardCandidate } from './layout.js';
@@ -17,21 +16,13 @@ export interface AnnouncedCopy {
   readonly isDown: boolean;
 }
 
-/** A peer with the role `member` that does not match the selectors of a bucket, but may still have a copy. */
-export interface FormerHolder {
-  readonly peer: PeerId;
-  readonly name: string;
-  /** Whether `formerOn` still lets it replicate the bucket. If not, its copy is stranded. */
-  readonly hasAccess: boolean;
-}
-
 /**
  * What one peer knows about the buckets of the cluster and their holders. Other peers may know more or less.
  * See docs/internals/placement.md.
  */
 export interface PlacementView {
   readonly catalog: ReadonlyCatalog;
-  /** Increases whenever the catalog, a local copy, a member record or a role changes. */
+  /** Increases whenever the catalog, a local copy, a member record or a signed label changes. */
   readonly version: number;
   /**
    * Lists the buckets with the given user's name: the definitions, and the plain bucket of the local config.
@@ -62,23 +53,8 @@ export interface PlacementView {
    * being assigned.
    */
   wantsCopy(stored: BucketName): boolean;
-  /**
-   * Whether a peer may replicate and use a stored bucket. A peer with the role `member` may only if the
-   * bucket has a definition whose `on` or `formerOn` matches its signed labels.
-   * @param identity the authenticated identity of a link. It is absent if security is off or permissive.
-   */
-  mayHold(
-    identity: { readonly key: string; readonly isGuest?: true | undefined } | undefined,
-    stored: BucketName,
-  ): boolean;
-  /** Like `mayHold`, for a peer id. It is `true` if the key is unknown, because the link is checked later. */
-  mayPeerHold(peer: PeerId, stored: BucketName): boolean;
   /** Lists the members among which the next layout of a bucket divides the shards, sorted by id. */
   listShardCandidates(definition: BucketDefinition): readonly ShardCandidate[];
-  /** Lists the former holders of a bucket, including those whose copies `listCopies` omits. */
-  listFormerHolders(definition: BucketDefinition): readonly FormerHolder[];
-  /** Returns the role of the key that has declared a peer id, or `undefined` if no trusted key has. */
-  getRole(peer: PeerId): PeerRole | undefined;
   /** Returns the labels that count for the placement of a peer. An unknown peer has none. */
   getLabels(peer: PeerId): Labels;
 }

@@ -6,8 +6,7 @@ import type { PlacementView } from './placement-view.js';
  * serve it. During a handover, a quorum is therefore based on both the old and the new holders.
  */
 export function findQuorumPeers(placement: PlacementView, bucket: BucketName): Set<PeerId> {
-  // If no member matches, the last layout remains. It may name a peer that has lost its access.
-  const peers = new Set(placement.listAssigned(bucket).filter((peer) => placement.mayPeerHold(peer, bucket)));
+  const peers = new Set(placement.listAssigned(bucket));
   for (const { peer, state } of placement.listCopies(bucket)) {
     if (state === 'serving') peers.add(peer);
   }

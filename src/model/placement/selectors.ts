@@ -1,5 +1,4 @@
 /** The labels of peers, and the selectors with which a bucket chooses its holders. */
-import { CONNECTORS_BUCKET } from '../base/ids.js';
 
 /** Labels such as `{ shop: 'lyon' }`. */
 export type Labels = Readonly<Record<string, string>>;
@@ -18,13 +17,6 @@ export const matchesSelectors = (on: readonly string[], labels: Labels): boolean
 
 const matchesSelector = (selector: string, labels: Labels): boolean =>
   selector.split(',').every((label) => hasLabel(labels, label));
-
-/** Like `matchesSelectors`, for a peer with the role `member`. */
-export function selectsMember(bucket: string, on: readonly string[], labels: Labels): boolean {
-  // A holder of the state bucket controls every connector, so an operator must select it explicitly.
-  if (bucket === CONNECTORS_BUCKET && on.length === 0) return false;
-  return matchesSelectors(on, labels);
-}
 
 function hasLabel(labels: Labels, label: string): boolean {
   const [name = '', value = ''] = label.split('=');

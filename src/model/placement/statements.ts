@@ -34,19 +34,12 @@ const define = z
     initialVoters: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** Selectors such as `shop=lyon`. A peer must match one of them. An empty list selects every peer. */
     on: selectors,
-    /**
-     * Secure clusters only: the earlier selectors. They let the former holders keep replicating until they
-     * have handed over their copies.
-     */
-    formerOn: selectors.optional(),
     /** Sharded buckets only. */
     shards: z.int().min(1).max(MAX_SHARDS).optional(),
     replicas: z.int().min(1).max(MAX_REPLICAS).optional(),
     /** The peer that starts the first, empty copies. It does so once for each `epoch`. */
     initialHolder: peer,
     epoch: revision,
-    /** Set if an admin has signed the definition again after an eviction. Any other revision replaces it. */
-    isFallback: z.literal(true).optional(),
   })
   .refine(({ id, policy, shards }) => {
     if (id === CONFIG_ID) return shards === undefined;
@@ -66,7 +59,7 @@ const layout = z.object({
 });
 
 /** Deletes the buckets with these serials permanently. Each series starts with the character `page`. */
-export const deletionSummary = z
+const deletionSummary = z
   .object({
     kind: z.literal('summary'),
     page: z.string().regex(/^[a-z0-9]$/),
@@ -81,8 +74,6 @@ export const catalogStatement = z.discriminatedUnion('kind', [
   deletionSummary,
   /** Deletes a definition permanently. It is stored only if no summary can list the id. */
   z.object({ kind: z.literal('delete'), ...ref }),
-  /** Ends the `formerOn` of a definition, up to this revision. */
-  z.object({ kind: z.literal('settle'), ...ref, revision }),
 ]);
 
 export type CatalogStatement = z.output<typeof catalogStatement>;

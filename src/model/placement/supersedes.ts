@@ -20,12 +20,7 @@ function isProperSuperset(next: DeletionSummary, current: DeletionSummary): bool
 }
 
 function isLater(next: RevisedStatement, current: RevisedStatement): boolean {
-  // A stolen key may have written the content of a fallback.
-  if (isFallback(next) !== isFallback(current)) return isFallback(current);
   if (next.revision !== current.revision) return next.revision > current.revision;
   // The content breaks a tie, so that all peers choose the same statement.
   return toCanonicalText(next) > toCanonicalText(current);
 }
-
-const isFallback = (statement: RevisedStatement): boolean =>
-  statement.kind === 'define' && statement.isFallback === true;

@@ -124,12 +124,6 @@ class Rebuild {
       onLog({ level: 'warn', event: 'restore-skipped', message });
       return (store) => store.commit({ ...EMPTY_BATCH, generation });
     }
-    const trust = security?.keyring.trustStore.state;
-    if (trust?.isRestricted) {
-      throw new RumeurError('FORBIDDEN', 'a peer with the role "member" cannot rebuild a cluster', {
-        hint: 'rebuild an admin first, and start this peer without --restore-from',
-      });
-    }
     const unverifiedHeader = await readHeader(this.#read('reading'));
     checkCompatible(unverifiedHeader, this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));

@@ -32,16 +32,8 @@ export class BootstrapPoll {
     this.#context = context;
   }
 
-  /** Whether the bucket is not replicated: it has no definition, and this peer has the role `member`. */
-  get #isLocal(): boolean {
-    const { placement, self } = this.#context.core;
-    const { name } = this.#context.log.bucket;
-    return !placement.mayPeerHold(self.peer, name) && !placement.catalog.findOwner(name);
-  }
-
   /** Polls until all peers consent. Returns the reason to wait, or `undefined` if the caller must bootstrap now. */
   advance(turn: Turn): string | undefined {
-    if (this.#isLocal) return undefined;
     const isFirstAttempt = this.dueAt === Infinity;
     const isDue = isFirstAttempt || turn.now >= this.dueAt;
     if (isDue && !this.#running?.result) this.#start(turn);
@@ -62,7 +54,6 @@ export class BootstrapPoll {
   /** Answers the poll of another candidate. Returns the objection, or `undefined` to consent. */
   answer(turn: Turn, candidate: PeerId): string | undefined {
     const { core, log } = this.#context;
-    if (this.#isLocal) return undefined;
     if (log.hardState.bootstrapConfig) return describeDistantHolder(core.options.name);
     if (!this.#running) return undefined;
     // The lower peer id wins, so that one of two concurrent polls succeeds.

@@ -8,10 +8,6 @@ import { buildsOnOwnWrites, hasUnrecordedDrop } from '../state/writer-history.js
 import type { BucketState } from './bucket-state.js';
 import type { LocalWrite } from './inputs-and-effects.js';
 import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
-import type { Turn } from './turn.js';
-
-/** A peer refuses writes to a bucket from this sequence number on. Only a forgery can take it that far. */
-export const MAX_OWN_SEQ = 2 ** 52;
 
 /** Whether a starting peer may continue with the writer id of its store. */
 export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, view: StoreView): boolean {
@@ -28,25 +24,9 @@ export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, 
 export function resumeSeq({ writerId, writerHistory }: ReplicaCore, bucket: BucketState): void {
   const stored = bucket.vector.get(writerId);
   const recordedSeq = writerHistory.lastSeqs.get(bucket.name) ?? 0;
-  const lastSeq = Math.max(highest(stored), recordedSeq);
-  bucket.ownSeq = Math.min(lastSeq, MAX_OWN_SEQ);
+  bucket.ownSeq = Math.max(highest(stored), recordedSeq);
   bucket.ownSeqAtOpen = bucket.ownSeq;
   if (prefix(stored) >= recordedSeq) writerHistory.forget(bucket.name);
-}
-
-/**
- * Continues after the sequence numbers from `first` to `last`, which a `member` has forged under this peer's writer
- * id. The vector covers all of them, because no real write would ever fill a gap.
- */
-export function skipForgedSeqs(
-  core: ReplicaCore,
-  turn: Turn,
-  bucket: BucketState,
-  first: number,
-  last: number,
-): void {
-  bucket.ownSeq = last;
-  if (!bucket.policy.usesConsensus) turn.cover(bucket, core.writerId, [first, last]);
 }
 
 /** Continues under another writer id, which has reached `lastSeqs`. */
@@ -68,7 +48,7 @@ export function describeOwnWriter(core: ReplicaCore): IdleWriter {
     if (ownSeq > 0 && !policy.usesConsensus) seqs.set(name, ownSeq);
   }
   const lastSeqs = omitDeletedBuckets(core, [...seqs]);
-  return { writerId: core.writerId, stamp: core.clock.last, lastSeqs, reservedFor: null };
+  return { writerId: core.writerId, stamp: core.clock.last, lastSeqs };
 }
 
 /** Returns a bucket in which one of the writes needs earlier writes of the writer id that have not arrived. */

@@ -179,14 +179,9 @@ export class MemberTable {
     return [...this.#records.values()].filter((record) => !isEvicted(record));
   }
 
-  /** Yields the announced vector of each active member that has the bucket, and may hold it. */
+  /** Yields the announced vector of each active member that has the bucket. */
   *listAnnouncedVectors(bucket: BucketName): Iterable<readonly [MemberRecord, VersionVector]> {
-    const { options, placement, self } = this.#core;
-    const holders = options.trustStore && new Set(placement.listCopies(bucket).map(({ peer }) => peer));
     for (const record of this.listActive()) {
-      // In a secure cluster, a peer that may not hold the bucket must not block its tombstone collection.
-      const mayHold = !holders || record.peer === self.peer || holders.has(record.peer);
-      if (!mayHold) continue;
       const row = record.vectors.find(([name]) => name === bucket);
       if (!row) continue;
       const [, vector] = row;
@@ -381,9 +376,6 @@ export class MemberTable {
    *
    * If `record` does not belong to a neighbour, its announcement must be recent, and it can only displace a
    * member that was evicted long ago. This keeps forged members from displacing real members.
-   *
-   * In a secure cluster, the record of an admin may displace any other kind of record, and never the reverse.
-   * A `member` therefore cannot keep admins out, however many peer ids it declares.
    */
   #pickVictims(
     { wall }: Turn,
@@ -396,33 +388,23 @@ export class MemberTable {
     if (!isOneTooMany && excess <= 0) return [];
     const staleBefore = createStamp(wall - this.#core.options.evictAfterMs);
     const isNeighbour = this.isSelfOrLinked(record.peer);
-    const isAdmin = this.#isActiveAdmin(record);
     if (!isNeighbour) {
-      // Only a neighbour or an admin may take the memory of other records.
-      if (excess > 0 && !isAdmin) return undefined;
+      // Only a neighbour may take the memory of other records.
+      if (excess > 0) return undefined;
       // An inactive member is worth no more than the one that it would displace.
       if (isEvicted(record) || record.number < staleBefore) return undefined;
     }
     const mayDisplace = (candidate: MemberRecord): boolean => {
       if (this.isSelfOrLinked(candidate.peer)) return false;
-      const isCandidateAdmin = this.#isActiveAdmin(candidate);
-      if (isAdmin && !isCandidateAdmin) return true;
-      if (isCandidateAdmin && !isAdmin) return false;
       if (isNeighbour) return true;
       return isEvicted(candidate) && candidate.number < staleBefore;
     };
     const candidates = [...this.#records.values()].filter(mayDisplace).sort(compareByStaleness);
-    // Only the record of a neighbour is stored even if it frees no memory.
-    if (!isNeighbour && candidates.length === 0) return undefined;
     if (!isOneTooMany) return pickLargest(this.#pool, candidates, excess);
     const stalest = candidates.shift();
     if (!stalest) return undefined;
     const largest = pickLargest(this.#pool, candidates, excess - this.#pool.measureUnshared(stalest));
     return [stalest, ...largest];
-  }
-
-  #isActiveAdmin(record: MemberRecord): boolean {
-    return !isEvicted(record) && this.#core.placement.getRole(record.peer) === 'admin';
   }
 
   /** Returns whether any timestamp of the record is further in the future than the permitted clock drift. */

@@ -13,7 +13,6 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MemberTable } from './member-table.js';
 import type { DepartedMembers } from './departed-members.js';
 import type { Turn } from '../core/turn.js';
-import { acceptsAnnouncement, limitStamps } from '../core/restricted-links.js';
 import { measureVector } from '../../protocol/vector-parts.js';
 
 /**
@@ -162,7 +161,7 @@ export class MembershipSync {
     if (full) remoteVersions.clear();
     for (const version of members) {
       recordRemoteVersion(state, version);
-      this.#members.mergeVersion(turn, link, limitStamps(this.#core, link, version));
+      this.#members.mergeVersion(turn, link, version);
     }
     if (full) this.#departed.onFullRoster(turn, link, remoteVersions);
     // A request costs the requester far less than the response costs this peer. To prevent abuse, do not
@@ -191,10 +190,7 @@ export class MembershipSync {
     state.hasResponded = true;
     for (const record of message.records) {
       recordRemoteVersion(state, record);
-      const limited = limitStamps(this.#core, link, record);
-      if (this.#departed.isObsolete(turn, limited)) continue;
-      if (acceptsAnnouncement(this.#core, link, record)) this.#members.mergeRecord(turn, link, limited);
-      else this.#members.mergeVersion(turn, link, limited);
+      if (!this.#departed.isObsolete(turn, record)) this.#members.mergeRecord(turn, link, record);
     }
     const isLast = sumIntervals(message.records) <= MESSAGE_INTERVALS;
     if (isLast) this.#finishRequest(turn, link.id);

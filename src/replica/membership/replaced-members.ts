@@ -4,7 +4,6 @@ import { isSuccessor } from '../../protocol/member-records.js';
 import type { Hello } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/restricted-links.js';
 import { isReachableFrom } from '../core/remote-host.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
@@ -46,8 +45,6 @@ export class ReplacedMembers {
       if (!link.hello?.url) continue;
       // Peers on different machines may have the same default name and loopback address.
       if (!isReachableFrom(link, link.hello.url)) continue;
-      // A peer with the role `member` could claim any name and address.
-      if (isRestricted(this.#core, link)) continue;
       hellos.push(link.hello);
     }
     return hellos;

@@ -39,10 +39,7 @@ export class Retirement {
     if (!evictsKey) this.#ban(turn, { ...options, peer: self.peer });
   }
 
-  /**
-   * Bans each neighbour that has evicted its own key. Also evicts the peers of all evicted keys, because an
-   * unsigned ban does not pass through a peer with the role `member`.
-   */
+  /** Bans each neighbour that has evicted its own key, and evicts the peers of all evicted keys. */
   onTrustChanged(turn: Turn): void {
     const trust = this.#core.options.trustStore?.state;
     if (!trust) return;

@@ -2,7 +2,7 @@ import type { Entry } from '../../model/entry.js';
 import { isRelease, EPHEMERAL_RESTORE_WINDOW_MS } from '../../model/ephemeral-keys.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { pairs } from '../../model/base/intervals.js';
-import { CATALOG_BUCKET, isSystemBucket, WRITERS_BUCKET } from '../../model/base/ids.js';
+import { isSystemBucket, WRITERS_BUCKET } from '../../model/base/ids.js';
 import { isPlaceholder, PLACEHOLDER_RETENTION_MS } from '../../model/consensus/load-placeholder.js';
 import { type ConsumerHold, parseHolds, toHoldPrefix } from '../../model/consumer-holds.js';
 import { toRemoval } from '../../model/removal.js';
@@ -133,10 +133,6 @@ export class TombstoneCollector {
    * tombstone is kept for at least `evictAfterMs`.
    */
   #findCollectable(turn: Turn, bucket: BucketState): Collectable | undefined {
-    // Secure peers do not share their catalog buckets, so no other member would ever consent.
-    if (bucket.name === CATALOG_BUCKET && this.#core.options.trustStore) {
-      return { dots: bucket.vector.clone(), upTo: undefined, heldAfter: Infinity };
-    }
     // The member table may still lack a member.
     if (!this.#sync.isSettled(turn.now)) return undefined;
     const announced = [...this.#members.listAnnouncedVectors(bucket.name)].map(([, vector]) => vector);

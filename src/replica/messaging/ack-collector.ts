@@ -6,14 +6,12 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName, WriterId, PeerId } from '../../model/base/ids.js';
 import { type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
 import type { AckRequest, AckResponse } from '../../protocol/messages.js';
 import { trySpend } from '../core/rate-limits.js';
-import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.js';
+import { actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, EventListeners, Component } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/restricted-links.js';
 import type { TransientBroadcast } from './transient-broadcast.js';
 import { AckResponder } from './ack-responder.js';
 import { isEvicted } from '../../protocol/member-records.js';
@@ -105,9 +103,7 @@ export class AckCollector implements Component {
         this.#responder.onRequest(turn, message);
         transient.forward(turn, message, link);
       },
-      ackResponse: (turn, link, message) => {
-        if (mayCarry(core, link, message)) this.#onAck(turn, message);
-      },
+      ackResponse: (turn, _link, message) => this.#onAck(turn, message),
     };
     this.inputs = {
       confirm: (turn, request) => this.#addWaiter(turn, request),
@@ -165,7 +161,7 @@ export class AckCollector implements Component {
       this.#relay(turn, message);
       return;
     }
-    // Ignore acks from non-members, because their peer ids could be forged.
+    // Only members count towards a quorum.
     if (!isMember(this.#core, peer)) return;
     for (const [bucket, vector] of buckets) {
       const confirmed = [...this.#probes].filter(({ request }) => request.bucket === bucket);
@@ -184,23 +180,9 @@ export class AckCollector implements Component {
   }
 
   #relay(turn: Turn, message: AckResponse): void {
-    const route = this.#findRoute(message);
+    const route = this.#transient.getParent(message.to);
     if (!route || route.closing) return;
     if (trySpend(route.quotas.relayed, turn.now, 1)) turn.send(route, message);
-  }
-
-  /** An ack must avoid the peers that may not hold its bucket, because the next peer would discard it. */
-  #findRoute(message: AckResponse): Link | undefined {
-    const core = this.#core;
-    const parent = this.#transient.getParent(message.to);
-    if (!parent || mayCarry(core, parent, message)) return parent;
-    const links = activeLinks(core).filter((link) => mayCarry(core, link, message));
-    const direct = links.find(({ hello }) => hello?.session === message.to);
-    if (direct) return direct;
-    // Only the first hop may guess, which rules out a cycle.
-    const isFirstHop = message.peer === core.self.peer;
-    if (!isFirstHop) return undefined;
-    return links.find((link) => !isRestricted(core, link));
   }
 
   #completeIfQuorumReached(turn: Turn, bucket: BucketName, waiters: readonly Waiter[]): void {
@@ -301,10 +283,6 @@ export class AckCollector implements Component {
     return Math.min(this.#requestAt, this.#nextDeadline, this.#responder.nextAt);
   }
 }
-
-/** Acks are not signed, so a peer that may not hold a bucket could forge them. */
-const mayCarry = ({ placement }: ReplicaCore, { identity }: Link, { buckets }: AckResponse): boolean =>
-  buckets.every(([name]) => placement.mayHold(identity, name));
 
 const createBucketClosedError = (bucket: BucketName): RumeurError =>
   new RumeurError(

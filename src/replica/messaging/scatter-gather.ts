@@ -11,7 +11,6 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/restricted-links.js';
 
 /**
  * Limits new status requests per link. The rate is sufficient even if every peer of a cluster is monitored.
@@ -68,9 +67,7 @@ export class ScatterGather implements Component {
     this.#core = core;
   }
 
-  #onQuery(turn: Turn, link: Link, received: StatusRequest): void {
-    // The responses return on the path of the request, so a `member` on that path would see their keys.
-    const request = isRestricted(this.#core, link) ? { ...received, isRedacted: true } : received;
+  #onQuery(turn: Turn, link: Link, request: StatusRequest): void {
     const { sender, round, hops } = request;
     if (sender === this.#core.self.session) return;
     // The request, or a newer one, has already arrived on another path.

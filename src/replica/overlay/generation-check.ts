@@ -6,7 +6,6 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/restricted-links.js';
 
 /* Refuses links between different generations. See "Generations" in docs/internals/replication.md. */
 
@@ -49,11 +48,8 @@ export function findEmptyAt(core: ReplicaCore): number | undefined {
   return core.emptyAt ?? undefined;
 }
 
-/** Whether this peer may join the generation of the peer on `link`. */
-function mayAdopt(core: ReplicaCore, link: Link, generation: Generation): boolean {
-  // A peer with the role `member` could otherwise separate a new admin from its cluster.
-  const hasLocalMemberRole = core.options.trustStore?.state.isRestricted ?? false;
-  if (isRestricted(core, link) && !hasLocalMemberRole) return false;
+/** Whether this peer may join the generation of another peer. */
+function mayAdopt(core: ReplicaCore, generation: Generation): boolean {
   if (!isUnjoined(core)) return false;
   return !hasData(core) || wasEmptyAfter(core.emptyAt, generation.createdAt);
 }
@@ -80,7 +76,7 @@ export function checkGeneration(core: ReplicaCore, turn: Turn, link: Link, hello
     const hasSameUrl = refused.url !== null && [dialled, url].includes(refused.url);
     return refused.id !== peer && !hasSameUrl;
   });
-  if (generation && mayAdopt(core, link, generation)) adopt(core, turn, link, generation);
+  if (generation && mayAdopt(core, generation)) adopt(core, turn, link, generation);
   if (generation?.id === core.generation?.id) return undefined;
   if (willRemoteAdopt(core, hello)) return undefined;
   const reason =

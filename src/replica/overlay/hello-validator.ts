@@ -5,7 +5,6 @@ import type { Hello } from '../../protocol/messages.js';
 import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import { usesForeignId } from '../core/restricted-links.js';
 import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
 import type { PartialView } from './partial-view.js';
@@ -28,10 +27,6 @@ const rejectRemoved = (name: string): LinkRejection => ({
 const EVICTED: LinkRejection = {
   code: 'PEER_REFUSED',
   reason: "this peer's key was evicted from the cluster, or the key that admitted this peer was evicted",
-};
-const FOREIGN_ID: LinkRejection = {
-  code: 'PEER_REFUSED',
-  reason: 'the peer id belongs to another key of the cluster',
 };
 /**
  * The rejection for a link that was opened before security was enabled. It uses the code `DUPLICATE`, which
@@ -58,7 +53,7 @@ export class HelloValidator {
 
   buildHello(link: Link, wall: number): Hello {
     const { self, options, generation } = this.#core;
-    const buckets = [...this.#core.buckets.values()].filter((bucket) => mayShare(this.#core, link, bucket));
+    const buckets = [...this.#core.buckets.values()].filter((bucket) => mayShare(link, bucket));
     for (const { name, copy } of buckets) link.announced.set(name, copy);
     const copies = [...link.announced].filter(([, copy]) => copy !== 'serving');
     const large = buckets.filter(({ vector }) => vector.isLarge);
@@ -96,7 +91,6 @@ export class HelloValidator {
    */
   checkHello(turn: Turn, link: Link, hello: Hello): LinkRejection | undefined {
     const { self, addresses, members } = this.#core;
-    if (usesForeignId(this.#core, link, hello)) return FOREIGN_ID;
     const check = checkHello(hello, self);
     if (!check.accept) {
       if (check.self && link.url !== undefined) addresses.markSelf(link.url);
@@ -131,13 +125,11 @@ export class HelloValidator {
    * Checks a link against the current membership of a secure cluster. Returns the reason to reject the link,
    * or `undefined` if it is allowed.
    */
-  checkTrust(link: Link): LinkRejection | undefined {
-    const { identity, hello } = link;
+  checkTrust({ identity, hello }: Link): LinkRejection | undefined {
     const trust = this.#core.options.trustStore?.state;
     if (!trust) return undefined;
-    if (identity && !isTrusted(trust, identity)) return EVICTED;
+    if (identity) return isTrusted(trust, identity) ? undefined : EVICTED;
     if (!hello) return undefined;
-    if (identity) return usesForeignId(this.#core, link, hello) ? FOREIGN_ID : undefined;
     // The link is not authenticated, so use the remote peer's name to guess whether that peer is now a member
     // of the secure cluster. A wrong guess only costs a redial.
     const admittedNames = [...trust.members.values()];

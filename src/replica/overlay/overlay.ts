@@ -28,7 +28,6 @@ import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
 import type { Turn } from '../core/turn.js';
-import { isRestricted } from '../core/restricted-links.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isPresumedInSync, countUnconfirmed } from '../sync/remote-vectors.js';
@@ -309,7 +308,7 @@ export class Overlay implements Component {
     // `REPLACED` means that another process has connected with this peer's id. After a normal restart, the
     // old process is gone and cannot receive this code. Receiving it therefore shows that two running
     // processes have the same id.
-    if (code === 'REPLACED' && link.hello && !isRestricted(this.#core, link)) throw createDuplicateIdError();
+    if (code === 'REPLACED' && link.hello) throw createDuplicateIdError();
     link.goodbye = code;
     const advice = this.#recordGoodbye(link, code, reason);
     const level = this.#isUsualGoodbye(code)

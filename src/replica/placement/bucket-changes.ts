@@ -4,7 +4,7 @@ import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { BucketIds } from '../../model/placement/bucket-ids.js';
 import type { ConfigBucket } from '../../model/placement/config-buckets.js';
 import type { BucketChange } from '../../model/placement/placement-view.js';
-import { matchesSelectors, MAX_SELECTORS, selectsMember } from '../../model/placement/selectors.js';
+import { matchesSelectors } from '../../model/placement/selectors.js';
 import {
   type BucketDefinition,
   type CatalogStatement,
@@ -38,7 +38,7 @@ export interface PlannedChange {
 }
 
 /**
- * @throws RumeurError `FORBIDDEN`, `READ_ONLY`, `EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
+ * @throws RumeurError `READ_ONLY`, `EXISTS`, `BUCKET_UNKNOWN`, `ARGUMENT_INVALID`,
  *   `INVALID_STATE`, `LIMIT_REACHED`
  */
 export function planChange(
@@ -47,13 +47,6 @@ export function planChange(
   change: BucketChange,
   ids: BucketIds,
 ): PlannedChange {
-  const { trustStore, temporary } = core.options;
-  trustStore?.checkAdmin();
-  if (trustStore && temporary) {
-    throw new RumeurError('FORBIDDEN', 'a temporary peer cannot sign a change of the buckets', {
-      hint: 'repeat the call at a permanent peer with the role "admin"',
-    });
-  }
   if (core.isRetiring) {
     throw new RumeurError('READ_ONLY', 'this peer is being decommissioned, so the change could be lost', {
       hint: 'repeat the call at another peer',
@@ -113,7 +106,7 @@ export function createDefinition(
     on: [...on],
     shards,
     replicas: replicas ?? defaultReplicas,
-    initialHolder: pickInitialHolder(core, name, on),
+    initialHolder: pickInitialHolder(core, on),
     epoch: 1,
   };
 }
@@ -121,20 +114,8 @@ export function createDefinition(
 function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): BucketDefinition {
   const current = defineConfigBucket(core, wall, change) ?? getDefinition(core, change);
   const { on = current.on, replicas = current.replicas } = change;
-  // No peer with the role `member` holds a plain config bucket, so it has no former holders.
-  const tracksFormerHolders =
-    core.options.trustStore !== undefined && core.placement.catalog.get(change) !== undefined;
-  const formerOn = tracksFormerHolders ? listFormer(current, on) : undefined;
   const policy = choosePolicy(core, current);
-  const next = {
-    ...current,
-    revision: current.revision + 1,
-    policy,
-    on,
-    replicas,
-    ...(formerOn && { formerOn }),
-  };
-  delete next.isFallback;
+  const next = { ...current, revision: current.revision + 1, policy, on, replicas };
   if (!change.recover) return next;
   const hasCompleteCopy = (stored: BucketName): boolean =>
     core.placement.listCopies(stored).some(({ state }) => state !== 'joining');
@@ -147,7 +128,7 @@ function planUpdate(core: ReplicaCore, wall: number, change: Change<'update'>): 
   // The revision exceeds every epoch that an earlier statement can have used.
   return {
     ...next,
-    initialHolder: pickInitialHolder(core, next.name, on),
+    initialHolder: pickInitialHolder(core, on),
     epoch: next.revision,
     initialVoters: undefined,
   };
@@ -162,18 +143,6 @@ function choosePolicy({ buckets }: ReplicaCore, current: BucketDefinition): Buck
   const copy = buckets.get(current.name as BucketName);
   const hasData = copy !== undefined && copy.vector.size > 0;
   return hasData ? copy.policy.name : current.policy;
-}
-
-/** Returns the selectors of all peers that may still have a copy. An empty list selects every peer. */
-function listFormer(current: BucketDefinition, on: readonly string[]): string[] | undefined {
-  // The bucket is now on every peer, so no peer is a former holder.
-  if (on.length === 0) return undefined;
-  const wasOnEveryPeer = current.on.length === 0 || current.formerOn?.length === 0;
-  if (wasOnEveryPeer) return [];
-  const { formerOn = [] } = current;
-  const earlier = new Set([...current.on, ...formerOn]);
-  const former = [...earlier].filter((selector) => !on.includes(selector));
-  return former.length > 0 ? former.slice(0, MAX_SELECTORS) : undefined;
 }
 
 /** An update of a plain config bucket defines it under its stored name, so that it keeps its data. */
@@ -207,7 +176,7 @@ function getDefinition({ placement }: ReplicaCore, bucket: BucketRef): BucketDef
  * Prefers a running member that matches the selectors. Among equals, it prefers this peer, and then a
  * neighbour. A peer without a durable store is the last choice.
  */
-function pickInitialHolder(core: ReplicaCore, name: string, on: readonly string[]): PeerId {
+function pickInitialHolder(core: ReplicaCore, on: readonly string[]): PeerId {
   const { self, members, options, placement } = core;
   const others = members
     .listActive()
@@ -216,14 +185,8 @@ function pickInitialHolder(core: ReplicaCore, name: string, on: readonly string[
   const neighbours = others.filter((peer) => findLink(core, peer));
   const candidates = [...neighbours, ...others];
   if (actsAsMember(core)) candidates.unshift(self.peer);
-  const isSelected = (peer: PeerId): boolean => {
-    const labels = placement.getLabels(peer);
-    return placement.getRole(peer) === 'member'
-      ? selectsMember(name, on, labels)
-      : matchesSelectors(on, labels);
-  };
-  const mayHoldAnyBucket = (peer: PeerId): boolean => placement.getRole(peer) !== 'member';
-  const holder = candidates.find(isSelected) ?? candidates.find(mayHoldAnyBucket);
+  const matching = candidates.find((peer) => matchesSelectors(on, placement.getLabels(peer)));
+  const holder = matching ?? candidates[0];
   if (holder) return holder;
   if (!options.temporary) return self.peer;
   throw new RumeurError('INVALID_STATE', 'no running member can hold the first copy of the bucket', {

@@ -1,9 +1,7 @@
-import type { PeerId } from '../../model/base/ids.js';
 import { toLayoutSeed } from '../../model/placement/bucket-ids.js';
 import { computeLayout } from '../../model/placement/layout.js';
 import {
   type BucketDefinition,
-  type CatalogStatement,
   DEFAULT_REPLICAS,
   type ShardLayout,
 } from '../../model/placement/statements.js';
@@ -12,9 +10,9 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { PlacementState } from './placement-state.js';
 
-/** How long the first admin waits, so that one statement covers several changes. */
+/** How long the first member waits, so that one statement covers several changes. */
 const FIRST_DELAY_MS = 500;
-/** How much longer each further admin waits. It adds the statement only if the others have failed to. */
+/** How much longer each further member waits. It adds the statement only if the others have failed to. */
 const FALLBACK_DELAY_MS = 3_000;
 const MAX_FALLBACKS = 10;
 /**
@@ -35,9 +33,7 @@ interface Check {
   dueAt: number;
 }
 
-/**
- * Finds the `layout` and `settle` statements that follow from a change of the members. Only admins add them.
- */
+/** Finds the `layout` statements that follow from a change of the members. */
 export class CatalogUpkeep {
   readonly #core: ReplicaCore;
   readonly #state: PlacementState;
@@ -62,12 +58,11 @@ export class CatalogUpkeep {
     const { options, isRecovered } = this.#core;
     if (this.#version === this.#state.version || !isRecovered) return;
     this.#version = this.#state.version;
-    const isAdmin = options.durable && !options.trustStore?.state.isRestricted;
-    const definitions = isAdmin ? this.#state.catalog.list() : [];
+    const definitions = options.durable ? this.#state.catalog.list() : [];
     const checks = new Map<string, Check>();
     for (const definition of definitions) {
-      const needsUpkeep = definition.shards !== undefined || definition.formerOn !== undefined;
-      if (needsUpkeep) checks.set(toQualifiedName(definition), this.#schedule(now, definition));
+      if (definition.shards === undefined) continue;
+      checks.set(toQualifiedName(definition), this.#schedule(now, definition));
     }
     this.#checks = checks;
     this.#changed = undefined;
@@ -79,8 +74,8 @@ export class CatalogUpkeep {
     const key = toQualifiedName(definition);
     const last = this.#checks.get(key);
     const current = state.catalog.getLayout(definition);
-    const candidates = definition.shards && state.listShardCandidates(definition);
-    const inputs = JSON.stringify([definition.revision, candidates, this.#maySettle(definition)]);
+    const candidates = state.listShardCandidates(definition);
+    const inputs = JSON.stringify([definition.revision, candidates]);
     const layout = JSON.stringify(current ?? null);
     const hasSameInputs = last?.inputs === inputs;
     const hasSameLayout = last?.layout === layout;
@@ -88,7 +83,7 @@ export class CatalogUpkeep {
 
     const published = hasSameInputs ? last.published : 0;
     const check = { inputs, layout, published, dueAt: now };
-    // A peer without a record or a role may still be a member. This peer then lets the others decide first.
+    // A peer without a record or a known key may still be a member. This peer then lets the others decide first.
     const holders = current?.peers ?? [];
     const hasUnknownHolder = holders.some((peer) => !state.isKnown(peer));
     if (key === this.#changed && !hasUnknownHolder) return check;
@@ -104,25 +99,21 @@ export class CatalogUpkeep {
     return check;
   }
 
-  /** Counts the running admins that go before this peer. */
+  /** Counts the running members that go before this peer. */
   #getRank(): number {
     const { self, members } = this.#core;
-    const isRunningAdmin = (peer: PeerId): boolean =>
-      !members.isDown(peer) && this.#state.getRole(peer) !== 'member';
     const allMembers = this.#state.listMatching([]);
-    const before = allMembers.filter((peer) => peer < self.peer && isRunningAdmin(peer));
+    const before = allMembers.filter((peer) => peer < self.peer && !members.isDown(peer));
     return Math.min(before.length, MAX_FALLBACKS);
   }
 
   /** Returns the statements to add now. If the caller fails to add one, it is returned again later. */
-  takeDue({ now }: Turn): CatalogStatement[] {
+  takeDue({ now }: Turn): ShardLayout[] {
     if (now < this.nextWakeAt) return [];
     const statements = this.#state.catalog.list().flatMap((definition) => {
       const check = this.#checks.get(toQualifiedName(definition));
       if (!check || now < check.dueAt) return [];
-      const { name, id, revision } = definition;
-      const missing: CatalogStatement[] = this.#planLayout(definition);
-      if (this.#maySettle(definition)) missing.push({ kind: 'settle', name, id, revision });
+      const missing = this.#planLayout(definition);
       if (missing.length > 0) {
         check.published++;
         check.dueAt = now + getCorrectionDelayMs(check.published);
@@ -142,9 +133,9 @@ export class CatalogUpkeep {
 
   /** Returns the next layout, unless the current one is right. Without candidates, the current one stays. */
   #planLayout(definition: BucketDefinition): ShardLayout[] {
-    const { name, id, shards, replicas = DEFAULT_REPLICAS } = definition;
+    const { name, id, replicas = DEFAULT_REPLICAS } = definition;
     const candidates = this.#state.listShardCandidates(definition);
-    if (shards === undefined || candidates.length === 0) return [];
+    if (candidates.length === 0) return [];
     const previous = listStoredNames(definition).map((stored) => this.#state.listAssigned(stored));
     const seed = toLayoutSeed(id);
     const next = computeLayout({ previous, candidates, replicas, seed });
@@ -153,16 +144,6 @@ export class CatalogUpkeep {
     const revision = (this.#state.catalog.getLayout(definition)?.revision ?? 0) + 1;
     const holders = next.map((ids) => ids.map((peer) => peers.indexOf(peer)));
     return [{ kind: 'layout', name, id, revision, peers, holders }];
-  }
-
-  /** Whether the bucket is served, and no peer needs its `formerOn` any more. */
-  #maySettle(definition: BucketDefinition): boolean {
-    const state = this.#state;
-    if (definition.formerOn === undefined) return false;
-    if (state.listFormerHolders(definition).some(({ hasAccess }) => hasAccess)) return false;
-    return listStoredNames(definition).every((stored) =>
-      state.listCopies(stored).some((copy) => copy.state === 'serving'),
-    );
   }
 }
 

@@ -1,4 +1,3 @@
-import { TRUST_BUCKET } from '../../model/base/ids.js';
 import {
   type ConfigBucket,
   describeConfigDifference,
@@ -38,7 +37,7 @@ export class ConfigSeeding {
   constructor(core: ReplicaCore, state: PlacementState, catalog: BucketState) {
     this.#core = core;
     this.#state = state;
-    this.#source = core.buckets.get(TRUST_BUCKET) ?? catalog;
+    this.#source = catalog;
   }
 
   /** Returns the definitions to add now. If the caller fails to add one, it is returned again. */
@@ -46,10 +45,11 @@ export class ConfigSeeding {
     if (turn.now < this.nextWakeAt) return [];
     const core = this.#core;
     const missing = [...this.#state.configured].filter(([name, bucket]) => this.#isMissing(name, bucket));
-    const due = missing.filter(([, bucket]) => this.#maySeed(bucket.on ?? []));
-    // In a secure cluster, a member that matches may join later.
+    const labels = this.#state.getLabels(core.self.peer);
+    const due = missing.filter(([, bucket]) => matchesSelectors(bucket.on ?? [], labels));
+    // In a secure cluster, an invitation may give this peer matching labels later.
     const awaited = core.options.trustStore ? missing : due;
-    if (awaited.length === 0 || !this.#mayDefineBuckets()) {
+    if (awaited.length === 0 || core.options.temporary || core.isRetiring) {
       this.nextWakeAt = Infinity;
       return [];
     }
@@ -77,25 +77,10 @@ export class ConfigSeeding {
     return !catalog.isDeleted(toConfigRef(name, bucket));
   }
 
-  #mayDefineBuckets(): boolean {
-    const { options, isRetiring } = this.#core;
-    if (options.temporary || isRetiring) return false;
-    return !options.trustStore?.state.isRestricted;
-  }
-
   /** A definition is permanent. One that contradicts an existing bucket would disable it at every peer. */
   #refuse(turn: Turn, bucket: string, message: string): void {
     this.#refused.add(bucket);
     turn.log('warn', 'bucket-config-ignored', message, { bucket });
-  }
-
-  /** A peer with the role `member` cannot define a bucket, so an admin does so for it. */
-  #maySeed(on: readonly string[]): boolean {
-    const state = this.#state;
-    return (
-      matchesSelectors(on, state.getLabels(this.#core.self.peer)) ||
-      state.listMatching(on).some((peer) => state.getRole(peer) === 'member')
-    );
   }
 
   /** Whether this peer has the catalog and the members of a neighbour, or has no neighbour to wait for. */

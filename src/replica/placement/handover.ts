@@ -5,7 +5,6 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { CopyQueries } from './copy-queries.js';
 import type { LocalCopies } from './local-copies.js';
-import type { PlacementState } from './placement-state.js';
 
 /** A copy stays this long after its last reply, because the call then reads its session token or awaits acks. */
 const REPLY_GRACE_MS = 100;
@@ -13,7 +12,6 @@ const REPLY_GRACE_MS = 100;
 /** Hands over and drops the complete copies that this peer is no longer assigned. */
 export class Handover {
   readonly #core: ReplicaCore;
-  readonly #state: PlacementState;
   readonly #copies: LocalCopies;
   readonly #queries: CopyQueries;
   /** The writes that each `leaving` copy had when it stopped serving and acknowledging. */
@@ -21,26 +19,18 @@ export class Handover {
   /** The flush that answers the last writes of the `leaving` copies, and the time at which it completed. */
   #flush = { mark: 0, completedAt: -Infinity };
 
-  constructor(core: ReplicaCore, state: PlacementState, copies: LocalCopies, queries: CopyQueries) {
+  constructor(core: ReplicaCore, copies: LocalCopies, queries: CopyQueries) {
     this.#core = core;
-    this.#state = state;
     this.#copies = copies;
     this.#queries = queries;
   }
 
   /** Performs the next step for an unassigned copy. Call it periodically. */
   advance(turn: Turn, bucket: BucketState): void {
-    // No link replicates a copy that this peer may not hold. It must not serve, and its writes must stay.
-    const isForbidden = !this.#state.mayPeerHold(this.#core.self.peer, bucket.name);
     // Even an empty copy must stay while it is the only complete one, because new copies need it to join.
     const isNeeded = bucket.isVoter || !this.#isReplaced(bucket.name);
-    if (isNeeded && !isForbidden) {
+    if (isNeeded) {
       this.#copies.update(turn, bucket, 'serving');
-      return;
-    }
-    const isEmpty = bucket.vector.size === 0;
-    if (isForbidden && isEmpty && !isNeeded) {
-      this.#copies.drop(turn, bucket);
       return;
     }
     if (bucket.copy === 'serving') {
@@ -54,7 +44,6 @@ export class Handover {
     const sources = this.#queries.poll(turn, bucket);
     const isConfirmed = sources.some(({ latest }) => latest?.isServing && dots.within(latest.vector));
     if (!isConfirmed) return;
-    if (isForbidden) return;
     // A call that the copy has accepted would end with an unknown outcome.
     const lastReplyAt = Math.max(bucket.idleSince, this.#flush.completedAt);
     if (turn.now < lastReplyAt + REPLY_GRACE_MS) return;
@@ -75,8 +64,6 @@ export class Handover {
     const assigned = placement.listAssigned(name);
     const servingCopies = placement.listCopies(name).filter(({ state }) => state === 'serving');
     const serving = new Set(servingCopies.map(({ peer }) => peer));
-    // A layout may still list this peer after a new invitation has changed its labels.
-    serving.delete(this.#core.self.peer);
     return isRecovered && assigned.length > 0 && assigned.every((peer) => serving.has(peer));
   }
 

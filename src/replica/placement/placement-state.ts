@@ -1,25 +1,13 @@
 import { getOrCreate } from '../../model/base/collections.js';
-import { type BucketName, CATALOG_BUCKET, isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import { Catalog } from '../../model/placement/catalog.js';
 import { type ConfigBucket, toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CopyState } from '../../model/placement/copy-state.js';
 import type { ShardCandidate } from '../../model/placement/layout.js';
-import type { AnnouncedCopy, FormerHolder, PlacementView } from '../../model/placement/placement-view.js';
-import {
-  type Labels,
-  matchesSelectors,
-  parseLabels,
-  selectsMember,
-} from '../../model/placement/selectors.js';
+import type { AnnouncedCopy, PlacementView } from '../../model/placement/placement-view.js';
+import { type Labels, matchesSelectors, parseLabels } from '../../model/placement/selectors.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
-import {
-  type BucketRef,
-  CONFIG_ID,
-  listStoredNames,
-  parseStoredName,
-} from '../../model/placement/stored-names.js';
-import type { PeerRole } from '../../model/security/role.js';
-import { getAccess, type PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
+import { type BucketRef, CONFIG_ID, parseStoredName } from '../../model/placement/stored-names.js';
 import { isDown, isEvicted, type MemberRecord } from '../../protocol/member-records.js';
 import { activeLinks, actsAsMember, type ReplicaCore } from '../core/replica-core.js';
 
@@ -73,9 +61,7 @@ export class PlacementState implements PlacementView {
     const stored = name as BucketName;
     const configured = this.configured.get(name);
     if (!configured) return false;
-    const remote = activeLinks(core)
-      .filter(({ identity }) => this.mayHold(identity, stored))
-      .flatMap(({ remoteBuckets }) => remoteBuckets.get(stored) ?? []);
+    const remote = activeLinks(core).flatMap(({ remoteBuckets }) => remoteBuckets.get(stored) ?? []);
     if (configured.shards === undefined) return remote.some(({ policy }) => policy !== configured.policy);
     // The config asks for shards, so any unsharded copy contradicts it.
     return remote.length > 0 || core.buckets.has(stored) || this.listCopies(stored).length > 0;
@@ -95,9 +81,7 @@ export class PlacementState implements PlacementView {
     const definition = this.catalog.findOwner(stored);
     if (!definition) return this.listCopies(stored).map(({ peer }) => peer);
     const { shard } = parseStoredName(stored);
-    if (shard === undefined) {
-      return this.listMatching(definition.on).filter((peer) => this.mayPeerHold(peer, stored));
-    }
+    if (shard === undefined) return this.listMatching(definition.on);
     const layout = this.catalog.getLayout(definition);
     if (!layout) return [];
     const peerIndexes = layout.holders[shard] ?? [];
@@ -123,7 +107,7 @@ export class PlacementState implements PlacementView {
     if (peer === self.peer) return true;
     if (!record) return false;
     if (isEvicted(record)) return true;
-    // In a secure cluster, the role and the labels come from the trust store.
+    // In a secure cluster, the labels of its invitation come from the trust store.
     return !options.trustStore || this.#findKey(peer) !== undefined;
   }
 
@@ -141,11 +125,9 @@ export class PlacementState implements PlacementView {
   wantsCopy(stored: BucketName): boolean {
     const { self, buckets } = this.#getCore();
     const definition = this.catalog.findOwner(stored);
-    if (definition?.shards !== undefined) {
-      return this.listAssigned(stored).includes(self.peer) && this.mayPeerHold(self.peer, stored);
-    }
+    if (definition?.shards !== undefined) return this.listAssigned(stored).includes(self.peer);
     if (!definition) return buckets.has(stored);
-    return matchesSelectors(definition.on, this.getLabels(self.peer)) && this.mayPeerHold(self.peer, stored);
+    return matchesSelectors(definition.on, this.getLabels(self.peer));
   }
 
   listCopies(stored: BucketName): readonly AnnouncedCopy[] {
@@ -169,9 +151,6 @@ export class PlacementState implements PlacementView {
       if (peer === self.peer) continue;
       const states = new Map(record.copies);
       for (const [stored] of record.vectors) {
-        // A peer with the role `member` does not replicate a bucket without a definition.
-        const isLocal = !this.mayPeerHold(self.peer, stored) && !this.catalog.findOwner(stored);
-        if (isLocal || !this.mayPeerHold(peer, stored)) continue;
         const state = states.get(stored) ?? 'serving';
         getOrCreate(index, stored, () => []).push({ peer, name, url, state, isDown: isDown(record) });
       }
@@ -180,64 +159,17 @@ export class PlacementState implements PlacementView {
     return index;
   }
 
-  mayHold(identity: Pick<PeerIdentity, 'key' | 'isGuest'> | undefined, stored: BucketName): boolean {
-    const trust = this.#getCore().options.trustStore?.state;
-    if (!trust || !identity) return true;
-    const access = getAccess(trust, { ...identity, url: null });
-    // Authenticated peers exchange only signed statements.
-    if (!access || stored === CATALOG_BUCKET) return false;
-    if (access.role === 'admin') return true;
-    const definition = this.catalog.findOwner(stored);
-    if (!definition) return false;
-    const { name, on, formerOn } = definition;
-    if (selectsMember(name, on, access.labels)) return true;
-    // A former holder keeps its access, so that it can hand over its writes.
-    return formerOn !== undefined && selectsMember(name, formerOn, access.labels);
-  }
-
-  mayPeerHold(peer: PeerId, stored: BucketName): boolean {
-    const key = this.#findKey(peer);
-    if (key === undefined || this.getRole(peer) !== 'member') return true;
-    return this.mayHold({ key }, stored);
-  }
-
-  listFormerHolders(definition: BucketDefinition): readonly FormerHolder[] {
-    const { members, options } = this.#getCore();
-    if (!options.trustStore || definition.on.length === 0) return [];
-    const { on, formerOn } = definition;
-    const stored = new Set(listStoredNames(definition));
-    return members.listActive().flatMap((record) => {
-      const { peer, name, vectors } = record;
-      const labels = this.getLabels(peer);
-      if (this.getRole(peer) !== 'member' || matchesSelectors(on, labels)) return [];
-      const hasAccess = formerOn !== undefined && selectsMember(definition.name, formerOn, labels);
-      const announcesCopy = vectors.some(([bucket]) => stored.has(bucket));
-      // A member that is down may have opened a copy since its last announcement.
-      const mayHaveNewCopy = hasAccess && isDown(record);
-      return announcesCopy || mayHaveNewCopy ? { peer, name, hasAccess } : [];
-    });
-  }
-
-  getRole(peer: PeerId): PeerRole | undefined {
-    const key = this.#findKey(peer);
-    if (key === undefined) return undefined;
-    return this.#getCore().options.trustStore?.state.getRole(key);
-  }
-
   #findKey(peer: PeerId): string | undefined {
     const { self, options } = this.#getCore();
     return peer === self.peer ? options.trustStore?.self : options.trustStore?.state.findKey(peer);
   }
 
-  /** In a secure cluster, only an admin can add labels to those of its invitation. */
+  /** In a secure cluster, the labels of an invitation override those of the config. */
   getLabels(peer: PeerId): Labels {
-    const trust = this.#getCore().options.trustStore?.state;
-    if (!trust) return this.#getConfiguredLabels(peer);
+    const configured = this.#getConfiguredLabels(peer);
     const key = this.#findKey(peer);
-    const role = this.getRole(peer);
-    if (key === undefined || !role) return {};
-    const configured = role === 'admin' ? this.#getConfiguredLabels(peer) : undefined;
-    return { ...configured, ...trust.getLabels(key) };
+    if (key === undefined) return configured;
+    return { ...configured, ...this.#getCore().options.trustStore?.state.getLabels(key) };
   }
 
   #getConfiguredLabels(peer: PeerId): Labels {

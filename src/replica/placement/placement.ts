@@ -10,7 +10,6 @@ import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { StoredState } from '../state/store-interface.js';
 import { planChange } from './bucket-changes.js';
-import { CatalogReplication } from './catalog-replication.js';
 import { CatalogUpkeep } from './catalog-upkeep.js';
 import { ConfigSeeding } from './config-seeding.js';
 import { CopyLifecycle } from './copy-lifecycle.js';
@@ -18,6 +17,7 @@ import { CopyQueries } from './copy-queries.js';
 import { Handover } from './handover.js';
 import { LocalCopies } from './local-copies.js';
 import type { PlacementState } from './placement-state.js';
+import { StoredStatements } from './stored-statements.js';
 
 /**
  * The component that replicates the bucket catalog, and makes this peer's copies follow it. See
@@ -30,7 +30,7 @@ export class Placement implements Component {
   readonly name = 'placement';
   readonly #state: PlacementState;
   readonly #core: ReplicaCore;
-  readonly #catalog: CatalogReplication;
+  readonly #statements: StoredStatements;
   readonly #ids: BucketIds;
   readonly #seeding: ConfigSeeding;
   readonly #upkeep: CatalogUpkeep;
@@ -49,10 +49,10 @@ export class Placement implements Component {
   constructor(core: ReplicaCore, state: PlacementState, bucket: BucketState, stored: StoredState) {
     const queries = new CopyQueries(core);
     const copies = new LocalCopies(core, state, stored);
-    const handover = new Handover(core, state, copies, queries);
+    const handover = new Handover(core, copies, queries);
     this.#core = core;
     this.#state = state;
-    this.#catalog = new CatalogReplication(core, state.catalog, bucket);
+    this.#statements = new StoredStatements(core, state.catalog, bucket);
     this.#ids = new BucketIds(core.random);
     this.#upkeep = new CatalogUpkeep(core, state);
     this.#seeding = new ConfigSeeding(core, state, bucket);
@@ -84,7 +84,7 @@ export class Placement implements Component {
         turn.reply(request, { kind: 'bucketChanged', definition });
         return;
       }
-      const error = this.#catalog.add(turn, statement);
+      const error = this.#statements.add(turn, statement);
       if (error) throw error;
       if (change.do === 'create') this.#ids.advance();
       this.#upkeep.onChanged(definition);
@@ -103,14 +103,13 @@ export class Placement implements Component {
   }
 
   wake(turn: Turn): void {
-    this.#catalog.wake(turn);
     for (const statement of [...this.#seeding.takeDue(turn), ...this.#upkeep.takeDue(turn)]) {
-      this.#catalog.add(turn, statement);
+      this.#statements.add(turn, statement);
     }
   }
 
   end(turn: Turn): void {
-    this.#catalog.loadChanges(turn);
+    this.#statements.loadChanges(turn);
     if (this.#catalogVersion !== this.#state.catalog.version) this.#logWarnings(turn);
     this.#lifecycle.end(turn);
     this.#upkeep.end(turn);
@@ -139,7 +138,6 @@ export class Placement implements Component {
   }
 
   nextWakeAt(now: number): number {
-    if (this.#catalog.hasWork) return now;
     return Math.min(this.#lifecycle.nextWakeAt(now), this.#seeding.nextWakeAt, this.#upkeep.nextWakeAt);
   }
 }

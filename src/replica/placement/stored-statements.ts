@@ -1,3 +1,4 @@
+import { RumeurError } from '../../model/base/errors.js';
 import { CATALOG_BUCKET } from '../../model/base/ids.js';
 import { type Cell, getCellKey } from '../../model/cell.js';
 import { parseBucketNumber } from '../../model/placement/bucket-ids.js';
@@ -11,6 +12,7 @@ import {
 import { type CatalogStatement, parseStatement, toCatalogEntry } from '../../model/placement/statements.js';
 import { supersedes } from '../../model/placement/supersedes.js';
 import type { BucketState } from '../core/bucket-state.js';
+import { findClockError } from '../core/clock-offset.js';
 import { listChanges } from '../core/frame-update.js';
 import type { LocalWrite } from '../core/inputs-and-effects.js';
 import type { ReplicaCore } from '../core/replica-core.js';
@@ -20,63 +22,70 @@ import type { Turn } from '../core/turn.js';
 const REMOVALS_PER_BATCH = 1_000;
 
 /**
- * The statements in the catalog bucket.
+ * Keeps the catalog equal to the statements in the catalog bucket, which every link replicates.
  *
  * The batch that adds a statement also deletes the statements that it makes redundant. A batch is atomic, so no
  * peer receives the deletes without the replacement.
  */
 export class StoredStatements {
   /** The deletions in the stored summaries. */
-  readonly deleted = new DeletedSerials();
+  readonly #deleted = new DeletedSerials();
+  readonly #core: ReplicaCore;
   readonly #bucket: BucketState;
   readonly #catalog: Catalog;
   readonly #byKey = new Map<string, CatalogStatement>();
 
   constructor(core: ReplicaCore, catalog: Catalog, bucket: BucketState) {
+    this.#core = core;
     this.#bucket = bucket;
     this.#catalog = catalog;
     if (bucket.keys === 0) return;
     for (const cell of core.view.cells(CATALOG_BUCKET, {})) this.#load(getCellKey(cell), cell);
   }
 
-  list(): CatalogStatement[] {
-    return [...this.#byKey.values()];
-  }
-
-  /** Returns the statements that this turn has stored. */
-  loadChanges(turn: Turn): CatalogStatement[] {
+  /** Loads the statements that this turn has stored. */
+  loadChanges(turn: Turn): void {
+    if (!turn.hasWrittenTo(CATALOG_BUCKET)) return;
     const updates = turn.changes.filter(({ bucket }) => bucket === CATALOG_BUCKET);
-    return listChanges(updates).flatMap(({ entry, cell }) => this.#load(entry.key, cell) ?? []);
+    for (const { entry, cell } of listChanges(updates)) this.#load(entry.key, cell);
   }
 
-  #load(key: string, cell: Cell): CatalogStatement | undefined {
+  #load(key: string, cell: Cell): void {
     const value = cell[0]?.value;
     const statement = value ? parseStatement(value) : undefined;
-    if (statement) this.#remember(key, statement);
-    else this.#byKey.delete(key);
-    return statement;
+    if (!statement) {
+      this.#byKey.delete(key);
+      return;
+    }
+    this.#remember(key, statement);
+    this.#catalog.add(statement);
   }
 
   #remember(key: string, statement: CatalogStatement): void {
     this.#byKey.set(key, statement);
-    if (statement.kind === 'summary') this.deleted.add(statement);
+    if (statement.kind === 'summary') this.#deleted.add(statement);
   }
 
-  /** Returns whether the statement was stored. A peer with a wrong clock stores nothing. */
-  add(turn: Turn, added: CatalogStatement): boolean {
+  /**
+   * Adds a statement to the catalog of the cluster.
+   * @returns `CLOCK_DRIFT` if it cannot
+   */
+  add(turn: Turn, added: CatalogStatement): RumeurError | undefined {
     const statement = this.#fold(added);
     const entry = toCatalogEntry(statement);
     const redundant = [...this.#byKey].filter(
       ([, stored]) => supersedes(statement, stored) || this.#isAboutDeletedBucket(stored, added),
     );
     const deletes = redundant.slice(0, REMOVALS_PER_BATCH).map(([key]) => ({ key, value: null }));
-    const isStored = (): boolean => this.read(turn, entry.key) !== undefined;
-    this.write(turn, [entry, ...deletes]);
+    const isStored = (): boolean => Boolean(turn.get(this.#bucket, entry.key)[0]?.value);
+    this.#write(turn, [entry, ...deletes]);
     // An entry with a timestamp in the future cannot be deleted yet, which must not block the change.
-    if (!isStored()) this.write(turn, [entry]);
-    if (!isStored()) return false;
+    if (!isStored()) this.#write(turn, [entry]);
+    if (!isStored()) {
+      return findClockError(this.#core, turn) ?? new RumeurError('INTERNAL', 'cannot store the statement');
+    }
     this.#remember(entry.key, statement);
-    return true;
+    return undefined;
   }
 
   /** Merges a deletion into the stored summaries of its page. Returns any other statement unchanged. */
@@ -86,7 +95,7 @@ export class StoredStatements {
     if (!number) return statement;
     const { series, serial } = number;
     const page = toPage(series);
-    const summary = this.deleted.extend({ kind: 'summary', page, serials: [[series, [serial, serial]]] });
+    const summary = this.#deleted.extend({ kind: 'summary', page, serials: [[series, [serial, serial]]] });
     return countRanges(summary) <= MAX_SUMMARY_RANGES ? summary : statement;
   }
 
@@ -97,11 +106,7 @@ export class StoredStatements {
     return added.kind === 'delete' && added.id === stored.id && added.name === stored.name;
   }
 
-  read(turn: Turn, key: string): string | undefined {
-    return turn.get(this.#bucket, key)[0]?.value ?? undefined;
-  }
-
-  write(turn: Turn, ops: LocalWrite['ops']): void {
+  #write(turn: Turn, ops: LocalWrite['ops']): void {
     turn.emit({ kind: 'internalWrite', write: { bucket: CATALOG_BUCKET, ops } });
   }
 }

@@ -8,7 +8,6 @@ import { MAX_EXACT_INTERVALS, MAX_WRITER_IDS } from '../../protocol/limits.js';
 import { isSystemBucket, type WriterId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { MAX_OWN_SEQ } from '../core/own-writer-id.js';
 import type { Turn } from '../core/turn.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 
@@ -85,15 +84,6 @@ const LOG_INTERVAL_MS = 60_000;
 export const canAddWriter = (vector: VersionVector, writerId: WriterId): boolean =>
   vector.size < MAX_REMOTE_WRITERS || vector.get(writerId).length > 0;
 
-/** Returns the error for any write beyond `MAX_OWN_SEQ`. Such a write could repeat a version. */
-export function findSeqLimitError(bucket: BucketState | undefined): RumeurError | undefined {
-  if (!bucket || bucket.ownSeq < MAX_OWN_SEQ) return undefined;
-  const message = `cannot write to bucket '${toUserName(bucket.name)}': another holder has forged writes under the writer id of this peer`;
-  return new RumeurError('LIMIT_REACHED', message, {
-    hint: 'check its holders with the role "member", and evict the faulty one; then export the bucket, and import it into a new one',
-  });
-}
-
 /**
  * Returns the error for a user's write to a bucket that is running out of writer ids. It also applies to a
  * writer id that has already written. Otherwise, peers that always write before their first sync would use up
@@ -104,8 +94,6 @@ export function findWriterLimitError(
   bucket: BucketState | undefined,
 ): RumeurError | undefined {
   if (bucket?.copy !== 'serving') return undefined;
-  const seqError = findSeqLimitError(bucket);
-  if (seqError) return seqError;
   if (bucket.vector.size < MAX_WRITABLE_WRITERS) {
     return findTotalLimitError(core, bucket);
   }

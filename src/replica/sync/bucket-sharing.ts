@@ -11,10 +11,9 @@ import type { Turn } from '../core/turn.js';
 import { clearRemoteVector } from './remote-vectors.js';
 
 /** Whether this peer may announce a bucket on a link, and replicate it there. */
-export function mayShare({ placement }: ReplicaCore, { identity }: Link, { name }: BucketState): boolean {
+export function mayShare({ identity }: Link, { name }: BucketState): boolean {
   // Only an authenticated peer may receive trust records.
-  if (name === TRUST_BUCKET && identity === undefined) return false;
-  return placement.mayHold(identity, name);
+  return name !== TRUST_BUCKET || identity !== undefined;
 }
 
 /**
@@ -30,8 +29,6 @@ export class BucketSharing implements Component {
   readonly name = 'bucket-sharing';
   readonly #core: ReplicaCore;
   readonly #logThrottle = new LogThrottle();
-  /** The versions of the trust store and the catalog when the links were last checked. */
-  #checked = { records: 0, catalog: 0 };
 
   readonly handlers: MessageHandlers = {
     bucketHeld: (turn, link, message) => this.#onHeld(turn, link, message),
@@ -50,33 +47,6 @@ export class BucketSharing implements Component {
     this.#core = core;
   }
 
-  /** In a secure cluster, a new statement can grant or withdraw a neighbour's access to a bucket. */
-  begin(turn: Turn): void {
-    if (!this.#isStale) return;
-    const core = this.#core;
-    this.#checked = {
-      records: core.options.trustStore?.version ?? 0,
-      catalog: core.placement.catalog.version,
-    };
-    for (const link of core.links.values()) {
-      for (const bucket of core.buckets.values()) {
-        if (mayShare(core, link, bucket)) this.#offer(turn, link, bucket);
-        else withdraw(turn, link, bucket);
-      }
-    }
-  }
-
-  get #isStale(): boolean {
-    const { options, placement } = this.#core;
-    if (!options.trustStore) return false;
-    const { records, catalog } = this.#checked;
-    return records !== options.trustStore.version || catalog !== placement.catalog.version;
-  }
-
-  nextWakeAt(now: number): number {
-    return this.#isStale ? now : Infinity;
-  }
-
   #onLinked(turn: Turn, link: Link, hello: Hello): void {
     const copies = new Map(hello.copies);
     for (const { bucket, policy } of hello.buckets) {
@@ -93,7 +63,7 @@ export class BucketSharing implements Component {
     if (!link.hello || link.closing) return;
     // Messages about the old copy may arrive until the neighbour acknowledges the close.
     if (link.withdrawn.has(name)) return;
-    if (!mayShare(this.#core, link, bucket)) return;
+    if (!mayShare(link, bucket)) return;
     if (link.announced.get(name) !== copy) {
       link.announced.set(name, copy);
       turn.send(link, { type: 'bucketHeld', bucket: name, policy: policy.name, copy });

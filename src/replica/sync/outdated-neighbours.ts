@@ -42,7 +42,7 @@ export function findPeerWithWrites(
     if (!hasWrites(announced) && !isOmitted(announced)) continue;
     // A neighbour's own vector is newer than its announcement.
     if (findLink(core, record.peer)?.completeVectors.has(name)) continue;
-    if (mayReturn(core, record) && core.placement.mayPeerHold(record.peer, name)) return record;
+    if (mayReturn(core, record)) return record;
   }
   return undefined;
 }

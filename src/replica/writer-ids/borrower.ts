@@ -3,7 +3,7 @@ import type { BucketName } from '../../model/base/ids.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { IdleWriter } from '../../protocol/messages.js';
-import { describeOwnWriter, skipForgedSeqs, switchWriterId } from '../core/own-writer-id.js';
+import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.js';
 import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { buildsOnOwnWrites } from '../state/writer-history.js';
@@ -65,14 +65,14 @@ export class Borrower {
   beforeWrite(now: number): void {
     if (!this.#mayBorrow) return;
     this.#mayBorrow = false;
-    const mayFindId = this.#pool.countReady(null) > 0 || this.#lenders.mayLend(now);
+    const mayFindId = this.#pool.readyCount > 0 || this.#lenders.mayLend(now);
     this.#core.awaitsWriterId = mayFindId && this.#isUnused();
   }
 
   /** Performs the next step of the search. Call it at the end of each turn. */
   advance(turn: Turn): void {
     if (!this.#core.awaitsWriterId) return;
-    const pooled = this.#pool.take(null);
+    const pooled = this.#pool.take();
     if (pooled) {
       this.receive(turn, pooled, undefined);
       return;
@@ -102,19 +102,9 @@ export class Borrower {
     core.clock.observe(stamp);
     core.writerHistory.borrowedUpTo = stamp;
     switchWriterId(core, writerId, lastSeqs);
-    this.#skipForgeries(turn, writer);
     this.#catchUp = lender && { lender, until: turn.now + CATCH_UP_TIMEOUT_MS, targets: new Map() };
     turn.emit({ kind: 'writerIdBorrowed' });
     turn.log('info', 'writer-id-borrowed', 'continuing the writer id of a peer that has left', { writerId });
-  }
-
-  /** A `member` may have forged writes under the id while it was in a pool. */
-  #skipForgeries(turn: Turn, { lastSeqs }: IdleWriter): void {
-    const seqs = new Map(lastSeqs);
-    for (const bucket of this.#core.buckets.values()) {
-      const lastSeq = seqs.get(bucket.name) ?? 0;
-      if (bucket.ownSeq > lastSeq) skipForgedSeqs(this.#core, turn, bucket, lastSeq + 1, bucket.ownSeq);
-    }
   }
 
   stop(): void {

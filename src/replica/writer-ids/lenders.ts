@@ -1,7 +1,6 @@
 import type { PeerId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import { activeLinks, linkedPeers, type ReplicaCore } from '../core/replica-core.js';
-import { isRestricted } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 
 /** The neighbours that lend writer ids, and this peer's open request to one of them. */
@@ -15,11 +14,8 @@ export class Lenders {
     this.#core = core;
   }
 
-  /** A neighbour with the role `member` is never a lender, because it could lend an id that is in use. */
   #listCandidates(): Link[] {
-    return activeLinks(this.#core).filter(
-      (link) => !link.hello?.temporary && !isRestricted(this.#core, link),
-    );
+    return activeLinks(this.#core).filter((link) => !link.hello?.temporary);
   }
 
   #getOffer(link: Link): number {

@@ -5,24 +5,18 @@ import { MAX_POOLED_WRITER_IDS } from '../../protocol/limits.js';
 import type { IdleWriter } from '../../protocol/messages.js';
 import { omitDeletedBuckets } from '../core/own-writer-id.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import { isOpenToMemberRole } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 
-/** The maximum number of writer ids that a peer keeps for one key with the role `member`. */
-const MAX_RESERVED_WRITER_IDS = 16;
 /** The interval between checks for the missing writes of pooled ids. It doubles, because they may be lost. */
 const FIRST_RECHECK_MS = 50;
 const SLOWEST_RECHECK_MS = 10_000;
 
-/**
- * Whether the id has a write beyond its `lastSeqs`, which shows that another peer still uses it. A write that a
- * `member` could have forged does not count.
- */
+/** Whether the id has a write beyond its `lastSeqs`, which shows that another peer still uses it. */
 export function hasLaterWrites(core: ReplicaCore, { writerId, lastSeqs }: IdleWriter): boolean {
   const seqs = new Map(lastSeqs);
   for (const { name, vector } of core.buckets.values()) {
     const lastSeq = seqs.get(name) ?? 0;
-    if (highest(vector.get(writerId)) > lastSeq && !isOpenToMemberRole(core, name)) return true;
+    if (highest(vector.get(writerId)) > lastSeq) return true;
   }
   return false;
 }
@@ -46,16 +40,15 @@ export class WriterPool {
 
   constructor(core: ReplicaCore) {
     this.#core = core;
-    core.tables.register('pooled_writer_ids', MAX_POOLED_WRITER_IDS, () => this.#listAll(null).length);
+    core.tables.register('pooled_writer_ids', MAX_POOLED_WRITER_IDS, () => this.#listAll().length);
   }
 
-  #listAll(key: string | null): IdleWriter[] {
-    return [...this.#waiting, ...this.#ready].filter(({ reservedFor }) => reservedFor === key);
+  #listAll(): IdleWriter[] {
+    return [...this.#waiting, ...this.#ready];
   }
 
-  /** @param key the key of a borrower with the role `member`, or `null` for any other borrower */
-  countReady(key: string | null): number {
-    return this.#ready.filter(({ reservedFor }) => reservedFor === key).length;
+  get readyCount(): number {
+    return this.#ready.length;
   }
 
   isWaiting(writer: IdleWriter): boolean {
@@ -63,22 +56,16 @@ export class WriterPool {
   }
 
   add(turn: Turn, writer: IdleWriter): void {
-    const { writerId, reservedFor } = writer;
-    const share = this.#listAll(reservedFor);
-    // Only a snapshot of a running machine, or modified code, hands an id in twice.
-    if (writerId === this.#core.writerId || share.some((held) => held.writerId === writerId)) return;
-    const limit = reservedFor === null ? MAX_POOLED_WRITER_IDS : MAX_RESERVED_WRITER_IDS;
+    const { writerId } = writer;
+    const all = this.#listAll();
+    // Only a snapshot of a running machine hands an id in twice.
+    if (writerId === this.#core.writerId || all.some((held) => held.writerId === writerId)) return;
     // The id that has waited longest goes first, because its writes may be lost.
-    const displaced = share.length >= limit ? share[0] : undefined;
-    this.#discard((held) => held === displaced || this.#isForDepartedKey(held));
+    if (all.length >= MAX_POOLED_WRITER_IDS) this.#discard((held) => held === all[0]);
     this.#classify(turn, writer);
     if (!this.isWaiting(writer)) return;
     this.#recheckAt = turn.now;
     this.#recheckMs = FIRST_RECHECK_MS;
-  }
-
-  #isForDepartedKey({ reservedFor }: IdleWriter): boolean {
-    return reservedFor !== null && !this.#core.options.trustStore?.state.isMember(reservedFor);
   }
 
   #discard(matches: (writer: IdleWriter) => boolean): void {
@@ -88,15 +75,15 @@ export class WriterPool {
   }
 
   /** Removes an id for a borrower. It takes the newest, so that few ids have totals in each counter. */
-  take(key: string | null): IdleWriter | undefined {
-    const writer = this.#ready.findLast(({ reservedFor }) => reservedFor === key);
+  take(): IdleWriter | undefined {
+    const writer = this.#ready.at(-1);
     if (!writer) return undefined;
     this.#discard((held) => held === writer);
-    return hasLaterWrites(this.#core, writer) ? this.take(key) : writer;
+    return hasLaterWrites(this.#core, writer) ? this.take() : writer;
   }
 
   takeAll(): IdleWriter[] {
-    const all = [...this.#waiting, ...this.#ready];
+    const all = this.#listAll();
     this.#discard(() => true);
     return all;
   }
@@ -118,9 +105,9 @@ export class WriterPool {
     this.version++;
   }
 
-  /** Lists the ids whose writes have all arrived. Omits those from a `member`, which may be forged. */
+  /** Lists the ids whose writes have all arrived. */
   listComplete(): WriterId[] {
-    const complete = this.#listAll(null).filter((writer) => this.#hasAllWrites(writer));
+    const complete = this.#listAll().filter((writer) => this.#hasAllWrites(writer));
     return complete.map(({ writerId }) => writerId);
   }
 

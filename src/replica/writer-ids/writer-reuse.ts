@@ -5,7 +5,6 @@ import type { IdleWriter, WriterTransfer } from '../../protocol/messages.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import { describeOwnWriter, switchWriterId } from '../core/own-writer-id.js';
 import type { ReplicaCore } from '../core/replica-core.js';
-import { isRestricted } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 import { Borrower } from './borrower.js';
 import { Lenders } from './lenders.js';
@@ -80,8 +79,7 @@ export class WriterReuse implements Component {
   }
 
   get #isLender(): boolean {
-    const { temporary, trustStore } = this.#core.options;
-    return !this.#isStopping && !temporary && !trustStore?.state.isRestricted;
+    return !this.#isStopping && !this.#core.options.temporary;
   }
 
   #reviewOffers(): void {
@@ -93,13 +91,8 @@ export class WriterReuse implements Component {
     this.#reviewOffers();
   }
 
-  /** A `member` may run modified code. Its key gets back the ids that it has handed in, and no others. */
-  #getRestrictedKey(link: Link): string | null {
-    return link.identity && isRestricted(this.#core, link) ? link.identity.key : null;
-  }
-
   #lend(turn: Turn, link: Link): void {
-    const writer = this.pool.take(this.#getRestrictedKey(link)) ?? null;
+    const writer = this.pool.take() ?? null;
     // The new offer goes first, so that the neighbour does not act on the old one again.
     this.#sendOffer(turn, link);
     turn.send(link, { type: 'writerTransfer', isReply: true, writer });
@@ -109,10 +102,7 @@ export class WriterReuse implements Component {
     const wasRequested = isReply && this.#lenders.endRequest(link);
     this.#reviewOffers();
     if (!writer) return;
-    const restrictedKey = this.#getRestrictedKey(link);
-    if (restrictedKey !== null) {
-      this.pool.add(turn, { ...writer, reservedFor: restrictedKey });
-    } else if (wasRequested) {
+    if (wasRequested) {
       this.#lastReceived = writer;
       this.#borrower.receive(turn, writer, link);
     } else {
@@ -131,10 +121,7 @@ export class WriterReuse implements Component {
     // An earlier call may have reported the id as ended.
     const releasesOwn = includesOwn && !core.hasReleasedWriterId && own.lastSeqs.length > 0;
     if (includesOwn) core.hasReleasedWriterId = true;
-    if (!recipient) {
-      const trusted = pooled.filter(({ reservedFor }) => reservedFor === null);
-      return releasesOwn ? [...trusted, own] : trusted;
-    }
+    if (!recipient) return releasesOwn ? [...pooled, own] : pooled;
     for (const writer of pooled) turn.send(recipient, { type: 'writerTransfer', isReply: false, writer });
     if (!releasesOwn) return [];
     if (!isTransferable(own)) return [own];
@@ -156,10 +143,9 @@ export class WriterReuse implements Component {
 
   #sendOffer(turn: Turn, link: Link): void {
     if (!link.hello) return;
-    const ready = this.pool.countReady(this.#getRestrictedKey(link));
     // A temporary peer needs only one id.
     const limit = link.hello.temporary ? 1 : FULL_OFFER;
-    const count = this.#isLender ? Math.min(ready, limit) : null;
+    const count = this.#isLender ? Math.min(this.pool.readyCount, limit) : null;
     if (this.#sentOffers.get(link) === count) return;
     this.#sentOffers.set(link, count);
     turn.send(link, { type: 'writerOffer', count });
@@ -170,7 +156,7 @@ export class WriterReuse implements Component {
     if (!this.#isLender || !this.#core.options.durable) return;
     // A member that lacks the writes of the ids would take all of them, and lend none.
     if (this.#lastReceived && this.pool.isWaiting(this.#lastReceived)) return;
-    this.#lenders.request(turn, this.pool.countReady(null) + BALANCING_GAP);
+    this.#lenders.request(turn, this.pool.readyCount + BALANCING_GAP);
   }
 
   nextWakeAt(now: number): number {

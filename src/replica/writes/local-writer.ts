@@ -28,11 +28,10 @@ import { describeOwnWriter, findIncompleteBucket, resumeSeq, switchWriterId } fr
 import { reportFailure } from '../core/component.js';
 import type { LocalWrite, OpResult, WriteOutcome } from '../core/inputs-and-effects.js';
 import type { Turn } from '../core/turn.js';
-import { findSeqLimitError, findWriterLimitError } from '../state/vector-limits.js';
+import { findWriterLimitError } from '../state/vector-limits.js';
 import { writeBlind } from './blind-writes.js';
 import { writeIdempotent } from './idempotency.js';
 import { checkLoad, rankByLoadStart } from './leased-writes.js';
-import type { AffectedBucket } from './rollback-detector.js';
 
 /** Each counter write stores the run id, so it is short. Five characters have 30 random bits. */
 const RUN_ID_LENGTH = 5;
@@ -113,7 +112,7 @@ export class LocalWriter {
     for (const write of writes.slice(outcomes.length)) {
       const isDelayed = write.ops[0]?.idempotencyKey !== undefined && activeLinks(this.#core).length > 0;
       const bucket = this.#core.buckets.get(write.bucket);
-      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : findSeqLimitError(bucket);
+      const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
       const newEntries = isDelayed ? delayed : fresh;
       outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
     }
@@ -375,14 +374,14 @@ export class LocalWriter {
    * This method switches to a new writer id and reissues all writes made since the store was opened, so that
    * other peers accept them. It also removes the reused dots from the local version vector, so that this peer
    * fetches the original writes.
-   * @param affected limits the reissue to these buckets
+   * @param withEvidence the buckets that show the reuse. It affects the other buckets too.
    */
-  replaceRetiredWriter(turn: Turn, affected: readonly AffectedBucket[]): void {
+  replaceRetiredWriter(turn: Turn, withEvidence: ReadonlySet<BucketState>): void {
     const { writerId: former, writerRetiredReason } = this.#core;
     if (writerRetiredReason === undefined) return;
-    const toReissue = affected.map(({ bucket, hasEvidence }) => ({
+    const toReissue = [...this.#core.buckets.values()].map((bucket) => ({
       bucket,
-      hasEvidence,
+      hasEvidence: withEvidence.has(bucket),
       writer: this.#getWriterState(bucket),
       ...this.#listWritesSinceOpen(turn, bucket, former),
     }));
@@ -409,7 +408,7 @@ export class LocalWriter {
    */
   #reissue(
     turn: Turn,
-    { bucket, hasEvidence }: AffectedBucket,
+    { bucket, hasEvidence }: { readonly bucket: BucketState; readonly hasEvidence: boolean },
     entries: readonly Entry[],
     writer: WriterState,
   ): Entry[] {

@@ -1,14 +1,10 @@
 import { add, highest, intersect, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
-import { toUserName } from '../../model/placement/stored-names.js';
 import { STAMP_ZERO } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Graft } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { MAX_OWN_SEQ, skipForgedSeqs } from '../core/own-writer-id.js';
-import { LogThrottle } from '../core/rate-limits.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
-import { isOpenToMemberRole, isRestricted } from '../core/restricted-links.js';
 import type { Turn } from '../core/turn.js';
 import type { WriterId } from '../../model/base/ids.js';
 
@@ -17,16 +13,8 @@ import type { WriterId } from '../../model/base/ids.js';
  * writer id but were never made locally. Three such reports in a row from a remote peer close the link.
  */
 const ROLLBACK_CLAIM_WEIGHT = 34;
-const NO_BUCKETS: readonly AffectedBucket[] = [];
 const DIFFERENT_WRITES = 'different writes with the versions of this peer';
 const UNKNOWN_WRITES = 'writes that this peer never made under its writer id';
-
-/** A bucket whose writes must be reissued. */
-export interface AffectedBucket {
-  readonly bucket: BucketState;
-  /** Whether this bucket itself shows that the writer id was reused. */
-  readonly hasEvidence: boolean;
-}
 
 /**
  * Detects that the local store was rolled back to an older state. After a rollback, remote peers have writes
@@ -34,8 +22,7 @@ export interface AffectedBucket {
  * the local peer switches to a new writer id.
  *
  * A real rollback causes only one such report. To limit false reports, each report also counts as a protocol
- * violation by its sender. Each new writer id adds a row to every bucket that this peer writes, so reports that
- * a `member` could have forged replace the id at most once per start.
+ * violation by its sender. That bounds the writer ids that a faulty peer can add to the version vectors.
  */
 export class RollbackDetector {
   readonly #core: ReplicaCore;
@@ -45,12 +32,10 @@ export class RollbackDetector {
    */
   readonly #offlineWrites = new Map<BucketState, Intervals>();
   readonly #storedWriterId: WriterId;
-  /** The buckets with evidence of a rollback, since the last call of `takeAffected`. */
-  readonly #suspected = new Set<BucketState>();
+  /** The buckets with evidence of a rollback, since the last call of `takeEvidence`. */
+  #suspected = new Set<BucketState>();
   /** Only a store that has been used before can have been rolled back. */
   readonly #isRestart: boolean;
-  #hasReplacedId = false;
-  readonly #logThrottle = new LogThrottle();
 
   constructor(core: ReplicaCore) {
     this.#core = core;
@@ -64,39 +49,17 @@ export class RollbackDetector {
     }
   }
 
-  /**
-   * Returns the buckets whose writes must be reissued. Call it in each turn.
-   *
-   * A rollback affects every bucket, but may leave evidence in only one. However, a `member` can forge evidence.
-   * Outside its own buckets, it may therefore affect only withheld writes, which no other peer has.
-   */
-  takeAffected(): readonly AffectedBucket[] {
-    if (this.#suspected.size === 0) return NO_BUCKETS;
-    const isProven = [...this.#suspected].some(({ name }) => !isOpenToMemberRole(this.#core, name));
-    const affected: AffectedBucket[] = [];
-    for (const bucket of this.#core.buckets.values()) {
-      const hasEvidence = this.#suspected.has(bucket);
-      if (hasEvidence || isProven || bucket.withholdsWrites) affected.push({ bucket, hasEvidence });
-    }
-    this.#suspected.clear();
-    this.#hasReplacedId = true;
-    return affected;
+  /** Returns the buckets that have shown evidence of a rollback, and forgets them. */
+  takeEvidence(): ReadonlySet<BucketState> {
+    const suspected = this.#suspected;
+    this.#suspected = new Set();
+    return suspected;
   }
 
   #mayReuseSeqs({ policy }: BucketState): boolean {
     // A leader bucket has a writer id of its own.
     if (policy.usesConsensus) return false;
     return this.#isRestart && this.#core.writerId === this.#storedWriterId;
-  }
-
-  /** Whether evidence in this bucket is a forgery, because no rollback of the disk can explain it. */
-  #isForged({ name }: BucketState): boolean {
-    const { options, writerId } = this.#core;
-    if (!isOpenToMemberRole(this.#core, name)) return false;
-    // The id is newer than any rollback.
-    if (this.#hasReplacedId) return true;
-    // A temporary or in-memory peer gets a borrowed id from its lender, never from a disk.
-    return !options.durable && writerId !== this.#storedWriterId;
   }
 
   /** Call it for each local write. It records the writes that no neighbour can receive yet. */
@@ -133,7 +96,7 @@ export class RollbackDetector {
   onRemoteVector(turn: Turn, link: Link, bucket: BucketState, covered: VersionVector): void {
     const reused = intersect(this.#getUnsentSeqs(bucket), covered.get(this.#core.writerId));
     this.releaseWrites(bucket);
-    if (reused.length === 0 || this.#isForged(bucket)) return;
+    if (reused.length === 0) return;
     if (this.#retire(bucket, DIFFERENT_WRITES)) {
       turn.reportViolation(link, DIFFERENT_WRITES, ROLLBACK_CLAIM_WEIGHT);
     }
@@ -169,26 +132,15 @@ export class RollbackDetector {
         this.#getLastSeq(link.vectors.get(bucket.name)),
       );
       if (claimedSeq <= bucket.ownSeq) continue;
-      if (this.#isForged(bucket)) {
-        this.#skipForgery(turn, link, bucket, claimedSeq);
-      } else if (this.#retire(bucket, UNKNOWN_WRITES)) {
+      if (this.#retire(bucket, UNKNOWN_WRITES)) {
         turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
       }
     }
   }
 
-  /** Returns the highest sequence number that a vector has for this peer's writer id, up to `MAX_OWN_SEQ`. */
+  /** Returns the highest sequence number that a vector has for this peer's writer id. */
   #getLastSeq(vector: VersionVector | undefined): number {
-    return vector ? Math.min(highest(vector.get(this.#core.writerId)), MAX_OWN_SEQ) : 0;
-  }
-
-  #skipForgery(turn: Turn, link: Link, bucket: BucketState, claimedSeq: number): void {
-    skipForgedSeqs(this.#core, turn, bucket, bucket.ownSeq + 1, claimedSeq);
-    const message = `bucket '${toUserName(bucket.name)}' has ${UNKNOWN_WRITES}; check its holders with the role "member"`;
-    const level = this.#logThrottle.level('self', bucket.name, turn.now);
-    turn.log(level, 'writes-forged', message, { peer: link.hello?.peer });
-    // An admin gets no penalty, because it has only relayed the forgery.
-    if (isRestricted(this.#core, link)) turn.reportViolation(link, UNKNOWN_WRITES, ROLLBACK_CLAIM_WEIGHT);
+    return vector ? highest(vector.get(this.#core.writerId)) : 0;
   }
 
   /**

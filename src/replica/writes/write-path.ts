@@ -101,7 +101,8 @@ export class WritePath implements Component {
 
   begin(turn: Turn): void {
     this.#records.load(turn);
-    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeAffected());
+    if (this.#core.writerRetiredReason === undefined) return;
+    this.#writer.replaceRetiredWriter(turn, this.#rollbackDetector.takeEvidence());
   }
 
   wake(turn: Turn): void {

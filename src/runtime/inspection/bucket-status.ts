@@ -36,7 +36,6 @@ export function buildBucketStatuses(
   view: StoreView | undefined,
 ): Record<string, BucketStatus> {
   const isDisconnected = hasStopped || isCutOff(core, links);
-  const hasMemberRole = core.options.trustStore?.state.isRestricted ?? false;
   const isBucketInSync = (bucket: BucketState): boolean => {
     if (isDisconnected || bucket.copy === 'joining') return false;
     if (isCopyIsolated(core, links, bucket.name)) return false;
@@ -44,16 +43,13 @@ export function buildBucketStatuses(
   };
   const shortensAll = countBucketIntervals(core.buckets.values()) > MAX_SHOWN_INTERVALS;
   const buildStatus = (bucket: BucketState): BucketStatus => {
-    // A peer with the role `member` replicates only the buckets that have a definition.
-    const isLocalOnly = hasMemberRole && !core.placement.catalog.findOwner(bucket.name);
     return {
       ...buildBucketInfo(bucket),
       tombstones: bucket.tombstones,
       hash: bucket.stateHash.toText(),
       ...describeVectors(bucket, shortensAll),
       gcBlockedBy: view ? findGcBlockers(view, members, bucket) : [],
-      inSync: isLocalOnly || isBucketInSync(bucket),
-      ...(isLocalOnly && { localOnly: true }),
+      inSync: isBucketInSync(bucket),
     };
   };
   return Object.fromEntries(listUserBuckets(core).map((bucket) => [bucket.name, buildStatus(bucket)]));

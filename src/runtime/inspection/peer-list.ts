@@ -228,17 +228,11 @@ export function listReplacedMembers(
   return replacedMembers.length > 0 ? { replacedMembers } : {};
 }
 
-/** Returns the `labels` and `peerRole` fields of a report about a peer. */
-export function describeLabels(
-  { placement }: ReplicaCore,
-  peer: PeerId | null,
-): Pick<PeerInfo, 'labels' | 'peerRole'> {
+/** Returns the `labels` field of a report about a peer. */
+export function describeLabels({ placement }: ReplicaCore, peer: PeerId | null): Pick<PeerInfo, 'labels'> {
   if (peer === null) return {};
   const labels = placement.getLabels(peer);
-  return {
-    ...(Object.keys(labels).length > 0 && { labels }),
-    ...(placement.getRole(peer) === 'member' && { peerRole: 'member' }),
-  };
+  return Object.keys(labels).length > 0 ? { labels } : {};
 }
 
 /** Adds the peers of other generations, with the reason for their refusal. */

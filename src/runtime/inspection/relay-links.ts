@@ -2,7 +2,6 @@ import type { BucketName, LinkId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import { activeLinks } from '../../replica/core/replica-core.js';
 import type { Replica } from '../../replica/replica.js';
-import { isRestricted } from '../../replica/core/restricted-links.js';
 
 /** Calls avoid a link that may be replaced only for this long, because the second link may never open. */
 const MAX_DUPLICATE_WAIT_MS = 2_000;
@@ -23,12 +22,6 @@ export class RelayLinks {
       .map(({ id }) => id);
   }
 
-  /** Lists the links to responsive neighbours that are not restricted by a role. */
-  listAdmins(): LinkId[] {
-    const ids = activeLinks(this.#replica.core).map(({ id }) => id);
-    return ids.filter((id) => this.isAdmin(id) && this.isResponsive(id));
-  }
-
   /** Whether a second link to the same peer is opening. One of the two will close, and lose its replies. */
   #mayBeReplaced(link: Link): boolean {
     const { links, addresses } = this.#replica.core;
@@ -42,36 +35,12 @@ export class RelayLinks {
     });
   }
 
-  /**
-   * Whether a responsive, permanent neighbour serves a stored bucket. The neighbour must also be allowed to
-   * hold the bucket. Otherwise a false announcement would let it receive forwarded writes.
-   */
+  /** Whether a responsive, permanent neighbour serves a stored bucket. */
   isServing(id: LinkId, stored: BucketName): boolean {
     const link = this.#replica.core.links.get(id);
     if (!link || link.hello?.temporary) return false;
     if (link.remoteBuckets.get(stored)?.copy !== 'serving') return false;
-    return this.isResponsive(id) && this.mayUse(id, stored);
-  }
-
-  /** Whether the neighbour on an open link may read and write a stored bucket. */
-  mayUse(id: LinkId, stored: BucketName): boolean {
-    const { links, placement } = this.#replica.core;
-    const link = links.get(id);
-    return link !== undefined && placement.mayHold(link.identity, stored);
-  }
-
-  /** Whether this peer may read and write a stored bucket. Only the role `member` restricts that. */
-  maySelfUse(stored: BucketName): boolean {
-    const { options, placement } = this.#replica.core;
-    if (!options.trustStore?.state.isRestricted) return true;
-    return placement.mayHold({ key: options.trustStore.self }, stored);
-  }
-
-  /** Whether the neighbour on an open link is not restricted by a role. */
-  isAdmin(id: LinkId): boolean {
-    const { core } = this.#replica;
-    const link = core.links.get(id);
-    return link !== undefined && !isRestricted(core, link);
+    return this.isResponsive(id);
   }
 
   isResponsive(id: LinkId): boolean {

@@ -327,8 +327,8 @@ export class ReplicaInspector {
     return findLinkOutcome(this.#replica.core, this.#links, url);
   }
 
-  /** Returns the labels and the role of this peer, as fields of its status. */
-  labels(): Pick<Status, 'labels' | 'peerRole'> {
+  /** Returns the labels of this peer, as a field of its status. */
+  labels(): Pick<Status, 'labels'> {
     return describeLabels(this.#replica.core, this.#replica.core.self.peer);
   }
 
@@ -465,11 +465,6 @@ export class ReplicaInspector {
     if (core.options.temporary && core.emptyAt && core.counters.writes === 0) return [];
     return [...core.buckets.values()].flatMap(({ name, policy, vector }) => {
       if (policy.usesConsensus) return [];
-      const trust = core.options.trustStore?.state;
-      // A secure cluster does not replicate the catalog bucket.
-      if (trust && name === CATALOG_BUCKET) return [];
-      // A peer with the role `member` shares no system bucket.
-      if (trust?.isRestricted && isSystemBucket(name)) return [];
       let dots = vector.clone();
       for (const [record, announced] of members.listAnnouncedVectors(name)) {
         const { peer, writerIds, copies, borrowedUpTo } = record;
@@ -504,10 +499,10 @@ export class ReplicaInspector {
     const buckets = buildBucketStatuses(core, links, hasStopped, members, view);
     const isLinkInSync = (link: Link): boolean => {
       if (describeRefusedBuckets(link).refused) return false;
-      // A secure link replicates the trust bucket instead of the catalog bucket.
-      const systemName = link.identity ? TRUST_BUCKET : CATALOG_BUCKET;
-      const systemBucket = core.buckets.get(systemName);
-      return !systemBucket || isInSync(core, systemBucket, link);
+      return [TRUST_BUCKET, CATALOG_BUCKET].every((name) => {
+        const bucket = core.buckets.get(name);
+        return !bucket || isInSync(core, bucket, link);
+      });
     };
     // A peer that holds no replicated bucket still replicates the catalog.
     const isReplicating = !hasStopped && !isCutOff(core, links);

@@ -1,6 +1,7 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ReplicaCore } from '../../replica/core/replica-core.js';
+import { mayShare } from '../../replica/sync/bucket-sharing.js';
 import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
 import { stampMillis } from '../../model/timestamp.js';
@@ -39,7 +40,7 @@ const isVectorPending = ({ name }: BucketState, { differsSince, completeVectors 
 export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): boolean {
   const remoteCopy = link.shared.get(bucket.name);
   if (remoteCopy === undefined) {
-    if (!core.placement.mayHold(link.identity, bucket.name)) return true;
+    if (!mayShare(link, bucket)) return true;
     if (link.refused.has(bucket.name)) return false;
     const isAssigned = core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer);
     return !isAssigned;

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
 import {
   CONFIG_ID,
   isStoredName,
@@ -104,41 +104,25 @@ async function fetchWrites(
   const failed = round.responses.filter(({ status }) => status.failure);
   const healthy = round.responses.filter(({ status }) => !status.failure);
   const ahead = await waitForWrites(engine, healthy, isSelected);
-  // A `member` must not be able to prevent backups by announcing writes that it never sends.
-  const stalled = ahead.find((peer) => isConnected(peer) && !hasMemberRole(engine, peer.id));
+  const stalled = ahead.find(isConnected);
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
   // Only a bucket with a definition can be fetched from its holders.
   const unconfirmed = round.responses.flatMap((peer) => {
-    const plainNames = listBuckets(engine, peer, isSelected).filter((name) => isPlain(engine, name));
+    const plainNames = listBuckets(peer, isSelected).filter((name) => isPlain(engine, name));
     return plainNames.filter((name) => !isReplicated(engine, peer, name));
   });
   const served = new Set<BucketName>();
-  for (const { name, vector } of engine.buckets()) {
-    if (!isSelected(name)) continue;
-    if (isServed(engine, name)) served.add(name);
-    // A write can race with the join that makes this peer a `member`. Report it, because the backup omits it.
-    if (isPrivate(engine, name) && vector.size > 0) unconfirmed.push(name);
+  for (const { name } of engine.buckets()) {
+    if (isSelected(name) && isServed(engine, name)) served.add(name);
   }
   const unreachable = others.map(({ name, url, id }) => name ?? url ?? id).sort();
   return { unreachable, unconfirmed, served };
 }
 
-const hasMemberRole = ({ placement }: Engine, peer: string): boolean =>
-  placement.getRole(peer as PeerId) === 'member';
-
-/**
- * Lists the selected buckets of another peer. A `member` shares only the defined buckets that it may hold.
- */
-function listBuckets(engine: Engine, { id, vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] {
-  const names = [...vectors.keys()]
-    .filter(isStoredName)
-    .filter((name) => !isSystemBucket(name) && isSelected(name));
-  const involvesMemberRole = hasMemberRole(engine, id) || hasMemberRole(engine, engine.peerId);
-  if (!involvesMemberRole) return names;
-  const { placement } = engine;
-  const defined = names.filter((name) => placement.catalog.findOwner(name));
-  return defined.filter((name) => placement.listCopies(name).some(({ peer }) => peer === id));
+/** Lists the selected buckets of another peer. */
+function listBuckets({ vectors }: PeerResponse, isSelected: BucketFilter): BucketName[] {
+  return [...vectors.keys()].filter(isStoredName).filter((name) => !isSystemBucket(name) && isSelected(name));
 }
 
 /** Whether the catalog has neither a definition nor a delete of a stored bucket. */
@@ -158,13 +142,8 @@ const lacksDefinition = (engine: Engine, name: BucketName): boolean =>
 /** Whether this peer serves a bucket, and has its definition if a rebuild needs one. */
 function isServed(engine: Engine, name: BucketName): boolean {
   if (engine.placement.getCopyState(name) !== 'serving') return false;
-  if (isPrivate(engine, name)) return false;
   return !lacksDefinition(engine, name);
 }
-
-/** The config buckets of a `member` do not replicate. A restore must not take them for those of the cluster. */
-const isPrivate = (engine: Engine, name: BucketName): boolean =>
-  isPlain(engine, name) && hasMemberRole(engine, engine.peerId);
 
 /** Whether this peer serves a bucket, and receives its writes from `peer`. */
 function isReplicated(engine: Engine, { status }: PeerResponse, name: BucketName): boolean {
@@ -193,7 +172,7 @@ async function waitForWrites(
   isSelected: BucketFilter,
 ): Promise<PeerResponse[]> {
   const countMissing = (peer: PeerResponse): number => {
-    const names = listBuckets(engine, peer, isSelected);
+    const names = listBuckets(peer, isSelected);
     return names.reduce((sum, name) => sum + countMissingWrites(engine, peer, name), 0);
   };
   let fewestMissing = Infinity;

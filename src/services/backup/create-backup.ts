@@ -5,7 +5,6 @@ import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import type { OpenBackup } from '../../backup/format/read-backup.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
 import type { BackupOptions } from '../../contract/types/options.js';
-import { RumeurError } from '../../model/base/errors.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { toConfigRef } from '../../model/placement/config-buckets.js';
 import type { CatalogStatement } from '../../model/placement/statements.js';
@@ -35,17 +34,9 @@ export async function* createBackup(
   dependencies: BackupDependencies,
   { withKeys = false, allowInconsistent = false, buckets: selected }: CreateOptions,
 ): AsyncGenerator<Uint8Array, void> {
-  const { engine } = dependencies;
   const trustStore = withKeys ? dependencies.getTrustStore() : undefined;
-  const hasMemberRole = engine.placement.getRole(engine.peerId) === 'member';
-  if (withKeys && hasMemberRole) {
-    throw new RumeurError('FORBIDDEN', 'the keys of a peer with the role "member" cannot rebuild a cluster', {
-      hint: 'omit --with-keys, or take the backup at a peer with the role "admin"',
-    });
-  }
   const caughtUp = await catchUp(dependencies, selected);
-  // Holders supply parts only to admins.
-  const scope = { caughtUp, isLocal: selected !== undefined || hasMemberRole };
+  const scope = { caughtUp, isLocal: selected !== undefined };
   // The peer that asks for a part is responsible for the cut.
   const snapshots = selected
     ? await takeSnapshots(dependencies, scope, [])
@@ -98,11 +89,7 @@ function buildSections(trustStore: TrustStore | undefined): BackupHeader['sectio
 function listStatements({ engine, config }: BackupDependencies): CatalogStatement[] {
   const { placement } = engine;
   const { catalog } = placement;
-  const definitions = catalog.list().map((current) => {
-    // The higher revision replaces the signed definition, which a backup with keys contains too. No former
-    // holder has a copy to hand over after a rebuild.
-    const definition = { ...current, revision: current.revision + 1 };
-    delete definition.formerOn;
+  const definitions = catalog.list().map((definition) => {
     if (definition.voters === undefined) return definition;
     const holders = placement.listAssigned(toStoredName(definition)).length;
     const availableVoters = Math.min(definition.voters, holders);

@@ -98,10 +98,6 @@ export class Admissions {
     return this.#keyring.trustStore.state.findKey(peer);
   }
 
-  isAdmin(key: string): boolean {
-    return this.#keyring.trustStore.state.getRole(key) === 'admin';
-  }
-
   isEvicted(key: string): boolean {
     return this.#keyring.trustStore.state.isEvicted(key);
   }

@@ -1,21 +1,13 @@
 /** Finds the data that an eviction makes unavailable. */
 import type { LastCopyWarning } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { BucketName } from '../../model/base/ids.js';
-import type { FormerHolder, PlacementView } from '../../model/placement/placement-view.js';
+import type { PlacementView } from '../../model/placement/placement-view.js';
 import { listStoredNames, toQualifiedName } from '../../model/placement/stored-names.js';
 
-/** Lists the peers that have lost their access to a bucket, but keep a copy. `listCopies` omits them. */
-export function listStrandedHolders(placement: PlacementView, stored: BucketName): FormerHolder[] {
-  const definition = placement.catalog.findOwner(stored);
-  if (!definition) return [];
-  return placement.listFormerHolders(definition).filter(({ hasAccess }) => !hasAccess);
-}
-
-/** Lists the members with a complete copy. Stranded copies are outdated, so they count only if no other exists. */
+/** Lists the members with a complete copy. */
 export function listCompleteHolders(placement: PlacementView, stored: BucketName): string[] {
   const complete = placement.listCopies(stored).filter(({ state }) => state !== 'joining');
-  const holders = complete.length > 0 ? complete : listStrandedHolders(placement, stored);
-  return holders.map(({ peer }) => peer);
+  return complete.map(({ peer }) => peer);
 }
 
 /**

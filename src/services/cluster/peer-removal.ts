@@ -107,8 +107,7 @@ export class PeerRemoval {
    * the records that its signer has.
    */
   listUnsynced({ id, key }: RemovalTarget, { silent, diverging }: Survey): NamedPeer[] {
-    if (key === undefined) return [];
-    if (!this.#dependencies.admissions?.isAdmin(key)) return [];
+    if (key === undefined || this.#dependencies.admissions?.isEvicted(key)) return [];
     return [...silent, ...diverging].filter((member) => member.id !== id);
   }
 

@@ -5,7 +5,6 @@ import type { PlacementView } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { Engine } from '../../runtime/engine.js';
-import { listStrandedHolders } from './last-copies.js';
 import { formatPeerNames, type Survey } from './survey.js';
 
 /**
@@ -22,16 +21,6 @@ export function checkCopiesAreLost(
     const copies = placement.listCopies(stored);
     const hasCompleteCopy = copies.some(({ state }) => state !== 'joining');
     if (hasCompleteCopy) continue;
-    const [stranded] = listStrandedHolders(placement, stored);
-    if (stranded) {
-      throw new RumeurError(
-        'INVALID_STATE',
-        `${stranded.name} has a stranded copy of '${toUserName(stored)}'`,
-        {
-          hint: '`bucket show` explains how to hand that copy over. To give it up, evict the peer',
-        },
-      );
-    }
     const holders = [...placement.listAssigned(stored), ...copies.map(({ peer }) => peer)];
     const silent = survey.silent.filter(({ id }) => holders.includes(id));
     // Temporary and in-memory peers announce no copies, but they would continue the old history too.

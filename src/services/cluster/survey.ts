@@ -11,7 +11,7 @@ import type { Engine } from '../../runtime/engine.js';
 import type { QueryResult } from '../diagnostics/cluster-query.js';
 import type { PeerResponse } from '../diagnostics/response-collector.js';
 
-/** No further query starts after this time, so that a hostile peer cannot delay a command for longer. */
+/** No further query starts after this time, so that a changing cluster cannot delay a command for longer. */
 const MAX_REPEAT_MS = 2_000;
 
 export interface NamedPeer {
@@ -69,11 +69,10 @@ export class Survey {
     return response.status.links.some(({ peer }) => peer === to);
   }
 
-  /** Returns `undefined` if the peer is silent, has no copy, or may not replicate its copy. */
+  /** Returns `undefined` if the peer is silent or has no copy. */
   getCopyState(peer: PeerId, stored: BucketName): CopyState | undefined {
     const response = this.#responses.get(peer);
     if (!response?.vectors.has(stored)) return undefined;
-    if (!this.#engine.placement.mayPeerHold(peer, stored)) return undefined;
     return response.copies?.[stored] ?? 'serving';
   }
 

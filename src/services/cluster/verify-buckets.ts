@@ -31,9 +31,6 @@ export async function verifyBucket(
 ): Promise<BucketComparison[]> {
   const { cluster, engine } = caller.services;
   const isLocal = (stored: BucketName): boolean => engine.placement.getCopyState(stored) !== undefined;
-  // A peer with the role `member` may not call the holders of a bucket that is not placed on it.
-  const { relayLinks } = engine.inspector;
-  if (!shards.every((stored) => relayLinks.maySelfUse(stored))) return cluster.verify(undefined, shards);
   // The search for a holder can take seconds, so it runs for all shards at once.
   const errors = await Promise.all(
     shards.map(async (stored) => (isLocal(stored) ? undefined : probeHolder(caller, stored))),
@@ -66,9 +63,7 @@ export async function verifyAllBuckets(
   const { cluster, engine, placement } = caller.services;
   const comparisons = await cluster.verify(undefined);
   for (const { stored } of placement.list()) {
-    const remote = stored
-      .filter((name) => engine.placement.getCopyState(name) === undefined)
-      .filter((name) => engine.inspector.relayLinks.maySelfUse(name));
+    const remote = stored.filter((name) => engine.placement.getCopyState(name) === undefined);
     const errors = await Promise.all(remote.map((name) => probeHolder(caller, name)));
     for (const [index, name] of remote.entries()) {
       const error = errors[index];

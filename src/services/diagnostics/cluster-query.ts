@@ -2,12 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TracedWrite, VectorSelection } from '../../protocol/messages.js';
 import { nameClusterStatus, nameWrite } from '../status/display-names.js';
-import {
-  omitLocalBuckets,
-  parseResponse,
-  ResponseCollector,
-  type PeerResponse,
-} from './response-collector.js';
+import { parseResponse, ResponseCollector, type PeerResponse } from './response-collector.js';
 import type { MetricsRecorder } from './metrics-recorder.js';
 import { type ExpectedPeer, findMissing, LagTable } from './lag-table.js';
 import { toWriteKey, TraceSampler, TraceBuilder } from './write-tracing.js';
@@ -190,9 +185,8 @@ export class ClusterQuery {
     const pendingRound = this.#gather(traced, checkupFor);
     const pendingCheckup = checkupFor ? this.checkups.run(checkupFor) : undefined;
     const [round, checkup] = await Promise.all([pendingRound, pendingCheckup]);
-    const { expected, demo } = round;
+    const { responses, expected, demo } = round;
     const local = this.#context.readState();
-    const responses = round.responses.map((response) => omitLocalBuckets(local.engine.placement, response));
     this.#readyAt = startedAt + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_PEER_MS * responses.length);
     for (const [index, builder] of builders.entries()) builder.update(responses, index);
     const peers = this.#lagTable.update(responses, expected, startedAt);

@@ -42,15 +42,13 @@ export interface LocalState {
 
 export interface SummaryRequest {
   readonly traced?: readonly TracedWrite[];
-  /** Omits keys, and the hashes from which a small bucket could be guessed. */
-  readonly isRedacted?: boolean;
   readonly vectorsOf?: VectorSelection;
 }
 
 /** Builds the summary from state that the peer keeps anyway, so it adds no cost to writes. */
 export function buildNodeSummary(
   local: LocalState,
-  { traced = [], isRedacted = false, vectorsOf }: SummaryRequest,
+  { traced = [], vectorsOf }: SummaryRequest,
   checkup?: Checkup,
 ): NodeSummary {
   const { engine, ownStatus, clock } = local;
@@ -70,12 +68,12 @@ export function buildNodeSummary(
       ...summarizeOwnStatus(ownStatus),
       ...inspector.labels(),
       ...(inspector.memoryState !== 'ok' && { memory: inspector.memoryState }),
-      buckets: summarizeBuckets(local, isRedacted),
+      buckets: summarizeBuckets(local),
       ...(bucketWarnings && { bucketWarnings }),
       ...local.describeLimits(),
       ...inspector.replacedMembers(),
       links: inspector.responsiveLinks(),
-      writes: isRedacted ? [] : listRecentWrites(local),
+      writes: listRecentWrites(local),
       ...(checkup && { checkup }),
     },
     unreachable: listUnreachable(local),
@@ -83,7 +81,7 @@ export function buildNodeSummary(
     ...summarizeVectors(buckets, traced, vectorsOf?.buckets),
     ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
-    arrivals: traced.map((write) => describeArrival(local, write, isRedacted)),
+    arrivals: traced.map((write) => describeArrival(local, write)),
   };
 }
 
@@ -98,24 +96,23 @@ function summarizeOwnStatus(status: OwnStatus): Omit<PeerSummary, 'buckets' | 'l
   };
 }
 
-function summarizeBuckets(local: LocalState, isRedacted: boolean): PeerSummary['buckets'] {
+function summarizeBuckets(local: LocalState): PeerSummary['buckets'] {
   const infos = local.buckets();
   const summaries = new Map<string, BucketSummary>();
   for (const state of local.engine.buckets()) {
-    const omitsHash = isRedacted || hasUncoveredDeletes(state);
-    const hash = omitsHash ? null : state.stateHash.toText();
+    const hash = hasUncoveredDeletes(state) ? null : state.stateHash.toText();
     const size = measureShard(local.engine, state.name);
     summaries.set(state.name, { ...infos[state.name], ...size, hash } as BucketSummary);
   }
   return Object.fromEntries(summaries);
 }
 
-function describeArrival(local: LocalState, write: TracedWrite, isRedacted: boolean): WriteArrival | null {
+function describeArrival(local: LocalState, write: TracedWrite): WriteArrival | null {
   const arrival = local.provenance.findArrival(write.bucket, write);
   if (!arrival) return null;
   if (arrival.from) return arrival;
   // Only the peer that made the write reports its key.
-  return { at: arrival.at, key: isRedacted ? undefined : findKey(local, write) };
+  return { at: arrival.at, key: findKey(local, write) };
 }
 
 function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary, 'bytes'> {

@@ -1,8 +1,6 @@
 import type * as z from 'zod';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { type NodeSummary, nodeSummary } from '../../contract/schemas/diagnostics.js';
-import type { BucketName, PeerId } from '../../model/base/ids.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
 import { isJson } from '../../model/base/is-json.js';
 import { MAX_MEMBERS } from '../../protocol/limits.js';
 
@@ -64,22 +62,6 @@ function adaptLaterVersion(json: unknown, issue: z.core.$ZodIssue): boolean {
   if (!isErrorCode) return false;
   const error = getObjectAt(issue.path.slice(0, -1));
   return Reflect.set(error, 'code', 'INTERNAL');
-}
-
-/** The config buckets of a `member` are not replicated, so their vectors and hashes must not be compared. */
-export function omitLocalBuckets(placement: PlacementView, response: PeerResponse): PeerResponse {
-  const { id, status, vectors } = response;
-  if (placement.getRole(id as PeerId) !== 'member') return response;
-  const isShared = (stored: string): boolean =>
-    placement.catalog.findOwner(stored as BucketName) !== undefined;
-  const buckets = Object.entries(status.buckets).map(
-    ([stored, summary]) => [stored, isShared(stored) ? summary : { ...summary, hash: null }] as const,
-  );
-  return {
-    ...response,
-    status: { ...status, buckets: Object.fromEntries(buckets) },
-    vectors: new Map([...vectors].filter(([stored]) => isShared(stored))),
-  };
 }
 
 /** The maximum total size of all responses to one status query. */

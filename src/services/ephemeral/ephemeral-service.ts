@@ -1,6 +1,5 @@
 import { waitAtMost } from '../../contract/abort.js';
 import { copyString } from '../../model/base/bytes.js';
-import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -34,8 +33,6 @@ import { ERROR_TABLE } from '../../model/base/error-table.js';
 const MAX_HOSTED_KEYS = 100_000;
 /** Other peers release the keys of a host that is silent for this long, or for `gossip.evictAfterMs`. */
 const MAX_SILENCE_MS = 3_600_000;
-/** A host must lack access to a key for this long, because its write can arrive before its new access. */
-const ACCESS_GRACE_SECONDS = 5;
 /** How long a closing peer waits for its releases. */
 const CLOSE_TIMEOUT_MS = 5_000;
 
@@ -74,7 +71,6 @@ export class EphemeralService implements EngineListener {
   readonly #share = new FairShare(MAX_HOSTED_KEYS);
   readonly remoteKeys = new RemoteKeys(this.#share);
   readonly #listeners: ((bucket: BucketName, key: string) => void)[] = [];
-  readonly #secondsWithoutAccess = new WeakMap<EphemeralKey, number>();
   #nextOwner = 0;
   #state: ReadableState;
 
@@ -100,7 +96,6 @@ export class EphemeralService implements EngineListener {
       onSilence: (host, silentMs) => {
         this.#reloadIfReopened();
         if (silentMs > maxSilenceMs) this.#releases.add(this.#index.byHost.get(host) ?? []);
-        if (host !== this.#hosts.self) this.#releaseInaccessibleKeys(host);
       },
     });
     this.embeddedOwner = this.openOwner(undefined);
@@ -243,29 +238,6 @@ export class EphemeralService implements EngineListener {
       return version === undefined || vector.covers(dotFromText(version));
     });
     return ops.length === 0 ? Promise.resolve(areGone) : this.#engine.write(name, ops, () => areGone);
-  }
-
-  /**
-   * Releases the keys of a `member` in the buckets that it may no longer use. That host can neither delete nor
-   * release them, and its heartbeats would keep them visible. Call it once per second.
-   */
-  #releaseInaccessibleKeys(host: string): void {
-    const { placement } = this.#engine;
-    const peer = getHostPeer(host);
-    if (placement.getRole(peer) !== 'member') return;
-    const accessByBucket = new Map<BucketName, boolean>();
-    for (const key of this.#index.byHost.get(host) ?? []) {
-      const hasAccess = getOrCreate(accessByBucket, key.bucket, () =>
-        placement.mayPeerHold(peer, key.bucket),
-      );
-      if (hasAccess) {
-        this.#secondsWithoutAccess.delete(key);
-        continue;
-      }
-      const seconds = (this.#secondsWithoutAccess.get(key) ?? 0) + 1;
-      this.#secondsWithoutAccess.set(key, seconds);
-      if (seconds >= ACCESS_GRACE_SECONDS) this.#releases.add([key]);
-    }
   }
 
   /** Applies the limits of the connection, of its token and of this peer. */

@@ -10,8 +10,6 @@ export const MAX_CLAIMS = 250;
 const INTERVAL_MS = 1_000;
 /** If the version of a write is unknown, a holder that lacks the key may still receive it for this long. */
 const UNKNOWN_WRITE_MS = 60_000;
-/** After this long without access to a bucket, its holders have released the keys of this host. */
-const LOST_ACCESS_MS = 60_000;
 
 /** What a host sends to a holder about one of its keys. */
 export interface KeyClaim {
@@ -28,8 +26,6 @@ interface RemoteKey {
   readonly owner: LocalOwner;
   readonly version: string | undefined;
   readonly keepUntil: number;
-  /** When a round first failed with `FORBIDDEN`, unless a later round has succeeded. */
-  forbiddenSince?: number | undefined;
 }
 
 /**
@@ -112,22 +108,12 @@ export class RemoteKeys {
     const due = [...closed, ...open];
     try {
       while (due.length > 0) await this.#sendClaims(bucket, due.splice(0, MAX_CLAIMS));
-      for (const key of all) key.forbiddenSince = undefined;
     } catch (thrown) {
       const { code } = toRumeurError(thrown);
       // After any other error, the next round tries again.
-      if (code === 'FORBIDDEN') this.#recordForbidden(all);
       if (code === 'BUCKET_UNKNOWN') {
         for (const key of all) this.#remove(key);
       }
-    }
-  }
-
-  #recordForbidden(keys: readonly RemoteKey[]): void {
-    const now = performance.now();
-    for (const key of keys) {
-      key.forbiddenSince ??= now;
-      if (now - key.forbiddenSince >= LOST_ACCESS_MS) this.#remove(key);
     }
   }
 

@@ -333,8 +333,7 @@ export class KvService implements Reads, EngineListener {
     const missing = inspector
       .members()
       .filter(({ id }) => quorumPeers.has(id) && !reply.holders.includes(id));
-    const hasMemberRole = placement.getRole(this.#engine.peerId) === 'member';
-    const failure = { ...reply, holders, missing, hasMemberRole };
+    const failure = { ...reply, holders, missing };
     if (getZoneCount(wanted) === undefined) return failure;
     const zones = { confirmed: listZones(placement, reply.holders), all: listZones(placement, quorumPeers) };
     return { ...failure, zones };

@@ -51,10 +51,8 @@ export function checkCopiesOfDeadPeer(
 
 /** A neighbour must serve each unsharded bucket of this peer, because the handover needs a link. */
 export function checkOwnCopies(engine: Engine, survey: Survey, self: NamedPeer): void {
-  for (const { name: stored, vector } of engine.buckets()) {
+  for (const { name: stored } of engine.buckets()) {
     if (isShard(stored)) continue;
-    // A peer with the role `member` does not replicate its config buckets. Nothing is lost with an empty one.
-    if (vector.size === 0 && !engine.placement.mayPeerHold(self.id, stored)) continue;
     const sharing = engine.placement.listCopies(stored).map(({ peer }) => peer);
     const others = survey.listServing(stored).filter(({ id }) => id !== self.id && sharing.includes(id));
     const hasServingNeighbour = others.some(({ id }) => survey.isLinked(self.id, id));
@@ -101,24 +99,6 @@ export function checkOtherRoutes(survey: Survey, self: NamedPeer): void {
     `${self.name} is the only route between ${first.name} and ${formatPeerNames(cutOff)}`,
     { hint: 'discovery is off: first link these peers with `rumeur <config> addPeer`' },
   );
-}
-
-/** Without an admin, no peer could ever invite, evict, create a token or change a bucket again. */
-export function checkOtherAdmin(
-  { placement }: Engine,
-  { responsive, silent }: Survey,
-  self: NamedPeer,
-): void {
-  const members = [...responsive, ...silent];
-  const isAdmin = ({ id }: NamedPeer): boolean => placement.getRole(id) === 'admin';
-  const hasNonAdminMember = members.some(({ id }) => placement.getRole(id) === 'member');
-  if (!hasNonAdminMember) return;
-  if (!isAdmin(self)) return;
-  const hasOtherRunningAdmin = responsive.some((peer) => peer.id !== self.id && isAdmin(peer));
-  if (hasOtherRunningAdmin) return;
-  throw new RumeurError('INVALID_STATE', `${self.name} is the last running admin of the cluster`, {
-    hint: 'first start or invite another permanent peer with the role "admin"',
-  });
 }
 
 const createLastCopyError = ({ name }: NamedPeer, stored: BucketName): RumeurError =>

@@ -17,7 +17,6 @@ import type { Caller } from '../define-operation.js';
 import {
   checkCopiesOfDeadPeer,
   checkMajority,
-  checkOtherAdmin,
   checkOtherRoutes,
   checkOwnCopies,
   checkRecordsKnown,
@@ -80,7 +79,6 @@ async function planRetirement(dependencies: DecommissionDependencies): Promise<D
   if (state.stage === 'handed-over') return { ...self, steps: [evict] };
 
   const survey = await cluster.survey();
-  checkOtherAdmin(engine, survey, self);
   const steps = planShardMoves(engine, survey, self);
   const voterChanges = await planVoterChanges({ caller, survey, target: self });
   if (state.stage === undefined) {

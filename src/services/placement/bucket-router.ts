@@ -93,10 +93,6 @@ export class BucketRouter implements Router, EngineListener {
     });
   }
 
-  callAdmin(call: RoutedCall['runRemote']): MaybePromise<Reply> {
-    return this.#withForwarder((forwarder) => call(forwarder.openAdminChannel()));
-  }
-
   /** Runs the actions in order, also while the forwarder is loading. */
   #withForwarder<T>(action: (forwarder: Forwarder) => MaybePromise<T>): MaybePromise<T> {
     if (this.#forwarder && this.#delayed === 0) return action(this.#forwarder);

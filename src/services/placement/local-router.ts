@@ -21,5 +21,4 @@ export const createLocalRouter = (engine: Engine): Router => ({
     });
   },
   submit: (_caller, _stored, call) => call.runLocal(),
-  callAdmin: () => Promise.reject(new RumeurError('PEER_UNREACHABLE', 'a snapshot never forwards a call')),
 });

@@ -31,22 +31,6 @@ export class PlacementService extends BucketNames {
   }
 
   /**
-   * Checks a call on a plain config bucket.
-   * @throws `FORBIDDEN` at a peer with the role `member`, which neither sends nor receives its writes
-   */
-  checkPlainAccess(name: string, access: 'read' | 'write'): void {
-    if (this.#engine.placement.getRole(this.#engine.peerId) !== 'member') return;
-    throw new RumeurError(
-      'FORBIDDEN',
-      `a peer with the role \`member\` cannot ${access} bucket '${name}', because it does not replicate a bucket that only config files declare`,
-      {
-        hint: `select a bucket that is placed on this peer, with --bucket or \`db.bucket(name)\`. To share '${name}' with every peer, run \`bucket update ${name} --everywhere\` at an admin peer that declares it`,
-        details: { peerRole: 'member' },
-      },
-    );
-  }
-
-  /**
    * Returns the stored name of a bucket that this peer serves.
    * @throws the errors of `resolveOne`, and `BUCKET_UNAVAILABLE`
    */

@@ -2,9 +2,7 @@
 import type { Config } from '../../config/config.js';
 import type { BucketDetails, BucketWarning } from '../../contract/schemas/buckets.js';
 import { describeConfigDifference } from '../../model/placement/config-buckets.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { formatLabels, matchesSelectors } from '../../model/placement/selectors.js';
-import type { BucketDefinition } from '../../model/placement/statements.js';
+import { matchesSelectors } from '../../model/placement/selectors.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ResolvedBucket } from './bucket-names.js';
 import type { BucketName } from '../../model/base/ids.js';
@@ -54,7 +52,6 @@ export function* findPlacementWarnings(
       hint: 'add a holder to "peers", or also place the bucket on the peers between the holders',
     };
   }
-  if (definition) yield* findFormerHolderWarnings(placement, definition, uniqueName);
   if (!declared) return;
   const difference = describeConfigDifference(placement, name, declared);
   if (difference !== undefined) {
@@ -64,33 +61,4 @@ export function* findPlacementWarnings(
       hint: `a config only creates the definition: correct the config, or run \`bucket update ${uniqueName}\``,
     };
   }
-}
-
-function* findFormerHolderWarnings(
-  placement: PlacementView,
-  definition: BucketDefinition,
-  uniqueName: string,
-): Iterable<BucketWarning> {
-  const former = placement.listFormerHolders(definition);
-  const withAccess = former.filter(({ hasAccess }) => hasAccess);
-  const waiting = withAccess.map(({ name }) => name).sort();
-  if (waiting.length > 0) {
-    yield {
-      code: 'former-holder',
-      message: `the former holders of bucket '${uniqueName}' keep their access until these have handed over: ${waiting.join(', ')}`,
-      hint: 'if this lasts, start these peers and link them to a holder, or evict them',
-    };
-  }
-  const withoutAccess = former.filter(({ hasAccess }) => !hasAccess);
-  withoutAccess.sort((a, b) => a.name.localeCompare(b.name, 'en'));
-  const [stranded] = withoutAccess;
-  if (!stranded) return;
-  const names = withoutAccess.map(({ name }) => name).join(', ');
-  const [ownLabel = '<its label>'] = formatLabels(placement.getLabels(stranded.peer));
-  const selectors = [...definition.on, ownLabel].map((selector) => `--on ${selector}`).join(' ');
-  yield {
-    code: 'stranded-copy',
-    message: `${names} may no longer hold bucket '${uniqueName}', and cannot hand over the writes in the remaining copy`,
-    hint: `if ${stranded.name} may read the bucket, run \`bucket update ${uniqueName} ${selectors}\`, and remove the last selector once it serves. Otherwise evict it, which gives up those writes`,
-  };
 }

@@ -110,7 +110,6 @@ export class CoarseBarriers {
       // An older announcement may lack writes that the row has replaced.
       const prunedAt = highest(row.seqs);
       if (stampMillis(number) < prunedAt) return false;
-      if (!this.#engine.placement.mayPeerHold(peer, bucket.name)) return false;
       // A copy that is moving may be incomplete.
       if (copies?.some(([name]) => name === bucket.name)) return false;
       return vectors.some(([name, announced]) => name === bucket.name && announced.within(bucket.vector));

@@ -68,9 +68,7 @@ export class StableWrites {
   }
 
   #toReport({ peer, writerIds, number, vectors }: MemberRecord): WriteReport {
-    const { placement } = this.#engine;
-    const shared = vectors.filter(([name]) => placement.mayPeerHold(peer, name));
-    return { peer, writerIds, at: stampMillis(number), vectors: shared };
+    return { peer, writerIds, at: stampMillis(number), vectors };
   }
 
   /** In-memory peers announce nothing, and the vector of a link includes writes that are still in transit. */

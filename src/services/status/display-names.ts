@@ -3,12 +3,7 @@
  * are summed. While a name has several definitions, each appears as `<name>@<id>`.
  */
 import { MAX_GC_BLOCKERS } from '../../contract/limits.js';
-import type {
-  BucketSummary,
-  ClusterStatus,
-  LinkSummary,
-  PeerSummary,
-} from '../../contract/schemas/diagnostics.js';
+import type { BucketSummary, ClusterStatus, LinkSummary } from '../../contract/schemas/diagnostics.js';
 import type { BucketLag, BucketStatus, PeerSync, Status } from '../../contract/schemas/status.js';
 import type { BucketName, PeerId } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
@@ -62,7 +57,7 @@ export function nameClusterStatus(
     ...describeZone(placement, peer.id),
     lag: groupByName(placement, peer.lag, (a, b) => a + b),
     status: peer.status && {
-      ...withSignedRole(placement, peer.id as PeerId, peer.status),
+      ...peer.status,
       buckets: groupByName(placement, addCopyHashes(peer.status.buckets), mergeSummaries),
       links: peer.status.links.map((link) => nameRefusals(placement, link)),
       writes: peer.status.writes.map((write) => nameWrite(placement, write)),
@@ -86,12 +81,6 @@ function describeZone(placement: PlacementView, peer: string): { zone?: string }
   const { zone } = placement.getLabels(peer as PeerId);
   return zone === undefined ? {} : { zone };
 }
-
-/** A `member` could claim any role and labels in its summary. */
-const withSignedRole = (placement: PlacementView, peer: PeerId, summary: PeerSummary): PeerSummary =>
-  placement.getRole(peer) === 'member'
-    ? { ...summary, peerRole: 'member', labels: placement.getLabels(peer) }
-    : summary;
 
 /** Returns the number of keys in the largest copy of each stored bucket. */
 function countKeys({ peers }: ClusterStatus): Record<string, number> {

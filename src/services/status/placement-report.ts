@@ -51,7 +51,6 @@ function findAccess(
 ): PlacementSummary['access'] {
   const ids = new Set<string | null>(holders.map(({ id }) => id));
   if (ids.has(engine.peerId)) return 'local';
-  if (engine.placement.getRole(engine.peerId) === 'member') return 'none';
   if (config.gossip.discovery || ids.size === 0) return 'forwarded';
   return engine.inspector.peers().some(({ id }) => ids.has(id)) ? 'forwarded' : 'none';
 }

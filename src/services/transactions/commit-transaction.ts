@@ -13,7 +13,6 @@ import { coordinate } from '../../model/transactions/coordinator.js';
 import {
   type InBucket,
   MAX_PREPARE_PAUSE_MS,
-  MAX_TRANSACTION_BUCKETS,
   type StepReply,
   type TransactionOp,
   type TransactionOutcome,
@@ -25,7 +24,7 @@ import { estimateOpSize } from '../../model/write-op.js';
 import type { Caller } from '../define-operation.js';
 import { LIST_KEYS } from '../kv/operations.js';
 import type { ParsedItem } from './items.js';
-import { findMemberRoleError, sendStep, type StepService, withoutConnection } from './send-step.js';
+import { sendStep, type StepService, withoutConnection } from './send-step.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
 /** The interval between the attempts of a commit while a backup pauses one of its buckets. */
@@ -96,7 +95,7 @@ function resolveBuckets(
   { services }: Caller<'engine' | 'placement'>,
   names: ReadonlySet<string>,
 ): Map<string, BucketName> {
-  const { engine, placement } = services;
+  const { placement } = services;
   const stored = new Map<string, BucketName>();
   for (const name of names) {
     const { policy } = placement.resolve(name);
@@ -107,17 +106,7 @@ function resolveBuckets(
         { hint: 'create a bucket with `bucket create <name> --policy leader`, or write with `batch`' },
       );
     }
-    if (placement.isPlain(name)) placement.checkPlainAccess(name, 'write');
     stored.set(name, placement.resolveOne(name));
-  }
-  // Bounds the quadratic loop below. The coordinator rejects a transaction with more buckets anyway.
-  const buckets = [...new Set(stored.values())].slice(0, MAX_TRANSACTION_BUCKETS);
-  for (const from of buckets) {
-    for (const to of buckets) {
-      if (from === to) continue;
-      const error = findMemberRoleError(engine.placement, from, to);
-      if (error) throw error;
-    }
   }
   return stored;
 }

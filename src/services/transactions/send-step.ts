@@ -1,11 +1,9 @@
 /** Sends the steps of the coordinator and of recovery to their buckets. */
 import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
-import { RumeurError, toRumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
+import { toRumeurError } from '../../model/base/errors.js';
 import type { CommandResult } from '../../model/consensus/leader-command-types.js';
-import type { PlacementView } from '../../model/placement/placement-view.js';
-import { parseStoredName, toUserName } from '../../model/placement/stored-names.js';
+import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { StepReply, TransactionStep } from '../../model/transactions/transaction-types.js';
 import { createResponseSchema } from '../../protocol/forwarded-command-codec.js';
 import type { Caller, RoutedCall } from '../define-operation.js';
@@ -62,26 +60,4 @@ export async function sendStep(
     const isDeleted = engine.placement.catalog.isDeleted(parseStoredName(bucket));
     return { reply: isDeleted ? 'deleted' : toRumeurError(thrown) };
   }
-}
-
-/**
- * Returns an error if a `member` may hold `from` but not `to`. As the leader of `from`, that member could keep
- * the keys of `to` locked, or decide which of its writes apply.
- */
-export function findMemberRoleError(
-  placement: PlacementView,
-  from: BucketName,
-  to: BucketName,
-): RumeurError | undefined {
-  const announcers = placement.listCopies(from).map(({ peer }) => peer);
-  const holders = [...placement.listAssigned(from), ...announcers];
-  const mayHoldOnlyFrom = holders.some(
-    (peer) => !placement.mayPeerHold(peer, to) && placement.mayPeerHold(peer, from),
-  );
-  if (!mayHoldOnlyFrom) return undefined;
-  return new RumeurError(
-    'FORBIDDEN',
-    `a transaction cannot span '${toUserName(from)}' and '${toUserName(to)}', because a peer with the role "member" may hold only the first`,
-    { hint: 'place both buckets on the same members with `bucket update`, or on admin peers only' },
-  );
 }

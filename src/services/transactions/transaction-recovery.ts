@@ -10,7 +10,6 @@ import type {
 import type { LogEvent } from '../../replica/core/inputs-and-effects.js';
 import { LogThrottle } from '../../replica/core/rate-limits.js';
 import type { Caller } from '../define-operation.js';
-import { sendThroughAdmin } from './relayed-step.js';
 import { sendStep, type StepService } from './send-step.js';
 
 export class TransactionRecovery {
@@ -47,16 +46,14 @@ export class TransactionRecovery {
   }
 
   async #send(pending: PendingTransaction, step: TransactionStep): Promise<StepReply> {
-    const reply = await this.#route(step, pending.bucket);
+    const reply = await this.#route(step);
     if (step.command.do === 'resolve') this.#warn(pending, toUserName(step.bucket), reply);
     return reply;
   }
 
-  async #route(step: TransactionStep, ownBucket: string): Promise<StepReply> {
-    const { placement, inspector } = this.#caller.services.engine;
+  async #route(step: TransactionStep): Promise<StepReply> {
+    const { placement } = this.#caller.services.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
-    const maySendDirectly = inspector.relayLinks.maySelfUse(step.bucket) || step.bucket === ownBucket;
-    if (!maySendDirectly) return sendThroughAdmin(this.#caller, step);
     const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });
     return reply;
   }

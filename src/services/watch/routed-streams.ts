@@ -105,7 +105,6 @@ const isUnavailable = (thrown: unknown): boolean => toRumeurError(thrown).code =
  */
 export function resolveStreamBucket(caller: Caller<'placement'>, name: string, prefix = ''): string {
   const { placement } = caller.services;
-  if (placement.isPlain(name)) placement.checkPlainAccess(name, 'read');
   const bucket = placement.resolve(name);
   const shards = pickShards(bucket.stored, prefix);
   return shards.length === 1 ? (shards[0] as BucketName) : toQualifiedName(bucket);

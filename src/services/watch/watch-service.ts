@@ -89,7 +89,6 @@ export class WatchService implements EngineListener {
     this.#writerTables = new WriterTables({
       view: () => (engine.state.error ? undefined : engine.state.view),
       write: (ops) => engine.write(WRITERS_BUCKET, ops, () => undefined),
-      hasHolderWithoutTables: (bucket) => this.#hasHolderWithMemberRole(bucket as BucketName),
       now: () => performance.now(),
     });
     ttl.addListener((bucket, entry, expiresAt, cell) => this.#emitExpiry(bucket, entry, expiresAt, cell));
@@ -102,12 +101,6 @@ export class WatchService implements EngineListener {
     if (error) return 0;
     const cells = [...view.cells(WRITERS_BUCKET, { prefix: toHoldPrefix(bucket) })];
     return cells.filter((cell) => filterVisible(cell, this.#now).length > 0).length;
-  }
-
-  #hasHolderWithMemberRole(bucket: BucketName): boolean {
-    const { placement, peerId } = this.#engine;
-    if (placement.getRole(peerId) === 'member') return true;
-    return placement.listCopies(bucket).some(({ peer }) => placement.getRole(peer) === 'member');
   }
 
   #emitExpiry(bucket: BucketName, entry: Entry, expiresAt: number, cell: Cell): void {

@@ -55,8 +55,6 @@ export interface TableStore {
   view(): StoreView | undefined;
   /** Writes to the system bucket. Resolves when the write is stored. */
   write(ops: readonly PutOp[]): Promise<unknown>;
-  /** Whether some holder of the bucket receives no tables, and so could not decode a cursor that uses one. */
-  hasHolderWithoutTables?(bucket: string): boolean;
   /** Monotonic milliseconds. */
   now(): number;
 }
@@ -99,7 +97,6 @@ export class WriterTables {
    * @returns `undefined` if there is no table. The cursor then lists all rows of the vector.
    */
   select(bucket: string, vector: VersionVector): WriterTable | undefined {
-    if (this.#store.hasHolderWithoutTables?.(bucket)) return undefined;
     const current = this.#current.get(bucket);
     if (fits(vector, current)) return current;
     // A suitable table may already be stored. Another peer may have created it, or this peer may have done so

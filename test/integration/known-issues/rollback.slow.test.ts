@@ -1,5 +1,5 @@
 import { counterValue } from '../../../src/model/policies/counter.js';
-import { rollBackWithOutdatedNeighbour } from '../../simulation/writers/forgery-scenarios.js';
+import { rollBackWithOutdatedNeighbour } from '../../simulation/writers/rollback-scenarios.js';
 import { COUNTS } from '../../simulation/writers/writer-world.js';
 import { describeKnownIssue } from './known-issue.js';
 

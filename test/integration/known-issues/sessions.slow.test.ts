@@ -1,11 +1,10 @@
 import { afterEach, expect } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { TestCluster } from '../placement/router/cluster.js';
 import { declare, nameBuckets, read, writeAndPrune, writeToAll } from '../sessions/long-tokens.js';
 import { hasCoarseWriters } from '../sessions/peer-pair.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
 import { describeKnownIssue } from './known-issue.js';
 
 const gossip = { discovery: false };
@@ -33,29 +32,6 @@ describeKnownIssue('a read with the coarse token of a lost writer whose writes r
   await proxy.close();
   await writer.close();
   return read(member, token, names).catch(String);
-});
-
-describeKnownIssue('a read with the coarse token of a departed writer with the role member', 1, async () => {
-  const names = nameBuckets(50);
-  const labels = { shop: 'lyon' };
-  const secure = new SecurePeers();
-  try {
-    const admin = await secure.open('admin', { labels });
-    for (const name of names) await admin.createBucket(name, { on: ['shop=lyon'] });
-    const { invitation } = await admin.invite({ role: 'member', labels });
-    const invited = await secure.open('shop');
-    await invited.join(invitation);
-    for (const name of names) await waitForHolders(admin, name, 2);
-    await invited.close();
-    const writer = await secure.open('shop', { temporary: true, peers: [admin.url] });
-    const token = await writeToAll(writer, names);
-    expect(hasCoarseWriters(token)).toBe(true);
-    await writer.close();
-    await secure.open('shop', { peers: [admin.url] });
-    return await read(admin, token, names).catch(String);
-  } finally {
-    await secure.close();
-  }
 });
 
 describeKnownIssue('a read with a pruned token after a rolling restart of in-memory peers', 1, async () => {

@@ -125,24 +125,6 @@ test('the dry run reports shards that cannot move', async () => {
   expect(refused.stderr).toContain("the shards of bucket 'events' cannot move");
 });
 
-test('the last admin cannot retire, but a peer with the role "member" can', async () => {
-  const [hq, dead] = await cluster.openMesh('hq', 'dead');
-  let shop = await cluster.open('shop');
-  const { invitation } = await hq.invite({ role: 'member' });
-  await shop.join(invitation);
-  await hq.createBucket('catalogue');
-  for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', 3);
-  await stop(dead, hq);
-  expect(await cluster.run(hq, 'decommission', 'dead')).toMatchObject({ code: 0 });
-  await stop(shop, hq);
-  const refused = await cluster.run(hq, 'decommission');
-  expect(refused.stderr).toContain('last running admin');
-  shop = await cluster.open('shop');
-  await waitUntilLinked(hq, shop);
-  expect(await cluster.run(shop, 'decommission')).toMatchObject({ code: 0 });
-  await waitForHolders(hq, 'catalogue', ['hq']);
-});
-
 test('a peer that has lost its last link is not in sync, even if it holds no bucket', async () => {
   const hq = await cluster.open('hq', NO_DISCOVERY);
   const shop = await cluster.invite('shop', hq, { ...NO_DISCOVERY, labels: { name: 'shop' } });

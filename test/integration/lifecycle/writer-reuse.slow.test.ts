@@ -131,10 +131,10 @@ test('the replacements of a secure member share one writer id, also in the syste
   expect(await readTableSize(main, 'writers', token)).toBe(2);
 });
 
-test('a temporary peer with the role member gets its own writer id back', async () => {
+test('a temporary peer with an invited key gets its writer id back', async () => {
   const main = await peers.open('main', { labels: { shop: 'lyon' } });
   await main.createBucket('orders', { on: ['shop=lyon'] });
-  const { invitation } = await main.invite({ role: 'member', labels: { shop: 'lyon' } });
+  const { invitation } = await main.invite({ labels: { shop: 'lyon' } });
   const invited = await peers.open('shop');
   await invited.join(invitation);
   await waitForHolders(main, 'orders', 2);

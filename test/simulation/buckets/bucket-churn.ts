@@ -13,27 +13,15 @@ const RESTART_EVERY_DAYS = 2;
 const REPLACE_EVERY_DAYS = 5;
 /** The fourth peer returns at this interval, which is far beyond the retention time. */
 const RETURN_EVERY_DAYS = 45;
-/** It then outlasts its probation, so that it adopts the checkpoints that it has missed. */
+/** It then stays for this long. */
 const STAY_DAYS = 5;
-/** A fifth peer returns on this day of each interval. It leaves on the next day, while it is on probation. */
-const VISIT_DAY = 20;
 const PAGES = 36;
-/**
- * A secure peer keeps the summaries of each key that its trust store has not forgotten yet. A checkpoint needs
- * 32 dead keys and 64 later ones. The rest are the live keys, and those within their retention time.
- */
-const MAX_SIGNERS = 110;
-/** The visitor receives a checkpoint on one visit, and adopts it on the next. */
-const MAX_VISITOR_SIGNERS = MAX_SIGNERS + RETURN_EVERY_DAYS / REPLACE_EVERY_DAYS;
 
 /** Creates and deletes buckets day after day, while peers restart, are replaced and return. */
 export class BucketChurn {
   readonly #cluster: BucketCluster;
   readonly #peers: SimPeer[];
   readonly #absent: SimPeer;
-  readonly #visitor: SimPeer;
-  /** The cutoff of the cluster's checkpoint at the start of each visit. */
-  readonly #cutoffsAtVisits: number[] = [];
   readonly #permanent: BucketDefinition;
   readonly #live: BucketDefinition[] = [];
   readonly #deleted: BucketDefinition[] = [];
@@ -46,7 +34,6 @@ export class BucketChurn {
     this.#cluster = cluster;
     this.#peers = [cluster.add(), cluster.add(), cluster.add()];
     this.#absent = cluster.add();
-    this.#visitor = cluster.add();
     this.#permanent = cluster.create(this.#absent, 'permanent');
     this.#absent.write(toStoredName(this.#permanent), { key: 'k', value: '1' });
   }
@@ -59,27 +46,8 @@ export class BucketChurn {
     if (day % RESTART_EVERY_DAYS === 0) this.#restartPeer();
     if (day % REPLACE_EVERY_DAYS === 0) this.#replacePeer();
     if (day % RETURN_EVERY_DAYS === 1) this.verify();
-    if (day % RETURN_EVERY_DAYS === 1 + STAY_DAYS) {
-      check(this.#countSigners() <= MAX_SIGNERS, 'the summaries of forgotten keys are replaced');
-      this.#cutOff(day);
-    }
-    if (day % RETURN_EVERY_DAYS === VISIT_DAY) this.#startVisit();
-    if (day % RETURN_EVERY_DAYS === VISIT_DAY + 1) this.#endVisit();
+    if (day % RETURN_EVERY_DAYS === 1 + STAY_DAYS) this.#cutOff(day);
     cluster.passDays(1);
-  }
-
-  #startVisit(): void {
-    this.#cutoffsAtVisits.push(getCutoff(this.#peers[0] as SimPeer));
-    if (!this.#visitor.running) this.#visitor.start();
-    this.#cluster.run();
-    this.#cluster.expectLive(this.#permanent);
-  }
-
-  #endVisit(): void {
-    const previousCutoff = this.#cutoffsAtVisits.at(-2) ?? -1;
-    check(getCutoff(this.#visitor) >= previousCutoff, 'the visitor is at most one visit behind');
-    check(countSigners(this.#visitor) <= MAX_VISITOR_SIGNERS, 'the visitor replaces old summaries too');
-    this.#visitor.leave();
   }
 
   #pickPeer(): SimPeer {
@@ -130,7 +98,6 @@ export class BucketChurn {
     // The first peer stays, so that the absent peer knows an address.
     const [replaced] = this.#peers.splice(1, 1) as [SimPeer];
     replaced.leave();
-    if (cluster.isSecure) cluster.evictKey(this.#pickPeer(), replaced);
     replaced.wipe();
     this.#peers.push(successor);
   }
@@ -164,17 +131,12 @@ export class BucketChurn {
       check(!copies.some((copy) => catalog.isDeleted(copy)), 'each deleted bucket is wiped');
       check(catalog.list().length === live.length, 'only the live buckets exist');
     }
-    cluster.expectStatements((this.#countSigners() + 2) * PAGES);
-  }
-
-  #countSigners(): number {
-    return Math.max(...this.#cluster.world.running.map(countSigners));
+    cluster.expectStatements(2 * PAGES);
   }
 
   measure(): Record<string, number> {
     const [peer] = this.#peers as [SimPeer];
     const statements = listStatements(peer);
-    const { trustStore } = peer.options.settings;
     return {
       'deleted buckets': this.#deleted.length,
       'creating processes': this.#series.size,
@@ -182,19 +144,6 @@ export class BucketChurn {
       ranges: countStoredRanges(peer),
       bytes: JSON.stringify(statements).length,
       tombstones: peer.getBucket(CATALOG_BUCKET).tombstones,
-      ...(trustStore && {
-        signers: countSigners(peer),
-        'trust records': trustStore.size,
-        'signers at the visitor': countSigners(this.#visitor),
-      }),
     };
   }
-}
-
-const getCutoff = (peer: SimPeer): number => peer.options.settings.trustStore?.state.cutoff ?? -1;
-
-/** The number of keys that have signed a stored statement. Without security, it is 0. */
-function countSigners(peer: SimPeer): number {
-  const records = peer.options.settings.trustStore?.state.all('catalog') ?? [];
-  return new Set(records.map(({ by }) => by)).size;
 }

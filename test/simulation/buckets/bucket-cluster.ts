@@ -9,10 +9,7 @@ import {
   parseStatement,
 } from '../../../src/model/placement/statements.js';
 import { type BucketRef, listStoredNames } from '../../../src/model/placement/stored-names.js';
-import type { PeerRole } from '../../../src/model/security/role.js';
 import type { ReplicaReply } from '../../../src/replica/core/inputs-and-effects.js';
-import { createTrustStore, REDEEMER } from '../security/handshake.js';
-import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
 
 export const DAY_MS = 86_400_000;
 const MAX_WAIT_MS = 120_000;
@@ -32,23 +29,18 @@ export const listCopies = (peer: SimPeer, bucket: BucketDefinition): BucketName[
 
 /** Lists the statements that a peer replicates. */
 export function listStatements(peer: SimPeer): readonly CatalogStatement[] {
-  const { trustStore } = peer.options.settings;
-  if (trustStore) return trustStore.state.all('catalog').map(({ statement }) => statement.subject);
   const entries = [...peer.view.cells(CATALOG_BUCKET, {})].flat();
   return entries.flatMap(({ value }) => parseStatement(value ?? '') ?? []);
 }
 
-/** A simulated cluster, with or without security, in which an operator changes buckets. */
+/** A simulated cluster in which an operator changes buckets. */
 export class BucketCluster {
   readonly world: World;
-  readonly isSecure: boolean;
   readonly #replies = new Map<number, ReplicaReply['outcome']>();
   #lastRequest = 1_000_000;
 
-  constructor(seed: number, isSecure: boolean) {
+  constructor(seed: number) {
     this.world = new World(seed, { policies: { [CATALOG_BUCKET]: 'lww' }, network: { coalesces: true } });
-    this.isSecure = isSecure;
-    if (isSecure) this.world.network.authenticate = authenticate;
     this.world.observer.handled = (peer, _input, { replies }) => {
       for (const { request, outcome } of replies) this.#replies.set(request, outcome);
       peer.logEvents.length = 0;
@@ -56,12 +48,8 @@ export class BucketCluster {
   }
 
   /** Adds a peer, and waits until it is a member. */
-  add(role: PeerRole = 'admin'): SimPeer {
-    const { running, peers, time } = this.world;
-    const [inviter] = running;
-    const trustStore = this.isSecure ? createTrustStore(`peer ${peers.length}`) : undefined;
-    const redeemer = { ...REDEEMER, getAccess: () => ({ role, labels: {} }) };
-    if (trustStore && inviter) invite(inviter, trustStore, redeemer, Math.floor(time));
+  add(): SimPeer {
+    const { running, peers } = this.world;
     const peer = this.world.addPeer({
       peers: running.map(({ url }) => url),
       logLimits: LOG_LIMITS,
@@ -69,7 +57,6 @@ export class BucketCluster {
         labels: { host: `h${peers.length}` },
         deltaChunkBytes: 262_144,
         durableWatermarkIntervalMs: 1_000,
-        ...(trustStore && { trustStore }),
       },
     });
     this.waitForAll('the new peer joins', ({ replica }) => !!replica.members.get(peer.replica.peerId));
@@ -146,12 +133,6 @@ export class BucketCluster {
   heal(): void {
     this.world.network.heal();
     this.run(30_000);
-  }
-
-  evictKey(evictor: SimPeer, evicted: SimPeer): void {
-    const trustStore = getTrustStore(evictor);
-    trustStore.declare(trustStore.state.buildEviction(getKey(evicted), Math.floor(this.world.time)));
-    evictor.take({ kind: 'wake' });
   }
 
   /** Makes the running peers forget what they have only in memory. */

@@ -12,22 +12,21 @@ import { runScenario } from './scenarios.js';
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const REPORTS = 20;
 
-const { buckets, days, seed, secure, mutants } = new Command('npm run simulate -- buckets')
+const { buckets, days, seed, mutants } = new Command('npm run simulate -- buckets')
   .description(
     'Creates and deletes buckets while peers restart, are replaced and return. Exits with 1 on a failure.',
   )
   .option('--buckets <n>', 'number of buckets', parseWholeNumber, 30_000)
   .option('--days <n>', 'number of simulated days', parseWholeNumber, 730)
   .option('--seed <n>', 'random seed', parseWholeNumber, 1)
-  .option('--secure', 'simulate a secure cluster', false)
   .option('--mutants [rule]', 'run every mutant, or those of one rule; each must make its scenario fail')
   .parse()
-  .opts<{ buckets: number; days: number; seed: number; secure: boolean; mutants?: string | true }>();
+  .opts<{ buckets: number; days: number; seed: number; mutants?: string | true }>();
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function runChurn(): void {
-  const churn = new BucketChurn(new BucketCluster(seed, secure));
+  const churn = new BucketChurn(new BucketCluster(seed));
   for (let day = 1; day <= days; day++) {
     churn.runDay(day, (buckets * day) / days);
     if (day % Math.ceil(days / REPORTS) !== 0) continue;

@@ -172,11 +172,3 @@ test.each(['writes', 'gives up'])('overlapping checks yield to a starving writer
   else cluster.within(1_000);
   expect(check('fourth')).toMatchObject(PREPARED);
 });
-
-test('a bucket that is not the decider refuses to resolve, and keeps its prepare record', () => {
-  const { run } = start();
-  const header = { id: 't', startedAt: 1, buckets: ['decider' as BucketName, BUCKET] };
-  run({ do: 'prepare', header, checks: [], ops: [{ key: 'a', value: '1' }] });
-  expect(run({ do: 'resolve', id: 't', startedAt: 1 })).toMatchObject({ code: 'FORBIDDEN' });
-  expect(run({ do: 'inquire', id: 't' })).toEqual({ isPrepared: true });
-});

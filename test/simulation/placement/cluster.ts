@@ -34,8 +34,6 @@ export class PlacementCluster {
   readonly world: World;
   /** How often each event has happened. The counts show whether the checks were exercised. */
   readonly tally = new Map<string, number>();
-  /** The peer that runs modified code. The checks apply only to the other peers. */
-  attacker: SimPeer | undefined;
   readonly #trace: ((line: string) => void) | undefined;
   readonly #callbacks = new Map<number, (outcome: RequestOutcome) => void>();
   /** The last request id. It starts high to avoid collisions with the ids that `SimPeer` uses. */
@@ -52,9 +50,8 @@ export class PlacementCluster {
     return this.world.addPeer({ ...options, settings: { ...SETTINGS, ...options.settings } });
   }
 
-  /** The honest peers that are running. */
   get running(): SimPeer[] {
-    return this.world.running.filter((peer) => peer !== this.attacker);
+    return this.world.running;
   }
 
   count(event: string, times = 1): void {

@@ -34,10 +34,9 @@ export function listExpectedHolders(
   return holders.length > 0 ? holders : peers;
 }
 
-/** Without security, the vector also shows whether a peer lacks statements that have no effect. */
+/** The vector also shows whether a peer lacks statements that have no effect. */
 function formatCatalog({ replica: { core } }: SimPeer): string {
-  const { trustStore } = core.options;
-  const version = trustStore ? '' : core.buckets.get(CATALOG_BUCKET)?.vector.toText();
+  const version = core.buckets.get(CATALOG_BUCKET)?.vector.toText();
   const definitions = core.placement.catalog.list().map(toCanonicalText);
   return `${version} ${definitions.sort().join()}`;
 }
@@ -61,8 +60,7 @@ export function findDivergence(cluster: PlacementCluster, model: ClusterModel): 
   const members = peers.filter((peer) => model.getPeer(peer).stage === 'member');
   for (const peer of peers) {
     const urls = peer.replica.members.listActive().map(({ url }) => url);
-    const honestUrls = urls.filter((url) => url !== cluster.attacker?.url);
-    const listed = honestUrls.sort().join();
+    const listed = urls.sort().join();
     if (listed !== members.map(({ url }) => url).join()) {
       return `${formatPeer(peer)} has the members ${listed}`;
     }

@@ -12,7 +12,6 @@ import { type ClusterModel, isShard } from './model.js';
 import type { Shape } from './shape.js';
 
 const MAX_PEERS = 5;
-const ATTACKER_LABELS = { shop: 'attacker' };
 
 /** Adds, relabels, decommissions and evicts peers. Under faults, peers then disagree about the members. */
 export class Members {
@@ -39,34 +38,23 @@ export class Members {
     const { isSecure } = this.#shape;
     const mayBeTemporary = index > 1 && !options && !isSecure;
     const temporary = mayBeTemporary && this.#random.float() < 0.08;
-    const mayBeRestricted = isSecure && !this.#isSeed(index);
-    const isRestricted = mayBeRestricted && this.#random.float() < 0.75;
+    const mayHaveSignedLabels = isSecure && !this.#isSeed(index);
+    const hasSignedLabels = mayHaveSignedLabels && this.#random.float() < 0.75;
     const flushMs = [1, this.#random.pick([5, 5, 80]) ?? 5] as const;
-    const signedLabels = isRestricted ? labels : undefined;
+    const signedLabels = hasSignedLabels ? labels : undefined;
     const trustStore = isSecure ? this.#admit(links.peers, signedLabels) : undefined;
-    // The labels in the config of a member must have no effect.
-    const own = { labels: isRestricted ? this.#shape.drawLabels(index) : labels, temporary, trustStore };
-    this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', isRestricted });
+    // The labels of an invitation must override those of the config.
+    const own = { labels: hasSignedLabels ? { shop: 'overridden' } : labels, temporary, trustStore };
+    this.#model.peers.push({ labels: [labels], stage: temporary ? 'temporary' : 'member', hasSignedLabels });
     if (labels['zone'] !== undefined) this.#cluster.count('joins with a zone');
     const peer = this.#cluster.add({ ...links, flushMs, settings: { ...settings, ...options, ...own } });
     let event = 'joins';
     if (temporary) event = 'temporary joins';
-    else if (isRestricted) event = 'member joins';
+    else if (hasSignedLabels) event = 'joins with signed labels';
     this.#cluster.note(event, peer, JSON.stringify(labels));
   }
 
-  /** Adds a member whose signed labels match no bucket, and whose config claims other labels. */
-  addAttacker(): SimPeer {
-    const cluster = this.#cluster;
-    const index = cluster.world.peers.length;
-    const { settings, ...links } = this.#shape.drawLinkOptions(index);
-    const own = { labels: this.#shape.drawLabels(0), trustStore: this.#admit(links.peers, ATTACKER_LABELS) };
-    this.#model.peers.push({ labels: [ATTACKER_LABELS], stage: 'attacker', isRestricted: true });
-    cluster.attacker = cluster.add({ ...links, settings: { ...settings, ...own } });
-    return cluster.attacker;
-  }
-
-  /** Creates the key of the next peer, which its seed then invites. Without `labels`, the peer is an admin. */
+  /** Creates the key of the next peer, which its seed then invites. */
   #admit([seed]: readonly string[], labels: Labels | undefined): TrustStore {
     const { world } = this.#cluster;
     const trustStore = createTrustStore(`${world.seed} ${world.peers.length}`);
@@ -76,7 +64,7 @@ export class Members {
   }
 
   #invite(by: SimPeer, trustStore: TrustStore, labels: Labels | undefined): void {
-    const access = labels ? ({ role: 'member', labels } as const) : ({ role: 'admin', labels: {} } as const);
+    const access = { role: 'admin', labels: labels ?? {} } as const;
     invite(by, trustStore, { ...REDEEMER, getAccess: () => access }, Math.round(this.#cluster.world.time));
   }
 
@@ -89,14 +77,15 @@ export class Members {
     if (stage === 'retiring') peer.take({ kind: 'retire' });
   }
 
-  /** Restarts a peer with other labels. A peer with the role `member` needs a new invitation for that. */
+  /** Restarts a peer with other labels. Signed labels need a new invitation. */
   relabel(peer: SimPeer): void {
     const labels = this.#shape.drawLabels(peer.index);
     this.#cluster.note('label changes', peer, JSON.stringify(labels));
     peer.leave();
     this.#model.getPeer(peer).labels.push(labels);
     const inviter = this.#cluster.world.peerAt(peer.options.peers[0] ?? '');
-    if (inviter && this.#model.getPeer(peer).isRestricted) this.#invite(inviter, getTrustStore(peer), labels);
+    if (inviter && this.#model.getPeer(peer).hasSignedLabels)
+      this.#invite(inviter, getTrustStore(peer), labels);
     else Object.assign(peer.options.settings, { labels });
     this.start(peer);
   }
@@ -213,9 +202,8 @@ export class Members {
         if (other === peer || !members.get(peerId)) continue;
         const shouldBeBanned = !other.running;
         if (members.isBanned(peerId) === shouldBeBanned) continue;
-        if (other === this.#cluster.attacker) continue;
         if (other.running && !this.#model.getPeer(other).wasEvicted) {
-          throw new Violation('forgery', `${formatPeer(peer)} bans ${formatPeer(other)}`);
+          throw new Violation('banned', `${formatPeer(peer)} bans ${formatPeer(other)}`);
         }
         // Without discovery, a new link between two leaves would change the topology.
         const isLeaf = this.#shape.hubs > 0 && peer.index >= this.#shape.hubs;

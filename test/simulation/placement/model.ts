@@ -24,9 +24,9 @@ export interface ModelledPeer {
   /** Every set of labels that the peer has had. The last one is current. */
   readonly labels: Labels[];
   /** `removed` is final: the peer never starts again. */
-  stage: 'member' | 'temporary' | 'retiring' | 'removed' | 'attacker';
-  /** Whether the labels come from an invitation with the role `member`. */
-  readonly isRestricted: boolean;
+  stage: 'member' | 'temporary' | 'retiring' | 'removed';
+  /** Whether the labels come from an invitation. */
+  readonly hasSignedLabels: boolean;
   wasEvicted?: true;
   /** Whether a decommission is moving the peer's shards. */
   isVacating?: boolean;

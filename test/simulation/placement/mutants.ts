@@ -154,46 +154,11 @@ export const MUTANTS: readonly PlacementMutant[] = [
     '[...pinned.values()]',
     '[]',
   ]),
-  mutant('roles: a link shares every bucket with a member', /leak|mixed/, 11, [
+  mutant('signed labels: the labels of the config override them', /leak|not converged/, 11, [
     STATE,
-    "if (access.role === 'admin') return true;",
-    'return true;',
+    'state.getLabels(key) };',
+    'state.getLabels(key), ...configured };',
   ]),
-  mutant('signed labels: the config labels of a member count', /leak|not converged/, 11, [
-    STATE,
-    'trust.getLabels(key) };',
-    'trust.getLabels(key), ...this.#getConfiguredLabels(peer) };',
-  ]),
-  mutant('former holders: a member cannot hand over after an update', /not converged/, 43, [
-    STATE,
-    'selectsMember(name, formerOn, access.labels)',
-    'false',
-  ]),
-  mutant('claimed copies: a copy counts although the member may not hold it', /not converged|quorum/, 11, [
-    STATE,
-    'isLocal || !this.mayPeerHold(peer, stored)',
-    'isLocal',
-  ]),
-  mutant('unsigned bans: a member bans another peer', /forgery/, 31, [
-    'replica/core/restricted-links',
-    'if (!isRestricted(core, link) || isOwnRecord(core, link, version)) return version;',
-    'return version;',
-  ]),
-  mutant(
-    'signed catalog: the statements of a member count',
-    /forgery|lost/,
-    31,
-    [
-      'model/security/trust-state',
-      'return this.#admins.has(by) && this.#keeps(by, id);',
-      'return this.#keeps(by, id);',
-    ],
-    [
-      'model/security/record-intake',
-      "if (kind === 'admit') return",
-      "if (kind === 'catalog') return true; if (kind === 'admit') return",
-    ],
-  ),
   mutant('one gateway: a writer pushes to every peer of another zone', /zone copies/, 100, [
     'replica/broadcast/eager-push',
     'link && !isZoneRouted(this.#core, link)',
@@ -216,8 +181,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('layout: every matching peer holds every shard', /leak|not converged/, 61, [
     STATE,
-    'this.listAssigned(stored).includes(self.peer) && ',
-    '',
+    'this.listAssigned(stored).includes(self.peer)',
+    'true',
   ]),
   mutant('minimal movement: a layout ignores the previous one', /needless move/, 61, [
     LAYOUT,

@@ -78,34 +78,10 @@ export class Operator {
     }
   }
 
-  /**
-   * A peer with the role `member` cannot hand over a copy once it may no longer hold the bucket. The remedy is to
-   * place the bucket on that peer again.
-   */
-  rescueStranded(admin: SimPeer): void {
-    const model = this.#model;
-    for (const definition of admin.replica.core.placement.catalog.list()) {
-      const { name, id, on, formerOn = on } = definition;
-      const stranded = this.#cluster.running.find((peer) => {
-        if (!model.getPeer(peer).isRestricted) return false;
-        const { histories } = model.addDefinition(definition);
-        const hasCopy = histories.some((history) => getCopyState(peer, history.name));
-        const mayHold = model.isMatch(peer, { on }) || model.isMatch(peer, { on: formerOn });
-        return hasCopy && !mayHold;
-      });
-      if (!stranded) continue;
-      this.#cluster.note('stranded copies', stranded, name);
-      const shop = model.getPeer(stranded).labels.at(-1)?.['shop'];
-      this.change(admin, { do: 'update', name, id, on: [...on, `shop=${shop}`] });
-    }
-  }
-
   deleteBucket(peer: SimPeer): void {
     const definition = this.#random.pick(peer.replica.core.placement.catalog.list());
     if (!definition) return;
-    if (!this.#model.getPeer(peer).isRestricted) {
-      this.#model.addDefinition(definition).deletion ??= 'requested';
-    }
+    this.#model.addDefinition(definition).deletion ??= 'requested';
     this.change(peer, { do: 'delete', name: definition.name, id: definition.id });
   }
 
@@ -121,9 +97,6 @@ export class Operator {
       (request) => ({ kind: 'changeBucket', request, change }),
       (outcome) => {
         if (outcome.kind !== 'bucketChanged') return;
-        if (this.#model.getPeer(peer).isRestricted) {
-          throw new Violation('forgery', `a peer with the role member has run ${JSON.stringify(change)}`);
-        }
         const { definition } = outcome;
         const bucket = this.#model.addDefinition(definition);
         if (change.do === 'create') this.#checkUniqueId(`${definition.name}@${definition.id}`);

@@ -1,7 +1,6 @@
 import type { SimPeer } from '../../../simulator/sim-peer.js';
 import type { CopyChange } from '../../../src/model/placement/placement-view.js';
 import { getErrorMessage, getViolationKind, Violation } from '../violation.js';
-import { Attacker } from './attacker.js';
 import { Clients } from './clients.js';
 import { PlacementCluster } from './cluster.js';
 import { Faults } from './faults.js';
@@ -51,7 +50,6 @@ class PlacementRun {
   readonly #cluster: PlacementCluster;
   readonly #model = new ClusterModel();
   readonly #scenario: ((actors: Actors) => void) | undefined;
-  readonly #shape: Shape;
   readonly #members: Members;
   readonly #traffic: TrafficCheck;
   readonly #operator: Operator;
@@ -65,7 +63,6 @@ class PlacementRun {
     const scenarioIndex = Math.floor(seed / SCENARIO_EVERY) % SCENARIOS.length;
     this.#scenario = isScripted ? SCENARIOS[scenarioIndex] : undefined;
     const shape = new Shape(cluster.world.stream('shape'), isScripted);
-    this.#shape = shape;
     cluster.note(`${shape.topology} clusters`);
     this.#members = new Members(cluster, this.#model, shape);
     this.#operator = new Operator(cluster, this.#model, shape);
@@ -73,19 +70,11 @@ class PlacementRun {
     this.#faults = new Faults(cluster, this.#members);
     this.#traffic = new TrafficCheck(cluster, this.#model);
     const checks = new SafetyChecks(cluster, this.#model);
-    const isHonest = (peer: SimPeer): boolean => this.#model.getPeer(peer).stage !== 'attacker';
     cluster.world.observer = {
-      started: (peer) => {
-        if (isHonest(peer)) checks.started(peer);
-      },
-      delivered: (from, to, kind, bytes) => {
-        if (isHonest(from)) this.#traffic.check(from, to, kind, bytes);
-      },
-      acknowledged: (peer, writes) => {
-        if (isHonest(peer)) checks.acknowledged(peer, writes);
-      },
+      started: (peer) => checks.started(peer),
+      delivered: (from, to, kind, bytes) => this.#traffic.check(from, to, kind, bytes),
+      acknowledged: (peer, writes) => checks.acknowledged(peer, writes),
       handled: (peer, input, effects) => {
-        if (!isHonest(peer)) return;
         checks.handled(peer, input, effects);
         for (const change of effects.copyChanges ?? []) this.#targetCopyChange(peer, change);
       },
@@ -115,12 +104,8 @@ class PlacementRun {
     const { random } = world;
     const peerCount = random.pick([2, 2, 3, 3, 3]) ?? 3;
     for (let i = 0; i < peerCount; i++) this.#members.add();
-    if (this.#shape.hasAttacker) {
-      const attacker = new Attacker(this.#cluster, this.#model, this.#members.addAttacker());
-      this.#repeat({ firstAt: 150, maxGapMs: 120 }, (peer) => attacker.attack(peer));
-    }
     this.#repeat({ firstAt: random.integer(0, 150), maxGapMs: Infinity }, (peer) =>
-      this.#operator.createBucket(this.#findAdmin(peer)),
+      this.#operator.createBucket(peer),
     );
     this.#repeat({ firstAt: random.integer(150, 350), maxGapMs: 320 }, (peer) => this.#operate(peer));
     this.#repeat({ firstAt: random.integer(0, 500), maxGapMs: 600 }, (peer) => this.#faults.inject(peer));
@@ -146,16 +131,9 @@ class PlacementRun {
     else if (draw < 0.3) this.#members.relabel(peer);
     else if (draw < 0.38) this.#members.decommission(peer);
     else if (draw < 0.43) this.#members.evictOther(peer);
-    else if (draw < 0.6) this.#operator.createBucket(this.#findAdmin(peer));
-    else if (draw < 0.94) this.#operator.updateBucket(this.#findAdmin(peer));
-    else this.#operator.deleteBucket(this.#findAdmin(peer));
-  }
-
-  /** Usually replaces a peer with the role `member`, which must refuse to change a bucket. */
-  #findAdmin(peer: SimPeer): SimPeer {
-    const { peers, random } = this.#cluster.world;
-    if (!this.#model.getPeer(peer).isRestricted) return peer;
-    return random.float() < 0.9 ? (peers[0] as SimPeer) : peer;
+    else if (draw < 0.6) this.#operator.createBucket(peer);
+    else if (draw < 0.94) this.#operator.updateBucket(peer);
+    else this.#operator.deleteBucket(peer);
   }
 
   /** Writes and injects faults just after a copy has changed its state, which random timing rarely does. */
@@ -173,7 +151,7 @@ class PlacementRun {
     maybe(0.1, 30, () => this.#faults.inject(peer));
     maybe(0.08, 30, () => this.#operate(peer));
     if (before === 'joining') {
-      maybe(0.3, 50, () => this.#operator.revertBucket(this.#findAdmin(peer), bucket));
+      maybe(0.3, 50, () => this.#operator.revertBucket(peer, bucket));
     }
   }
 
@@ -183,7 +161,6 @@ class PlacementRun {
     for (let round = 1; ; round++) {
       if (round % 5 === 1) this.#members.repair();
       if (round % 10 === 0) this.#operator.recoverUnstarted(world.running[0] as SimPeer);
-      if (round % 20 === 0) this.#operator.rescueStranded(world.running[0] as SimPeer);
       world.run(world.now + 100);
       const divergence = findDivergence(this.#cluster, this.#model);
       if (divergence === undefined) return;

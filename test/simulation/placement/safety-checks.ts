@@ -6,7 +6,6 @@ import type { CopyState } from '../../../src/model/placement/copy-state.js';
 import type { Effects, ReplicaInput } from '../../../src/replica/core/inputs-and-effects.js';
 import { dotToText } from '../../../src/model/vector/dot.js';
 import { Violation } from '../violation.js';
-import { FORGED_REVISION } from './attacker.js';
 import { formatPeer, getCopyState, isLeaderBucket, type PlacementCluster } from './cluster.js';
 import type { BucketHistory, RecordedWrite } from './history.js';
 import { type ClusterModel, type ExpectedBucket, isShard } from './model.js';
@@ -111,9 +110,6 @@ export class SafetyChecks implements SimObserver {
     if (record.catalogVersion === catalog.version) return;
     record.catalogVersion = catalog.version;
     for (const definition of catalog.list()) {
-      if (definition.revision >= FORGED_REVISION) {
-        throw new Violation('forgery', `${formatPeer(peer)} accepts the attacker's definition`);
-      }
       for (const { name, layoutPeers } of this.#model.addDefinition(definition).histories) {
         if (isShard(name)) {
           for (const id of peer.replica.core.placement.listAssigned(name)) layoutPeers.add(id);
@@ -222,9 +218,7 @@ export class SafetyChecks implements SimObserver {
   /** Marks the writes that every copy has, including the copies of stopped peers. */
   #settle({ name, writes }: BucketHistory): void {
     const { now } = this.#cluster.world;
-    const peers = this.#cluster.world.peers.filter(
-      (peer) => !['removed', 'attacker'].includes(this.#model.getPeer(peer).stage),
-    );
+    const peers = this.#cluster.world.peers.filter((peer) => this.#model.getPeer(peer).stage !== 'removed');
     const copies = peers.flatMap(({ replica }) => replica.core.buckets.get(name) ?? []);
     const hasCompleteCopy = copies.some(({ copy }) => copy !== 'joining');
     for (const write of writes) {

@@ -20,10 +20,8 @@ export class Shape {
   readonly policies: readonly PolicyName[];
   /** The first peers are the hubs. Every bucket is placed on them, so that its holders are connected. */
   readonly hubs: number;
-  /** Whether the peers have keys and roles. */
+  /** Whether the peers have keys. */
   readonly isSecure: boolean;
-  /** Whether a peer with the role `member` runs modified code. No bucket is ever placed on it. */
-  readonly hasAttacker: boolean;
   readonly #hasShards: boolean;
   /** The zones from which each peer draws one. `undefined` is a peer without the label. */
   readonly #zones: readonly (string | undefined)[];
@@ -36,7 +34,6 @@ export class Shape {
     this.hubs = HUB_COUNTS[this.topology];
     const hasLeaders = !isScripted && this.hubs === 0 && random.float() < 0.15;
     this.isSecure = !isScripted && random.float() < 0.2;
-    this.hasAttacker = this.isSecure && random.float() < 0.5;
     this.#zones = random.pick([[], [], ['eu', 'us'], ['eu', 'eu', 'us', 'asia', undefined]]) ?? [];
     // Without discovery, the old and the new holder of a shard may have no link.
     this.#hasShards = this.hubs === 0 && !hasLeaders && random.float() < 0.35;
@@ -54,7 +51,7 @@ export class Shape {
   drawSelectors(): string[] {
     const random = this.#random;
     const everywhereChance = this.#hasShards ? 0.5 : 0.15;
-    if (random.float() < everywhereChance && !this.hasAttacker) return [];
+    if (random.float() < everywhereChance) return [];
     const draws = random.pick([1, 1, 2]) ?? 1;
     const shops = new Set(Array.from({ length: draws }, () => random.pick(SHOPS)));
     const selectors = [...shops].map((shop) => `shop=${shop}`);

@@ -19,8 +19,7 @@ const MIN_PER_SEED: Readonly<Record<string, number>> = {
   'bucket deletes': 0.15,
   'conflicts checked': 0.05,
   'joins with a zone': 0.5,
-  'member joins': 0.15,
-  'forged messages': 0.7,
+  'joins with signed labels': 0.15,
   crashes: 0.4,
   partitions: 0.4,
 };

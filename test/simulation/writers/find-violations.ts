@@ -1,6 +1,6 @@
 import { getErrorMessage, getViolationKind } from '../violation.js';
 import { COUNTER_SCENARIOS } from './counter-scenarios.js';
-import { FORGERY_SCENARIOS } from './forgery-scenarios.js';
+import { ROLLBACK_SCENARIOS } from './rollback-scenarios.js';
 import { runFaults } from './run-faults.js';
 import { SCENARIOS } from './scenarios.js';
 
@@ -12,7 +12,7 @@ interface Failure {
 
 /** Runs the scenarios and then a range of seeds, and yields each failure. */
 export function* findViolations(from: number, seeds: number): Generator<Failure> {
-  const runs = Object.entries<() => unknown>({ ...SCENARIOS, ...COUNTER_SCENARIOS, ...FORGERY_SCENARIOS });
+  const runs = Object.entries<() => unknown>({ ...SCENARIOS, ...COUNTER_SCENARIOS, ...ROLLBACK_SCENARIOS });
   for (let seed = from; seed < from + seeds; seed++) runs.push([`seed ${seed}`, () => runFaults(seed)]);
   for (const [run, perform] of runs) {
     try {

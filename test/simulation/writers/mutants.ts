@@ -116,30 +116,7 @@ export const MUTANTS: readonly WriterMutant[] = [
     "turn.emit({ kind: 'writerIdBorrowed' });",
     '',
   ]),
-  mutant('role member: it borrows any id', /piled up/, [
-    REUSE,
-    'this.pool.take(this.#getRestrictedKey(link))',
-    'this.pool.take(null)',
-  ]),
-  mutant('role member: its ids go to any peer', /piled up/, [
-    REUSE,
-    '{ ...writer, reservedFor: restrictedKey }',
-    'writer',
-  ]),
-  mutant('forgeries: a lender drops the id', /piled up/, [POOL, ' && !isOpenToMemberRole(core, name)', '']),
-  mutant('forgeries: a borrower leaves a gap', /piled up/, [
-    BORROWER,
-    'this.#skipForgeries(turn, writer);',
-    '',
-  ]),
-  mutant('forgeries: each one replaces the id', /piled up/, [DETECTOR, 'this.#hasReplacedId = true;', '']),
-  mutant('rollback: a forgery reissues every bucket', /piled up/, [
-    DETECTOR,
-    '|| bucket.withholdsWrites',
-    '|| true',
-  ]),
-  mutant('rollback: withheld writes are not reissued', /total/, [DETECTOR, '|| bucket.withholdsWrites', '']),
-  mutant('rollback: withheld writes get new timestamps', /stamp/, [
+  mutant('rollback: writes in buckets without evidence get new timestamps', /stamp/, [
     'replica/writes/local-writer',
     '|| !hasEvidence',
     '',
@@ -149,7 +126,11 @@ export const MUTANTS: readonly WriterMutant[] = [
     'bucket.withholdsWrites',
     'false',
   ]),
-  mutant('rollback: only buckets with evidence are reissued', /total/, [DETECTOR, '|| isProven', '']),
+  mutant('rollback: only buckets with evidence are reissued', /total/, [
+    'replica/writes/local-writer',
+    '[...this.#core.buckets.values()].map((bucket) => ({',
+    '[...withEvidence].map((bucket) => ({',
+  ]),
   mutant('rollback: a reissued total counts twice', /total/, [
     'model/policies/counter-total',
     'entry.seq > lastSeq',
@@ -166,5 +147,4 @@ export const MUTANTS: readonly WriterMutant[] = [
     '',
   ]),
   mutant('rollback: a past neighbour rules it out', /total/, [DETECTOR, 'if (isFirstWrite', 'if (false']),
-  mutant('forgeries: they replace a borrowed id', /piled up/, [DETECTOR, '!options.durable', 'false']),
 ];

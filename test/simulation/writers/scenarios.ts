@@ -1,14 +1,6 @@
 /** Cases that random faults rarely reach, or in which the number of writer ids is exact. Each throws a `Violation`. */
 import type { SimPeer } from '../../../simulator/sim-peer.js';
-import type { WorldOptions } from '../../../simulator/world.js';
-import type { WriterId } from '../../../src/model/base/ids.js';
-import { STAMP_ZERO } from '../../../src/model/timestamp.js';
-import { encodeMessage } from '../../../src/protocol/codec.js';
-import { MAX_POOLED_WRITER_IDS } from '../../../src/protocol/limits.js';
-import type { PeerMessage } from '../../../src/protocol/messages.js';
 import { getMessageType } from '../../../simulator/sim-network.js';
-import { createTrustStore, REDEEMER } from '../security/handshake.js';
-import { authenticate, invite } from '../security/secure-world.js';
 import { Violation } from '../violation.js';
 import { COUNTS, WriterWorld } from './writer-world.js';
 
@@ -61,31 +53,9 @@ function loseSourceAfterPurge(): void {
   if (hasValue(purged) || hasValue(outdated)) throw new Violation('diverged', 'the deleted value remains');
 }
 
-interface SecureStart {
-  readonly world: WriterWorld;
-  readonly lender: SimPeer;
-  readonly admit: (role: 'admin' | 'member', temporary: boolean) => SimPeer;
-}
-
-export function startSecure(options?: WorldOptions): SecureStart {
-  const world = new WriterWorld(1, options);
-  world.network.authenticate = authenticate;
-  const lender = world.add([], { settings: { trustStore: createTrustStore('lender') } });
-  const admit = (role: 'admin' | 'member', temporary: boolean): SimPeer => {
-    const trustStore = createTrustStore(`peer ${world.peers.length}`);
-    invite(lender, trustStore, { ...REDEEMER, getAccess: () => ({ role, labels: {} }) });
-    return world.add([lender], { settings: { trustStore, temporary } });
-  };
-  return { world, lender, admit };
-}
-
 function blockSync(world: WriterWorld, peer: SimPeer): void {
   const carriesWrites = (bytes: Uint8Array): boolean => ['chunk', 'push'].includes(getMessageType(bytes));
   world.network.tamper = (_from, to, bytes) => (to === peer && carriesWrites(bytes) ? undefined : bytes);
-}
-
-function forge(world: WriterWorld, from: SimPeer, message: PeerMessage): void {
-  for (const link of from.replica.core.links.keys()) world.network.send(from, link, encodeMessage(message));
 }
 
 export const SCENARIOS: Readonly<Record<string, () => void>> = {
@@ -196,24 +166,5 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     if (second.replica.core.counters.pushesSent === 0) {
       throw new Violation('not pushed', 'all links are lazy');
     }
-  },
-
-  'a peer with the role member can neither drain, fill nor poison the pool'() {
-    const { world, admit } = startSecure();
-    const attacker = admit('member', false);
-    const pod = admit('admin', true);
-    deploy(world, pod);
-    forge(world, attacker, { type: 'writerRequest' });
-    pod.start();
-    world.advance(SETTLE_MS);
-    forge(world, attacker, { type: 'writerOffer', count: 1_000 });
-    for (let i = 0; i <= MAX_POOLED_WRITER_IDS; i++) {
-      const writerId = world.random.id() as WriterId;
-      const writer = { writerId, stamp: STAMP_ZERO, lastSeqs: [], reservedFor: null };
-      forge(world, attacker, { type: 'writerTransfer', isReply: i % 2 === 0, writer });
-    }
-    world.advance(SETTLE_MS);
-    deploy(world, pod);
-    expectIds(world, 1);
   },
 };

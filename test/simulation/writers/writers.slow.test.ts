@@ -7,7 +7,7 @@ import { patchSources } from '../source-patches.js';
 import { MUTANTS } from './mutants.js';
 import { runChurn } from './run-churn.js';
 import { COUNTER_SCENARIOS } from './counter-scenarios.js';
-import { FORGERY_SCENARIOS } from './forgery-scenarios.js';
+import { ROLLBACK_SCENARIOS } from './rollback-scenarios.js';
 import { runFaults } from './run-faults.js';
 import { SCENARIOS } from './scenarios.js';
 
@@ -15,7 +15,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const SEEDS = isLong ? 200 : 1;
 const TIMEOUT_MS = 1_200_000;
 
-test.each(Object.entries({ ...SCENARIOS, ...COUNTER_SCENARIOS, ...FORGERY_SCENARIOS }))(
+test.each(Object.entries({ ...SCENARIOS, ...COUNTER_SCENARIOS, ...ROLLBACK_SCENARIOS }))(
   '%s',
   (_name, run) => {
     expect(run).not.toThrow();

@@ -313,7 +313,6 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
         writerId,
         stamp,
         lastSeqs: fc.uniqueArray(fc.tuple(bucket, seq), { selector: ([name]) => name }),
-        reservedFor: fc.option(text),
       }),
     ),
   }),

@@ -206,10 +206,6 @@ export class Participant {
   #resolve(turn: Turn, attempt: CommandOf<'resolve'>): boolean {
     const record = this.records.get(attempt.id);
     if (record?.state === 'committed') return true;
-    // Only the decider knows the outcome. An abort elsewhere could drop a part of a committed transaction.
-    if (record && !this.#isDecider(record.header)) {
-      throw new RumeurError('FORBIDDEN', 'only the bucket that decides a transaction can resolve it');
-    }
     const fence = this.#readFence(turn);
     if (record) this.records.remove(attempt.id, []);
     else if (!isFenced(fence, attempt)) this.#writeFence(turn, extendFence(fence, attempt));

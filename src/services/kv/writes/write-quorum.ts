@@ -25,8 +25,6 @@ export interface QuorumOutcome {
   readonly members: number;
   /** The holders that have not confirmed the write. Empty if the quorum was reached. */
   readonly missing: readonly PeerRef[];
-  /** Whether this peer has the role `member`, and so may not evict a missing peer. */
-  readonly hasMemberRole?: boolean;
   /** Set if a quorum of zones was not reached: the zones that have confirmed, and those of all holders. */
   readonly zones?: { readonly confirmed: readonly string[]; readonly all: readonly string[] };
 }
@@ -127,11 +125,10 @@ function describeProgress({ holders, members, zones }: QuorumOutcome): string {
   return `${holders.length} of ${members} peers have the write on disk: ${formatNames(names)}`;
 }
 
-function describeMissingPeers({ missing, hasMemberRole }: QuorumOutcome): string {
+function describeMissingPeers({ missing }: QuorumOutcome): string {
   if (missing.length === 0) return 'Run `rumeur <config> status` to list the peers';
   const listed = missing.slice(0, MAX_NAMED_MEMBERS).map(({ id, name }) => `${name ?? 'peer'} (${id})`);
-  let advice = 'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
-  if (hasMemberRole) advice += ' at an admin peer, because a `member` cannot evict';
+  const advice = 'If a peer is permanently gone, run `rumeur <config> removePeer <id> --evict`';
   return `No confirmation from ${listed.join(', ')}. ${advice}`;
 }
 

@@ -10,12 +10,11 @@ import { createNotServingError } from '../../../model/placement/not-serving-erro
 import { parseStoredName } from '../../../model/placement/stored-names.js';
 import { MAX_BUCKETS } from '../../../protocol/limits.js';
 import type { Engine } from '../../../runtime/engine.js';
-import type { Caller, Channel, RoutedCall } from '../../define-operation.js';
+import type { Caller, RoutedCall } from '../../define-operation.js';
 import { findCopyError } from '../../kv/reads/find-copy-error.js';
 import { createUnavailableError, listHolders } from '../describe-bucket.js';
 import { CallQueue, type ForwardTarget, type TargetSource } from './call-queue.js';
 import { ChannelTable, createDisconnectedError } from './channel-table.js';
-import { createNotPlacedError } from './holder-channel.js';
 
 /** The total size of the calls that wait for a holder or for its reply. One token may use half of it. */
 const MAX_PENDING_BYTES = 32 * 2 ** 20;
@@ -82,16 +81,6 @@ export class Forwarder {
     }
   }
 
-  /** See `Router.callAdmin`. */
-  openAdminChannel(): Channel {
-    const links = this.#engine.inspector.relayLinks.listAdmins();
-    const link = links[Math.floor(Math.random() * links.length)];
-    if (link === undefined) {
-      throw new RumeurError('PEER_UNREACHABLE', 'this peer has no link to a peer with the role "admin"');
-    }
-    return this.channels.open(this.#embedded, link);
-  }
-
   #getQueue(stored: BucketName, connection: AbortSignal): CallQueue {
     const queues = getOrCreate(this.#queues, stored, () => new Map<AbortSignal, CallQueue>());
     return getOrCreate(queues, connection, () =>
@@ -132,10 +121,6 @@ export class Forwarder {
     if (placement.getCopyState(stored) === 'serving') return 'local';
     if (placement.catalog.isDeleted(parseStoredName(stored))) {
       throw createNotServingError(placement.catalog, stored);
-    }
-    // The holder enforces this. The check here only gives the caller a clear error at once.
-    if (placement.catalog.findOwner(stored) && !inspector.relayLinks.maySelfUse(stored)) {
-      throw createNotPlacedError(stored);
     }
     if (this.#engine.failure) return undefined;
     const route = this.#routes.get(stored);

@@ -2,9 +2,7 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
 import { RumeurError } from '../../../model/base/errors.js';
-import { toGroupedCaller } from '../../../model/base/fair-share.js';
-import { type BucketName, isSystemBucket, type LinkId } from '../../../model/base/ids.js';
-import { hashText } from '../../../model/idempotency-record-keys.js';
+import { isSystemBucket } from '../../../model/base/ids.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
 import type { Engine } from '../../../runtime/engine.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
@@ -17,7 +15,6 @@ import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
 import { LocalOwner } from '../../ephemeral/local-owner.js';
 import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
-import { RELAYED_STEP } from '../../transactions/relayed-step.js';
 import { TRANSACTION_STEP } from '../../transactions/step-operation.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
@@ -33,7 +30,6 @@ const PEER_OPERATIONS: readonly Operation[] = [
   PULL_FEED,
   CHECK_CLAIMS,
   TRANSACTION_STEP,
-  RELAYED_STEP,
 ];
 
 /** Whether a call fetches a part of the forwarding peer's backup. It never includes the trust records. */
@@ -42,22 +38,6 @@ function isBackupCall(name: string, options: object): boolean {
   if (name !== 'startBackup') return false;
   const optionNames = Object.keys(options);
   return optionNames.length === 1 && optionNames[0] === 'buckets';
-}
-
-function needsAdmin(operation: Operation, [argument]: readonly unknown[]): boolean {
-  // A seal is the first step of deleting a bucket.
-  if (operation === TRANSACTION_STEP) {
-    const command = argument as { do?: unknown } | null | undefined;
-    return command?.do === 'seal';
-  }
-  // A `member` may release locks by force, because it can write the same bucket.
-  return operation.access === 'admin' && operation.resource !== 'lock';
-}
-
-/** All calls of the link together get the share of one caller, and no client of the link gets all of it. */
-function confineToLink(link: LinkId, claimedId: string | undefined): string {
-  const group = `link-${link}`;
-  return claimedId === undefined ? group : toGroupedCaller(group, hashText(claimedId));
 }
 
 /** The holder's end of a `Channel`. The forwarding peer has authorized the client, and charged its quotas. */
@@ -74,22 +54,12 @@ export class HolderChannel {
     this.#stream = stream;
   }
 
-  /** Runs a call on this peer's copy. Only `RELAYED_STEP` is forwarded again. */
+  /** Runs a call on this peer's copy. */
   execute(call: PacketOf<'call'>): MaybePromise<Reply> {
-    const { name, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
-    const { link } = this.#stream;
-    const isAdmin = this.#links.isAdmin(link);
-    // A `member` could otherwise use another token's share of this peer, or claim to have no limits.
-    const callerId = isAdmin ? call.callerId : confineToLink(link, call.callerId);
+    const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    if (!isAdmin && needsAdmin(operation, call.args)) {
-      throw new RumeurError('FORBIDDEN', `a peer with the role "member" cannot forward "${name}"`, {
-        hint: 'run the command at a peer with the role "admin"',
-      });
-    }
-    const needsCopy = operation !== RELAYED_STEP && !isBackupCall(name, options);
-    if (needsCopy) this.#admit(operation, options.bucket);
+    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
     const caller: Caller = {
       ...this.#base,
       auth: {
@@ -104,15 +74,11 @@ export class HolderChannel {
     };
     const reply = operation.execute(caller, call.args, options);
     if (operation.access !== 'read') return reply;
-    // The peer may have lost its access while the read waited, as the pull of a feed does.
+    // The link may have filled up while the read waited, as the pull of a feed does.
     return andThen(reply, (read) => {
-      this.#checkLink(options.bucket as BucketName);
+      this.#checkBacklog();
       return read;
     });
-  }
-
-  get #links(): Engine['inspector']['relayLinks'] {
-    return this.#engine.inspector.relayLinks;
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
@@ -123,11 +89,10 @@ export class HolderChannel {
     if (this.#engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
     }
-    this.#checkLink(bucket);
+    this.#checkBacklog();
   }
 
-  #checkLink(bucket: BucketName): void {
-    if (!this.#links.mayUse(this.#stream.link, bucket)) throw createNotPlacedError(bucket);
+  #checkBacklog(): void {
     if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
       throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
@@ -139,13 +104,3 @@ export class HolderChannel {
     this.#closed.abort();
   }
 }
-
-export const createNotPlacedError = (stored: BucketName): RumeurError =>
-  new RumeurError(
-    'FORBIDDEN',
-    `bucket '${toUserName(stored)}' is not placed on this peer, which has the role "member"`,
-    {
-      hint: 'use a holder or an admin peer; `bucket show` lists the selectors that a member must match',
-      details: { peerRole: 'member' },
-    },
-  );

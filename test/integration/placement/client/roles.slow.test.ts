@@ -1,7 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { readFileSync } from 'node:fs';
 import type { Peer } from '../../../../src/index.js';
-import { getKeyFilePaths } from '../../../../src/security/key-files.js';
 import { eventually } from '../../../tools/eventually.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { isLinked, SecurePeers, waitUntilLinked } from '../../../tools/secure-peers.js';
@@ -14,38 +12,6 @@ beforeEach(() => {
 afterEach(() => peers.close());
 
 const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
-
-test('a member cannot change the cluster, and records cross a chain of members in both directions', async () => {
-  const config = { gossip: { discovery: false, dialBackoffMs: [20, 200] as [number, number] } };
-  const hq = await peers.open('hq', config);
-  const region = await peers.open('region', config);
-  const shop = await peers.open('shop', config);
-  const regionInvite = await hq.invite({ role: 'member' });
-  await region.join(regionInvite.invitation);
-  const keyFiles = getKeyFilePaths(`${peers.folder}/hq`);
-  const adminToken = readFileSync(keyFiles.adminToken, 'utf8').trim();
-  const httpUrl = hq.url.replace('https', 'http');
-  const response = await fetch(`${httpUrl}/invitations?role=member&labels=shop=lyon`, {
-    method: 'POST',
-    headers: { authorization: `Bearer ${adminToken}` },
-  });
-  const { invitation } = (await response.json()) as { invitation: string };
-  expect(await shop.join(invitation)).toMatchObject({ role: 'member', labels: { shop: 'lyon' } });
-  const changes = [
-    () => shop.invite(),
-    () => shop.createToken('t', { grants: ['read *:*'] }),
-    async () => shop.removePeer(await getKey(hq), { evict: true }),
-  ];
-  for (const change of changes) await expect(change()).rejects.toMatchObject({ code: 'FORBIDDEN' });
-
-  await shop.addPeer(region.url);
-  await eventually('the members are linked', () => isLinked(shop, region));
-  await eventually('the shop is linked to hq', () => isLinked(shop, hq));
-  await shop.removePeer('hq');
-  await hq.createToken('till', { grants: ['read *:*'] });
-  await eventually('the token reaches the shop', async () => (await shop.tokens()).length === 1);
-  await eventually('the id of the shop reaches hq', () => peers.read(hq, 'trustStore').includes(shop.id));
-});
 
 test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
   const ports = await findFreePorts(4);

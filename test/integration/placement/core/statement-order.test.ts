@@ -15,12 +15,10 @@ const first: BucketDefinition = {
   initialHolder: 'peer-one-peer-one-001' as PeerId,
   epoch: 1,
 };
-const moved = { ...first, revision: 2, on: ['shop=paris'] };
-const second = { ...moved, formerOn: first.on };
+const second = { ...first, revision: 2, on: ['shop=paris'] };
 
 test.each<[title: string, statements: CatalogStatement[], expected: BucketDefinition[]]>([
-  ['a settle ends `formerOn`', [first, second, { kind: 'settle', ...ref, revision: 2 }], [moved]],
-  ['an earlier settle does not', [first, second, { kind: 'settle', ...ref, revision: 1 }], [second]],
+  ['the highest revision wins', [first, second], [second]],
   ['a delete wins', [first, second, { kind: 'delete', ...ref }], []],
 ])('%s, in any order', (_, statements, expected) => {
   const random = Random.fromNumber(1);

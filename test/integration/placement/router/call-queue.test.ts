@@ -58,19 +58,6 @@ test.each([
   expect(receiveAll).toThrow();
 });
 
-test('a neighbour that may not hold a bucket gets no call, although it claims to serve it', () => {
-  const stored = 'orders@x' as BucketName;
-  const remoteBuckets = new Map([[stored, { copy: 'serving' }]]);
-  const links = new Map(
-    ['hq', 'shop'].map((key, id) => [id, { hello: {}, identity: { key }, remoteBuckets }]),
-  );
-  const placement = { mayHold: ({ key }: { key: string }) => key === 'hq' };
-  const replica = { core: { links, placement }, liveness: { isSuspect: () => false } } as unknown as Replica;
-  const relayLinks = new RelayLinks(replica);
-  expect(relayLinks.isServing(0 as LinkId, stored)).toBe(true);
-  expect(relayLinks.isServing(1 as LinkId, stored)).toBe(false);
-});
-
 test('calls avoid a new link while a second link to the same peer is opening', () => {
   const stored = 'orders@x' as BucketName;
   const url = 'http://hq:1';
@@ -79,7 +66,7 @@ test('calls avoid a new link while a second link to the same peer is opening', (
   const link = { id: 0, hello: { peer: 'hq', url }, remoteBuckets, openedAt: Infinity };
   const links = new Map<number, object>([[0, link]]);
   const address = { dialing: true };
-  const core = { links, addresses: new Map([[url, address]]), placement: { mayHold: () => true } };
+  const core = { links, addresses: new Map([[url, address]]) };
   const relayLinks = new RelayLinks({ core, liveness: { isSuspect: () => false } } as unknown as Replica);
   expect(relayLinks.listServing(stored)).toEqual([]);
   address.dialing = false;

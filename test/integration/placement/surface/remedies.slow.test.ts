@@ -20,32 +20,12 @@ afterEach(() => Promise.all([peers.close(), cluster.stop()]));
 async function openChain(): Promise<[hq: Peer, shop: Peer]> {
   const hq = await peers.open('hq');
   const shop = await peers.open('shop');
-  const { invitation } = await hq.invite({ role: 'member', labels: { shop: 'lyon' } });
+  const { invitation } = await hq.invite({ labels: { shop: 'lyon' } });
   await shop.join(invitation);
   await hq.createBucket('catalogue');
   for (const peer of [hq, shop]) await waitForHolders(peer, 'catalogue', ['hq', 'shop']);
   return [hq, shop];
 }
-
-test('a member refuses writes to a plain config bucket until an admin places it', async () => {
-  const [hq, shop] = await openChain();
-  const error = { code: 'FORBIDDEN', hint: expect.stringContaining('bucket update default --everywhere') };
-  await expect(shop.set('k', 1)).rejects.toMatchObject(error);
-  await expect(shop.delete('k')).rejects.toMatchObject(error);
-
-  await hq.updateBucket('default', { everywhere: true });
-  await eventually('the shop accepts the write', () => shop.set('k', 1));
-  await eventually('hq has the write', async () => (await hq.get('k')) === 1);
-});
-
-test('the quorum error of a member refers the eviction to an admin', async () => {
-  const [hq, shop] = await openChain();
-  await hq.close();
-  await expect(shop.bucket('catalogue').set('k', 1, { acks: 2, timeoutMs: 100 })).rejects.toMatchObject({
-    code: 'QUORUM_NOT_REACHED',
-    hint: expect.stringMatching(/--evict` at an admin peer/),
-  });
-});
 
 test('evicting a last holder names its buckets and shards, and the remedy works', async () => {
   const [hq, shop] = await openChain();
@@ -73,13 +53,13 @@ test('evicting a last holder names its buckets and shards, and the remedy works'
   }
 });
 
-/** Starts two processes, and returns the admin. Only the member holds the bucket `orders`. */
+/** Starts two processes, and returns the head office. Only the shop holds the bucket `orders`. */
 async function startChain(): Promise<TestPeer> {
   const [first = 0, second = 0] = await findFreePorts(2);
   const hq = cluster.configure('hq', { port: first, security: { mode: 'required' } });
   const shop = cluster.configure('shop', { port: second, security: { mode: 'required' } });
   await Promise.all([hq.start(), shop.start()]);
-  const invitation = await run(hq, 'invite', '--role', 'member', '--label', 'shop=lyon');
+  const invitation = await run(hq, 'invite', '--label', 'shop=lyon');
   await run(shop, 'join', invitation.trim());
   await waitFor('hq knows the shop', async () => expect(await run(hq, 'getPeers')).toContain('shop=lyon'));
   await run(hq, 'bucket', 'create', 'orders', '--on', 'shop=lyon');

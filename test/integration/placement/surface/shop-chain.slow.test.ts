@@ -68,7 +68,7 @@ beforeAll(async () => {
     const label = `shop=${shop.name}`;
     await run(hq, 'bucket', 'create', `orders-${shop.name}`, '--on', label, '--on', 'role=hq');
     await writeOrder(hq, shop, 'before-join');
-    const invitation = await run(hq, 'invite', '--role', 'member', '--label', label);
+    const invitation = await run(hq, 'invite', '--label', label);
     await run(shop, 'join', invitation.trim());
   }
 }, TIMEOUT_MS);
@@ -86,8 +86,6 @@ test(
       await Promise.all([waitForOrder(hq, shop, 'at-shop'), waitForOrder(shop, shop, 'at-hq')]);
     }
     await waitFor('the catalogue arrives', () => run(metz, 'get', 'tea', '--bucket', 'catalogue'));
-    // The config bucket `default` is not replicated with members, which must not look like lag.
-    await run(hq, 'set', 'a', '1');
     await run(lyon, 'set', 'counted', '1', '--bucket', 'orders-lyon', '--acks', 'all');
     for (const peer of [hq, lyon]) {
       await waitFor(`${peer.name} is healthy`, async () => {
@@ -97,44 +95,12 @@ test(
       });
     }
     expect(await readStatus(lyon)).toMatchObject({
-      peerRole: 'member',
       labels: { shop: 'lyon' },
-      buckets: { default: { localOnly: true } },
-      placement: { 'orders-lyon': { access: 'local' }, 'orders-nice': { access: 'none' } },
+      placement: { 'orders-lyon': { access: 'local' }, 'orders-nice': { access: 'forwarded' } },
     });
-    expect(await run(hq, 'getPeers')).toMatch(/ nice .* member +shop=nice$/m);
+    expect(await run(hq, 'getPeers')).toMatch(/ nice .* shop=nice$/m);
     expect(await run(hq, 'verify', '--json')).not.toContain('"different"');
     expect(await run(hq, 'trace', 'at-hq', '--bucket', 'orders-lyon')).not.toContain('nice');
-  },
-  TIMEOUT_MS,
-);
-
-test(
-  "a shop can neither administer the cluster nor reach another shop's orders",
-  async () => {
-    // The operator of the shop claims the labels of the other peers, and declares their bucket.
-    await lyon.kill('SIGTERM');
-    configure('lyon', { labels: { shop: 'nice', role: 'hq' }, buckets: { 'orders-metz': {} } });
-    await lyon.start();
-    await writeOrder(hq, lyon, 'after-restart');
-    await waitForOrder(lyon, lyon, 'after-restart');
-    for (const command of [
-      'invite',
-      'removePeer nice --evict',
-      'token create mine --grant admin|*:*',
-      'bucket update orders-nice --on shop=lyon',
-      'get at-shop --bucket orders-nice',
-      'set forged 1 --bucket orders-nice',
-    ]) {
-      // A `|` replaces a space inside one argument.
-      const words = command.split(' ').map((word) => word.replace('|', ' '));
-      const { stderr } = await lyon.cli(...words);
-      expect({ command, stderr }).toEqual({ command, stderr: expect.stringContaining('FORBIDDEN') });
-    }
-    // Whatever these commands return, they must not bring another shop's values to this shop.
-    for (const command of ['status --cluster', 'export -', `backup create ${cluster.folder}/`]) {
-      await lyon.cli(...command.split(' '));
-    }
   },
   TIMEOUT_MS,
 );

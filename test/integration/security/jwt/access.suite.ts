@@ -1,15 +1,13 @@
-import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../../src/client/connect.js';
 import type { Peer } from '../../../../src/index.js';
-import { FairShare, findCallerGroup } from '../../../../src/model/base/fair-share.js';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
 import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
 import { JwtSigner } from '../../../tools/jwt-signer.js';
-import { longTest } from '../../../tools/long.js';
-import { call, connect as connectSocket } from '../../../tools/socket-client.js';
+import { connect as connectSocket } from '../../../tools/socket-client.js';
 import { JwtPeers, refusal, send, signer, tryToken } from './jwt-peers.js';
 
 const stranger = new JwtSigner();
@@ -172,58 +170,4 @@ describe('access', () => {
       expect(await holder.get('users/bob/k', { bucket })).toBe(1);
     }
   });
-
-  test('the holder of a shard divides the share of a member among its subjects', async () => {
-    const labels = { site: 'shop' };
-    const admin = await peers.open('admin', { labels });
-    const member = await peers.open('member');
-    const { invitation } = await admin.invite({ role: 'member', labels });
-    await member.join(invitation);
-    await admin.createBucket('carts', { on: ['site=shop'], shards: 16, replicas: 1 });
-    const charge = jest.spyOn(FairShare.prototype, 'charge');
-    try {
-      for (const subject of ['ann', 'bob', 'ann']) {
-        const db = await connectAs(member, subject);
-        await eventuallyPasses('all shards serve', () =>
-          db.invalidate({ bucket: 'carts', prefix: `users/${subject}/` }),
-        );
-      }
-      const callers = charge.mock.calls.map(([caller = '']) => caller).filter(findCallerGroup);
-      expect(new Set(callers).size).toBe(2);
-      expect(new Set(callers.map(findCallerGroup)).size).toBe(1);
-    } finally {
-      charge.mockRestore();
-    }
-  });
-
-  longTest(
-    'a subject at a peer with the role member cannot take the locks of another',
-    async () => {
-      const office = await peers.open('office', { labels: { site: 'office' } });
-      const limits = { subject: { operationsPerSecond: 100_000 } };
-      const shop = await peers.open('shop', { limits });
-      const { invitation } = await office.invite({ role: 'member' });
-      await shop.join(invitation);
-      await office.createBucket('locks', { policy: 'leader', voters: 1 });
-      const connectLocker = async (subject: string) => {
-        const socket = await connectSocket(shop.url, { auth: { token: signer.sign(subject) } });
-        return (name: string) =>
-          call(socket, 'lock', `users/${subject}/${name}`, { bucket: 'locks', ttlMs: 600_000 });
-      };
-      const lockAsAnn = await connectLocker('ann');
-      await eventually('the bucket has a leader', async () => (await lockAsAnn('first')).ok);
-      let count = 0;
-      await eventually(
-        'ann has used up her share',
-        async () => {
-          const acks = await Promise.all(Array.from({ length: 200 }, () => lockAsAnn(String(count++))));
-          return acks.some(({ error }) => error?.message.includes('fair share'));
-        },
-        { withinMs: 60_000 },
-      );
-      const lockAsBob = await connectLocker('bob');
-      expect(await lockAsBob('first')).toMatchObject({ ok: true });
-    },
-    120_000,
-  );
 });

@@ -226,12 +226,6 @@ describe('writer tables', () => {
     expect(data.bucket.vector.size).toBe(0);
   });
 
-  test('are not used if a holder does not receive them', () => {
-    const data = Object.assign(new FeedFixture(100), { hasHolderWithoutTables: () => true });
-    const reader = new FeedFixture(100).open(data.open('now').cursor);
-    expect(reader.isAheadOf(data.bucket)).toBe(false);
-  });
-
   test('are rate-limited while the same writers keep writing', () => {
     const data = new FeedFixture(0);
     const tables = new WriterTables(data);

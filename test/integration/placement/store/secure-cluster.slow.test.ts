@@ -1,6 +1,4 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { readdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
 import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
 import { saveBackup } from '../../restore/fixture.js';
@@ -17,12 +15,12 @@ afterEach(() => peers.close());
 
 async function inviteShop(office: Peer, name: string, shop: string): Promise<Peer> {
   const peer = await peers.open(name);
-  const { invitation } = await office.invite({ role: 'member', labels: { shop } });
+  const { invitation } = await office.invite({ labels: { shop } });
   await peer.join(invitation);
   return peer;
 }
 
-/** Opens an admin that holds the bucket `nice`, and a member that is the only holder of `lyon`. */
+/** Opens an office that holds the bucket `nice`, and a shop that is the only holder of `lyon`. */
 async function openChain(): Promise<[office: Peer, lyon: Peer]> {
   const office = await peers.open('office', { labels: { shop: 'nice' } });
   const lyon = await inviteShop(office, 'lyon', 'lyon');
@@ -35,40 +33,30 @@ async function openChain(): Promise<[office: Peer, lyon: Peer]> {
   return [office, lyon];
 }
 
-test('an admin backs up every bucket, and a member only its own', async () => {
-  const [office, lyon] = await openChain();
-  const officeBackup = await takeBackup(office);
-  const full = await verifyBackup(streamBytes(officeBackup));
-  expect(full.buckets).toMatchObject({ default: { keys: 1 }, lyon: { keys: 1 }, nice: { keys: 1 } });
-  expect(full.header).toMatchObject({ unreachable: [], unconfirmed: [] });
-  const shopBackup = await takeBackup(lyon);
-  const own = await verifyBackup(streamBytes(shopBackup));
-  expect(Object.keys(own.buckets).sort()).toEqual(['lyon']);
-  expect(own.header.unconfirmed).toEqual(['nice']);
-  await expect(takeBackup(lyon, { withKeys: true })).rejects.toMatchObject({ code: 'FORBIDDEN' });
+test('each peer backs up every bucket', async () => {
+  for (const peer of await openChain()) {
+    const backup = await takeBackup(peer);
+    const full = await verifyBackup(streamBytes(backup));
+    expect(full.buckets).toMatchObject({ default: { keys: 1 }, lyon: { keys: 1 }, nice: { keys: 1 } });
+    expect(full.header).toMatchObject({ unreachable: [], unconfirmed: [] });
+  }
 }, 90_000);
 
 test.each([false, true])(
-  'an admin rebuilds the chain, but a member cannot (with keys: %s)',
+  'a rebuild keeps the placed buckets (with keys: %s)',
   async (withKeys) => {
     const [old, oldShop] = await openChain();
     await old.createBucket('seats', { policy: 'leader', on: ['shop=nice'] });
     await eventually('the leader accepts a write', () => old.bucket('seats').set('1A', 'Ada'));
     const file = await saveBackup(old, peers.folder, { withKeys });
     await Promise.all([old.close(), oldShop.close()]);
-    const directory = join(peers.folder, 'lyon');
-    for (const name of readdirSync(directory)) {
-      const isLogFile = /^\d/.test(name);
-      if (isLogFile) rmSync(join(directory, name));
-    }
-    await expect(peers.open('lyon', {}, { restoreFrom: file })).rejects.toMatchObject({ code: 'FORBIDDEN' });
 
     const office = await peers.open('new-office', { labels: { shop: 'nice' } }, { restoreFrom: file });
     await eventually('the new leader accepts a write', () => office.bucket('seats').set('1B', 'Bob'));
     const lyon = await inviteShop(office, 'new-lyon', 'lyon');
     await waitForHolders(office, 'lyon', ['new-lyon']);
     expect(await lyon.bucket('lyon').get('order')).toBe('lyon');
-    await expect(lyon.bucket('nice').get('order')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    expect(await lyon.bucket('nice').get('order')).toBe('nice');
   },
   90_000,
 );

@@ -19,30 +19,19 @@ afterEach(() => peers.close());
 
 async function openShop(shop: string, hq: Peer, config: Partial<ConfigInput> = {}): Promise<Peer> {
   const peer = await peers.open(shop, { gossip, ...config });
-  const { invitation } = await hq.invite({ role: 'member', labels: { shop } });
+  const { invitation } = await hq.invite({ labels: { shop } });
   await peer.join(invitation);
   return peer;
 }
 
-const waitForWarning = (peer: Peer, wanted: string, name: string): Promise<unknown> =>
-  eventually(`${peer.name} warns about ${name}`, async () => {
-    const details = await peer.showBucket(bucket);
-    return details.warnings.some(({ code, message }) => code === wanted && message.includes(name));
-  });
-
-test('the copy of a relabelled member is reported, and the remedy hands it over', async () => {
+test('a peer that a new invitation relabels hands over its copy', async () => {
   const hq = await peers.open('hq', { gossip, labels: { role: 'hq' } });
   const lyon = await openShop('lyon', hq);
   await hq.createBucket(bucket, { on: ['shop=lyon'] });
   await waitForHolders(hq, bucket, ['lyon']);
   await lyon.set('a', 1, { bucket });
-  const relabelling = await hq.invite({ role: 'member', labels: { shop: 'nice' } });
+  const relabelling = await hq.invite({ labels: { shop: 'nice' } });
   await lyon.join(relabelling.invitation);
-  for (const peer of [hq, lyon]) await waitForWarning(peer, 'stranded-copy', 'lyon');
-  expect(JSON.stringify(await hq.status())).toContain('--on shop=lyon --on shop=nice');
-
-  await hq.updateBucket(bucket, { on: ['role=hq', 'shop=nice'] });
-  await waitForHolders(hq, bucket, ['hq', 'lyon']);
   await hq.updateBucket(bucket, { on: ['role=hq'] });
   await waitForHolders(hq, bucket, ['hq']);
   expect(await hq.get('a', { bucket })).toBe(1);
@@ -50,28 +39,31 @@ test('the copy of a relabelled member is reported, and the remedy hands it over'
 }, 60_000);
 
 test('a former holder hands over the writes that it made before it learned of the update', async () => {
-  const hq = await peers.open('hq', { gossip, buckets: { orders: { on: ['shop=lyon'] } } });
+  const hq = await peers.open('hq', { gossip });
+  await hq.createBucket(bucket, { on: ['shop=lyon'] });
   const lyon = await openShop('lyon', hq);
-  // The labels in the config of a member do not count.
+  // The labels of the invitation override those of the config.
   const paris = await openShop('paris', hq, { labels: { shop: 'lyon' } });
   for (const peer of [hq, lyon, paris]) await waitForHolders(peer, bucket, ['lyon']);
-  await expect(paris.updateBucket(bucket, { on: ['shop=paris'] })).rejects.toMatchObject({
-    code: 'FORBIDDEN',
-  });
   await lyon.set('a', 1, { bucket });
   await lyon.close();
 
   await hq.updateBucket(bucket, { on: ['shop=paris'] });
-  await waitForWarning(hq, 'former-holder', 'lyon');
   await peers.open('lyon', { gossip, peers: [hq.url] });
   await waitForHolders(paris, bucket, ['paris']);
   expect(await paris.get('a', { bucket })).toBe(1);
-  await eventually('the former holder loses its access', () =>
-    peers.read(hq, 'trustStore').includes('settle'),
-  );
 }, 60_000);
 
-test('a bucket from before security was turned on reaches a member', async () => {
+test('a temporary peer changes the buckets', async () => {
+  const cluster = { secretFile: peers.write('secret', 'a-long-random-secret-for-this-cluster') };
+  const hq = await peers.open('hq', { gossip, cluster });
+  const pod = await peers.open('pod', { gossip, cluster, temporary: true, peers: [hq.url] });
+  await pod.whenSynced();
+  await eventually('the pod knows a member', () => pod.createBucket(bucket));
+  await waitForHolders(hq, bucket, ['hq']);
+}, 60_000);
+
+test('a bucket from before security was turned on reaches an invited peer', async () => {
   const insecure = await peers.open('hq', { gossip, security: { mode: 'off' } });
   await insecure.createBucket(bucket);
   await insecure.set('a', 1, { bucket });

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { HolderChannel } from '../../../src/services/placement/forwarding/holder-channel.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 import { eventually } from '../../tools/eventually.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
@@ -16,7 +15,7 @@ let token = '';
 beforeAll(async () => {
   hq = await peers.open('hq', { labels: { role: 'hq' } });
   shop = await peers.open('shop');
-  const { invitation } = await hq.invite({ role: 'member', labels: { shop: 'lyon' } });
+  const { invitation } = await hq.invite({ labels: { shop: 'lyon' } });
   await shop.join(invitation);
   ({ token } = await hq.createToken('till', { grants: ['read,write *:*'] }));
   await hq.createBucket('ledger', { policy: 'leader', voters: 1, on: ['role=hq'] });
@@ -35,24 +34,14 @@ async function write(peer: Peer, key: string, ...buckets: string[]): ReturnType<
   return commit(socket, items).finally(() => socket.close());
 }
 
-test('an admin and a member each commit across the buckets of that member', async () => {
+test('each peer commits across buckets with different holders', async () => {
   for (const peer of [hq, shop]) {
-    expect((await write(peer, peer.name, 'stock', 'till')).value).toMatchObject({ ok: true });
+    expect((await write(peer, peer.name, 'stock', 'till', 'ledger')).value).toMatchObject({ ok: true });
     expect(await hq.bucket('till').get(peer.name, LINEARIZABLE)).toBe(1);
   }
 });
 
-test('no peer commits across a bucket of a member and a bucket that the member may not hold', async () => {
-  for (const peer of [hq, shop]) {
-    expect((await write(peer, 'mixed', 'stock', 'ledger')).error?.code).toBe('FORBIDDEN');
-  }
-  expect((await write(shop, 'mixed', 'ledger')).error?.code).toBe('FORBIDDEN');
-  for (const name of ['stock', 'ledger']) {
-    expect(await hq.bucket(name).get('mixed', LINEARIZABLE)).toBeUndefined();
-  }
-});
-
-test('a member finishes a transaction in a bucket that has moved to it without the decider', async () => {
+test('a peer finishes a transaction in a bucket that has moved to it without the decider', async () => {
   await hq.createBucket('moved', { policy: 'leader', voters: 1, on: ['role=hq'] });
   interceptCommands((command) =>
     command.do === 'finish' ? Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost')) : undefined,
@@ -64,13 +53,6 @@ test('a member finishes a transaction in a bucket that has moved to it without t
   const read = (): Promise<unknown> => shop.bucket('moved').get('pending', LINEARIZABLE);
   expect(await eventually('the key is unlocked', read)).toBe(1);
 }, 90_000);
-
-test('a holder refuses a seal that a member forwards', () => {
-  const inspector = { relayLinks: { isAdmin: () => false } };
-  const channel = new HolderChannel({ inspector } as never, {} as never, { link: 1 } as never);
-  const call = { name: 'transactionStep', args: [{ do: 'seal', dryRun: false }], options: {} };
-  expect(() => channel.execute(call as never)).toThrow('the role "member" cannot forward');
-});
 
 test('getOrSet fails for a refused lease only if it has a value to store', async () => {
   interceptCommands((command) =>
