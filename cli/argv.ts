@@ -54,7 +54,6 @@ const OPTIONS_WITH_VALUE: ReadonlySet<string> = new Set([
   '--from-bucket',
   '--policy',
   '--on',
-  '--role',
   '--label',
   '--shards',
   '--replicas',

@@ -63,7 +63,10 @@ const PROGRAMS = {
       'dist/test/simulation/buckets/main.js',
       'years of created and deleted buckets, and the mutants',
     ],
-    trust: ['dist/test/simulation/trust/main.js', 'two years of tokens and replaced keys, and their mutants'],
+    trust: [
+      'dist/test/simulation/trust/main.js',
+      'admissions, evictions and ended tokens, and their mutants',
+    ],
     fuzz: ['dist/test/simulation/security/main.js', 'corrupt frames before and after authentication'],
   },
   torture: {

@@ -3,16 +3,11 @@ import { type CommandModule, getTextOption, parseTtlOption, usageError } from '.
 import { formatDuration } from '../format/units.js';
 import { printDiagnostic, printResult } from '../output.js';
 import { isLoopbackUrl } from '../../src/model/base/address-checks.js';
-import type { OptionsOf } from '../../src/contract/operations/operation-map.js';
 
 export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [
-      [
-        '--role <role>',
-        'admin, or member for a peer that may use only the buckets placed on it (default: admin)',
-      ],
       ['--label <name=value>', 'a signed label of the new peer; may be repeated', 'repeated'],
       ['--expires <time>', 'how long the invitation is valid: 30s, 2h, at most 1d (default: 10m)'],
       [
@@ -21,11 +16,11 @@ export const command: CommandModule = {
       ],
     ],
     details: `Prints a single-use invitation for the join command. It contains this peer's address and
-      fingerprint, and a secret. The first peer to use it gets the role and the labels, so treat it like a
-      password. An admin can read and write all data. Restarting this peer cancels the invitation.`,
+      fingerprint, and a secret. The first peer to use it becomes a member, so treat it like a
+      password. A member can read and write all data. Restarting this peer cancels the invitation.`,
     examples: [
       'config1 invite',
-      'config1 invite --role member --label shop=lyon',
+      'config1 invite --label shop=lyon',
       'config1 invite --expires 1h --address db.example:3001',
       'config1 invite | ssh host2 rumeur join',
     ],
@@ -35,11 +30,9 @@ export const command: CommandModule = {
     const { cliSession } = context;
     const { ttlMs } = parseTtlOption(context, 'expires');
     const url = getTextOption(context, 'address');
-    // The peer rejects an unknown role.
-    const role = getTextOption(context, 'role') as OptionsOf<'invite'>['role'];
     const labels = parseLabelOptions(context.options['label'] as string[] | undefined);
     const client = await cliSession.connect();
-    const { value } = await client.call('invite', { ttlMs, url, role, labels });
+    const { value } = await client.call('invite', { ttlMs, url, labels });
     const { invitation } = value;
     await printResult(cliSession, value, `${invitation}\n`);
     const validity = ttlMs === undefined ? '10 minutes' : formatDuration(ttlMs);

@@ -34,9 +34,7 @@ export const command: CommandModule = {
     const text = `member of ${JSON.stringify(joined.cluster)} with ${joined.members.map(formatName).join(', ')}`;
     await printResult(context.cliSession, joined, `${text}\n`);
     const labels = formatLabels(joined.labels).join(' ');
-    if (joined.role !== 'admin' || labels !== '') {
-      printDiagnostic(formatName(`role ${joined.role}, labels ${labels || 'none'}`));
-    }
+    if (labels !== '') printDiagnostic(formatName(`labels ${labels}`));
     for (const remark of remarks) printDiagnostic(remark);
     return undefined;
   },

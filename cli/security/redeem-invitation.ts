@@ -9,7 +9,6 @@ import { loadConfig } from '../../src/config/load-config.js';
 import { join } from '../../src/security/join.js';
 import type { JoinResult } from '../../src/model/security/join-result.js';
 import { toDiskError } from '../../src/storage/disk-errors.js';
-import { hasStoredWrites } from '../../src/storage/offline-maintenance.js';
 import { listBuckets } from '../import-export/list-buckets.js';
 import { parseInvitation } from '../../src/protocol/invitation.js';
 import { printDiagnostic, escapeControlCharacters, formatName } from '../output.js';
@@ -51,9 +50,8 @@ export async function redeemInvitation(cliSession: CliSession, invitation: strin
     // Only the config leads to the keyring of a stopped peer.
     if (!secureConfig) throw error;
   }
-  const hasWrites = await hasStoredWrites(secureConfig.dataDir);
   const joined = await withKeyring(secureConfig, (keyring) =>
-    join(keyring, invitation, secureConfig.cluster.name, hasWrites),
+    join(keyring, invitation, secureConfig.cluster.name),
   );
   return {
     joined,
@@ -91,7 +89,6 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
   const draft = await draftConfig(url);
   const config = await loadConfig(draft);
   if (!isSecure(config)) throw securityOffError();
-  const hasWrites = await hasStoredWrites(config.dataDir);
   const joined = await withKeyring(config, (keyring) => {
     const { state } = keyring.trustStore;
     if (state.members.size > 0 && !state.isMember(key)) {
@@ -104,7 +101,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
       );
     }
     const expectedCluster = draft.cluster === undefined ? null : config.cluster.name;
-    return join(keyring, invitation, expectedCluster, hasWrites);
+    return join(keyring, invitation, expectedCluster);
   });
   const fullConfig = { cluster: joined.cluster, buckets: toBucketConfig(joined), ...draft };
   await writeFile(DEFAULT_CONFIG_FILE, `${JSON.stringify(fullConfig, null, 2)}\n`, {

@@ -1,8 +1,6 @@
 // This type is separate from link-state.ts, because the public types import it and must not depend on Node.js
 // types.
 
-import type { PeerAccess, PeerRole } from '../model/security/role.js';
-
 /** The authenticated identity of the remote peer of a link, in a secure cluster. */
 export interface PeerIdentity {
   /** The fingerprint of the remote peer's public key. */
@@ -19,18 +17,3 @@ type KeyChecks = Record<'isEvicted' | 'isMember', (key: string) => boolean>;
 /** Whether an authenticated peer may still use its connection. */
 export const isTrusted = (trust: KeyChecks, { key, isGuest }: PeerIdentity): boolean =>
   isGuest ? !trust.isEvicted(key) : trust.isMember(key);
-
-/** The part of a `TrustState` that `getAccess` uses. */
-interface RoleChecks extends KeyChecks {
-  getRole(key: string): PeerRole | undefined;
-  getLabels(key: string): PeerAccess['labels'];
-}
-
-/**
- * Returns the role and the signed labels of an authenticated peer, or `undefined` if it is not trusted. A
- * guest is an admin, because its credential would also admit it as one.
- */
-export function getAccess(trust: RoleChecks, identity: PeerIdentity): PeerAccess | undefined {
-  if (!isTrusted(trust, identity)) return undefined;
-  return { role: trust.getRole(identity.key) ?? 'admin', labels: trust.getLabels(identity.key) };
-}

@@ -25,7 +25,8 @@ const INVITATION = /^rumeur(?<address>s?:\/\/[^/#]*)\/?#(?<code>[\w-]*)/;
 
 const removeWhiteSpace = (text: string): string => text.replace(/\s/g, '');
 
-const computeChecksum = (body: string): string => computeDigest(body).slice(0, CHECKSUM_LENGTH);
+const computeChecksum = (body: string): string =>
+  computeDigest(`rumeur invitation\n${body}`).slice(0, CHECKSUM_LENGTH);
 
 export const isInvitation = (text: string): boolean => /^\s*rumeurs?:\/\//.test(text);
 
@@ -57,7 +58,7 @@ export function parseInvitation(invitation: string): ParsedInvitation {
     );
   }
   if (code.slice(BODY_LENGTH) !== computeChecksum(body)) {
-    throw createInvalidError('has a wrong character after #');
+    throw createInvalidError('has a wrong character after #, or is from another version of Rumeur');
   }
   const bytes = Buffer.from(body, 'base64url');
   return {
@@ -70,5 +71,5 @@ export function parseInvitation(invitation: string): ParsedInvitation {
 
 const createInvalidError = (problem: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `the invitation ${problem}`, {
-    hint: 'copy the whole invitation again and put it in quotes. The original is still valid',
+    hint: 'copy the whole invitation again and put it in quotes. The original is still valid. Both peers must run the same version',
   });

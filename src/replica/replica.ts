@@ -58,7 +58,6 @@ import { Consensus } from './consensus/consensus.js';
 import { Placement } from './placement/placement.js';
 import { PlacementState } from './placement/placement-state.js';
 import { TrustSweeper } from './trust/trust-sweeper.js';
-import { TrustExchange } from './trust/trust-exchange.js';
 import { TrustReplication } from './trust/trust-replication.js';
 import { countBucketIntervals } from '../model/vector/version-vector.js';
 import { MAX_PEER_INTERVALS, MAX_WRITABLE_WRITERS } from './state/vector-limits.js';
@@ -270,15 +269,11 @@ function registerCoreTables(core: ReplicaCore, settings: ReplicaSettings): void 
   tables.register('addresses', addressRoom, () => addresses.size - addresses.configuredSize);
 }
 
-function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustExchange | TrustSweeper)[] {
+function createTrustReplication(core: ReplicaCore): (TrustReplication | TrustSweeper)[] {
   const { trustStore } = core.options;
   const bucket = core.buckets.get(TRUST_BUCKET);
   if (!trustStore || !bucket) return [];
-  return [
-    new TrustReplication(core, trustStore, bucket),
-    new TrustExchange(core, trustStore),
-    new TrustSweeper(core, trustStore, bucket),
-  ];
+  return [new TrustReplication(core, trustStore, bucket), new TrustSweeper(core, trustStore, bucket)];
 }
 
 function buildConsensusOptions(

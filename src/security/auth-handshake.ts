@@ -65,6 +65,7 @@ function buildContext(
   return {
     trustStore,
     profile,
+    isTemporary: config.temporary,
     binding: getChannelBinding(socket),
     clock: Math.floor(hooks.clock()),
     macs: (text) =>

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import QuickLRU from 'quick-lru';
 import { computeDigest } from '../model/security/key-fingerprint.js';
-import type { PeerAccess } from '../model/security/role.js';
+import type { Labels } from '../model/placement/selectors.js';
 import type { InvitationRedeemer } from '../protocol/peer-authentication.js';
 import { SECRET_BYTES } from '../protocol/invitation.js';
 
@@ -14,7 +14,7 @@ interface IssuedInvitation {
    * stops while the machine sleeps, and the wall clock can be set back.
    */
   readonly until: { readonly mono: number; readonly wall: number };
-  readonly access: PeerAccess;
+  readonly labels: Labels;
   usedBy?: string;
 }
 
@@ -30,10 +30,10 @@ export class Invitations {
     this.#clock = clock;
   }
 
-  issue(ttlMs: number, access: PeerAccess): { secret: string; expiresAt: number } {
+  issue(ttlMs: number, labels: Labels): { secret: string; expiresAt: number } {
     const secret = randomBytes(SECRET_BYTES).toString('base64url');
     const until = { mono: performance.now() + ttlMs, wall: Math.floor(this.#clock()) + ttlMs };
-    this.#issued.set(computeDigest(secret), { until, access });
+    this.#issued.set(computeDigest(secret), { until, labels });
     return { secret, expiresAt: until.wall };
   }
 
@@ -52,8 +52,8 @@ export class Invitations {
     return undefined;
   };
 
-  readonly getAccess: InvitationRedeemer['getAccess'] = (secret) => {
+  readonly getLabels: InvitationRedeemer['getLabels'] = (secret) => {
     const issued = this.#issued.get(computeDigest(secret));
-    return issued?.access ?? { role: 'member', labels: {} };
+    return issued?.labels ?? {};
   };
 }

@@ -46,7 +46,6 @@ export class Keyring {
     this.hooks = hooks;
     this.#file = file;
     this.trustStore = file.trustStore;
-    this.trustStore.listedKeys = config.security.trustedPeers;
     this.credentials = credentials;
     this.adminToken = adminToken;
     this.invitations = new Invitations(hooks.clock);
@@ -79,22 +78,13 @@ export class Keyring {
    * @throws RumeurError `LIMIT_REACHED`; `DISK_FULL` or `DISK_FAILED` if the statement may not survive a restart
    */
   async declare(statement: TrustStatement): Promise<void> {
-    // A peer needs no admin role to leave the cluster.
-    const evictsSelf = statement.kind === 'evict' && statement.subject === this.trustStore.self;
-    if (evictsSelf) this.#checkPermanent();
-    else this.checkAdmin();
+    this.checkPermanent();
     this.trustStore.declare(statement);
     await this.save();
   }
 
-  /** @throws RumeurError `FORBIDDEN` at a peer with the role `member`; `INVALID_STATE` at a temporary peer */
-  checkAdmin(): void {
-    this.trustStore.checkAdmin();
-    this.#checkPermanent();
-  }
-
-  /** The records of a temporary peer do not replicate. */
-  #checkPermanent(): void {
+  /** @throws RumeurError `INVALID_STATE` at a temporary peer, whose records do not replicate */
+  checkPermanent(): void {
     if (this.config.temporary) {
       throw new RumeurError('INVALID_STATE', 'a temporary peer cannot change the members or the tokens', {
         hint: 'run the command at a permanent peer',

@@ -51,8 +51,8 @@ export class PeerAuthenticator implements SecureChannelProvider {
   }
 
   get #profile(): PeerProfile {
-    const { name, cluster, temporary } = this.#keyring.config;
-    return { name, cluster: cluster.name, port: this.#port(), ...(temporary && { temporary }) };
+    const { name, cluster } = this.#keyring.config;
+    return { name, cluster: cluster.name, port: this.#port() };
   }
 
   getIdentity(socket: Duplex): PeerIdentity | undefined {
@@ -103,7 +103,7 @@ export class PeerAuthenticator implements SecureChannelProvider {
       await waitForEvent(socket, 'secure');
       const reception = {
         redeem: invitations.redeem,
-        getAccess: invitations.getAccess,
+        getLabels: invitations.getLabels,
         buckets: config.buckets,
       };
       const result = await runAuthHandshake(this.#keyring, socket, this.#profile, (context) =>

@@ -1,5 +1,7 @@
 import { appendFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { RumeurError } from '../model/base/errors.js';
+import { hasUnreleasedFormat } from '../model/security/trust-statement-schemas.js';
 import { TrustStore } from '../model/security/trust-store.js';
 import type { Signer } from '../model/security/key-fingerprint.js';
 import { toDiskError } from '../storage/disk-errors.js';
@@ -29,9 +31,15 @@ export class TrustStoreFile {
     this.#savedVersion = trustStore.version;
   }
 
+  /** @throws RumeurError `CONFIG_INVALID` */
   static async open(path: string, signer: Signer, onChanged: () => void): Promise<TrustStoreFile> {
     const text = await readOrCreate(path, () => '');
     const lines = text.split('\n').filter((line) => line !== '');
+    if (lines.some(hasUnreleasedFormat)) {
+      throw new RumeurError('CONFIG_INVALID', `${path} has the trust records of an unreleased version`, {
+        hint: 'nothing was changed. Export the data with the version that wrote it, and start this peer in an empty directory. Invite only peers that you trust fully',
+      });
+    }
     return new TrustStoreFile(path, new TrustStore(signer, lines, onChanged));
   }
 

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { RumeurError } from '../model/base/errors.js';
-import { isSystemBucket } from '../model/base/ids.js';
 import { hasLive, isLive, getCellKey } from '../model/cell.js';
 import { isInternalRecordKey } from '../model/idempotency-record-keys.js';
 import type { StoredCopy } from '../replica/state/store-interface.js';
@@ -111,17 +110,6 @@ export async function verifyStore(
 export async function checkStoreOpens(directory: string, manifest: Manifest): Promise<void> {
   const found = await replayReadOnly(directory);
   if (found) checkManifest(found, manifest, directory);
-}
-
-/**
- * Whether a user bucket has writes, including deletes. It takes no lock and writes nothing.
- * @throws RumeurError `CONFIG_INVALID` for another format; `DISK_FAILED`
- */
-export async function hasStoredWrites(directory: string): Promise<boolean> {
-  const found = await replayReadOnly(directory);
-  if (!found) return false;
-  const buckets = [...found.state.buckets];
-  return buckets.some(([name, { vector }]) => !isSystemBucket(name) && vector.size > 0);
 }
 
 async function replayReadOnly(directory: string): Promise<ReplayResult | undefined> {

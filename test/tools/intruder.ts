@@ -60,7 +60,12 @@ export class HandshakeChannel {
   }
 
   buildProof({ signer }: TrustStore): Line {
-    return { key: signer.publicKey, signature: signer.sign(this.#channelBinding), clock: Date.now() };
+    return {
+      format: 2,
+      key: signer.publicKey,
+      signature: signer.sign(this.#channelBinding),
+      clock: Date.now(),
+    };
   }
 
   computeMac(secret: string): string {

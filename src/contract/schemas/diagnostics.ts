@@ -197,7 +197,7 @@ export const nodeSummary = z.object({
   shortened: z.record(bucket, z.object({ writes: number, hash: text })).exactOptional(),
   /** The state of each copy that is not `serving`. Absent if there is none. */
   copies: z.record(bucket, z.enum(COPY_STATES)).exactOptional(),
-  /** Secure peers only: a digest of the records that the admins have signed. */
+  /** Secure peers only: a digest of the records that the members have signed. */
   trustHash: text.exactOptional(),
   /** One entry for each write that the request asked about. */
   arrivals: z.array(writeArrival.nullable()),

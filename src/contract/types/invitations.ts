@@ -1,5 +1,3 @@
-import type { PeerRole } from '../../model/security/role.js';
-
 export type { JoinResult } from '../../model/security/join-result.js';
 
 /** The options of `invite`. */
@@ -15,13 +13,8 @@ export interface InviteOptions {
    */
   readonly url?: string | undefined;
   /**
-   * `admin` (default) may do everything. A `member` holds and uses only the buckets that are placed on it, and
-   * cannot invite, evict, create tokens or change buckets. An invitation cannot demote an admin.
-   */
-  readonly role?: PeerRole | undefined;
-  /**
-   * Up to 16 labels, such as `{ shop: 'lyon' }`. The inviting peer signs them, so a `member` cannot change
-   * them. To change them, invite the peer again.
+   * Up to 16 labels, such as `{ shop: 'lyon' }`. They override the labels in the config of the new
+   * peer. To change them, invite the peer again.
    */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }

@@ -60,6 +60,11 @@ export const CAPACITIES = {
     subject: 'members',
     remedy: 'lower `gossip.evictAfterMs`, so that the records of departed members expire sooner',
   },
+  permanent_peers: {
+    subject: 'the permanent peers that this cluster has ever admitted',
+    remedy:
+      'run peers that are often replaced as temporary peers; to start the count again, rebuild the cluster from a backup without keys',
+  },
   pulled_feeds: {
     subject: 'watches of shards, and of buckets on other peers',
     remedy: 'share one watch among several readers, or spread the clients over more peers',

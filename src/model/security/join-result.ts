@@ -1,5 +1,3 @@
-import type { PeerRole } from './role.js';
-
 /** The cluster that a peer has joined. */
 export interface JoinResult {
   cluster: string;
@@ -9,7 +7,6 @@ export interface JoinResult {
   url: string;
   /** The buckets in the inviting peer's config. */
   buckets: Record<string, unknown>;
-  /** The role and the labels that the invitation gave this peer. */
-  role: PeerRole;
+  /** The labels that the invitation gave this peer. */
   labels: Record<string, string>;
 }

@@ -18,17 +18,6 @@ export const hasKind = <K extends TrustStatement['kind']>(
   kind: K,
 ): record is RecordOf<K> => record.statement.kind === kind;
 
-/** Sorts the records of one signer, the newest first. A restored disk can use a serial twice. */
-export function compareNewestFirst(
-  a: RecordOf<'peer' | 'presence'>,
-  b: RecordOf<'peer' | 'presence'>,
-): number {
-  const difference = (b.statement.serial ?? 0) - (a.statement.serial ?? 0);
-  if (difference !== 0) return difference;
-  if (a.id === b.id) return 0;
-  return a.id < b.id ? -1 : 1;
-}
-
 /** A batch ends with the record that exceeds this total length. */
 const BATCH_LENGTH = 2 ** 17;
 

@@ -14,7 +14,6 @@ export class TokenTable {
   /** The valid, unrevoked tokens by digest. */
   readonly active = new Map<string, StatementOf<'token'>>();
   readonly #records = new Map<string, RecordOf<'token'>>();
-  readonly #unpurged = new Set<string>();
   readonly #revokedAt = new Map<string, number>();
   readonly #purgesByIssuer = new Map<string, Purge[]>();
   readonly #lastSerials = new Map<string, number>();
@@ -28,15 +27,11 @@ export class TokenTable {
   }
 
   add(record: RecordOf<'token'>): void {
-    const { id, by, statement } = record;
+    const { by, statement } = record;
     const serial = getTokenSerial(statement);
     this.#noteSerial(by, serial);
     if (this.isPurged(by, serial)) return;
-    this.#unpurged.add(statement.subject);
     if (this.#revokedAt.has(statement.subject)) return;
-    // Every peer picks the same one of two records with one digest.
-    const rival = this.#records.get(statement.subject);
-    if (rival && rival.id > id) return;
     this.#records.set(statement.subject, record);
     this.active.set(statement.subject, statement);
   }
@@ -49,16 +44,6 @@ export class TokenTable {
   /** Returns when a token expires or was revoked, or `Infinity`. */
   getEndTime({ subject, expiresAt }: StatementOf<'token'>): number {
     return Math.min(expiresAt ?? Infinity, this.#revokedAt.get(subject) ?? Infinity);
-  }
-
-  /** Whether a revocation or a purge has ended the token. */
-  isWithdrawn({ by, statement }: RecordOf<'token'>): boolean {
-    return this.#revokedAt.has(statement.subject) || this.isPurged(by, getTokenSerial(statement));
-  }
-
-  /** Whether the token with this digest would be active without its revocation. */
-  needsRevocation(digest: string): boolean {
-    return this.#unpurged.has(digest);
   }
 
   isPurged(issuer: string, serial: number): boolean {
@@ -86,7 +71,7 @@ export class TokenTable {
 
   buildRevocation(subject: string, at: number): StatementOf<'revoke'> {
     const record = this.#records.get(subject);
-    const token = record && { id: record.id, by: record.by, serial: getTokenSerial(record.statement) };
+    const token = record && { by: record.by, serial: getTokenSerial(record.statement) };
     return { kind: 'revoke', subject, at, token };
   }
 

@@ -1,32 +1,21 @@
 import { RumeurError } from '../base/errors.js';
-import {
-  computeCheckpointId,
-  findNewestCheckpoint,
-  isNewerCheckpoint,
-  toCheckpointHead,
-} from './checkpoint.js';
 import { computeDigest, computeFingerprint, type Signer } from './key-fingerprint.js';
-import { hasKind, type SignedRecord } from './signed-record.js';
-import { getTokenSerial } from './token-table.js';
+import type { SignedRecord } from './signed-record.js';
 import { TrustState } from './trust-state.js';
-import {
-  type CheckpointRef,
-  readRecord,
-  type StatementOf,
-  type TrustStatement,
-} from './trust-statement-schemas.js';
+import { readRecord, type TrustStatement } from './trust-statement-schemas.js';
 
 /** The number of tokens that are neither expired nor revoked. No other kind of record counts against it. */
 export const MAX_TOKENS = 20_000;
+/**
+ * The number of keys that a cluster admits over its life, including the evicted ones. A peer checks it only before
+ * it signs an admission. It accepts the admissions of other peers beyond it, or the peers would diverge.
+ */
+export const MAX_PERMANENT_PEERS = 3000;
 
-type PresenceChanges = Pick<
-  StatementOf<'presence'>,
-  'at' | 'lateAt' | 'oldRecords' | 'checkpoint' | 'deferred'
->;
-type RecordFilter = (by: string, statement: TrustStatement, id: string) => boolean;
+type RecordFilter = (by: string, statement: TrustStatement) => boolean;
 
 /** Adds a domain separator, so that a handshake signature cannot be used as a record signature. */
-const signable = (says: string): string => `rumeur record\n${says}`;
+const signable = (text: string): string => `rumeur statement\n${text}`;
 
 /**
  * The set of the signed records that this peer has received. The records describe members and tokens.
@@ -39,12 +28,7 @@ export class TrustStore {
   declarations = 0;
   /** Increases whenever a record is added or discarded. */
   version = 0;
-  /** The keys in `security.trustedPeers`. Their evictions are never forgotten. */
-  listedKeys: readonly string[] = [];
   readonly #records = new Map<string, SignedRecord>();
-  /** The number of records by signer and kind. */
-  readonly #counts = new Map<string, number>();
-  #offered: CheckpointRef | undefined;
   readonly #onChanged: () => void;
   #state: TrustState | undefined;
 
@@ -86,15 +70,11 @@ export class TrustStore {
 
   /** The cluster members and client tokens. Read it again after `version` has changed. */
   get state(): TrustState {
-    this.#state ??= this.evaluateWith([]);
-    return this.#state;
-  }
-
-  /** Returns the state that the store would have with further records. */
-  evaluateWith(more: readonly SignedRecord[]): TrustState {
+    if (this.#state) return this.#state;
     // Sort by id, so that every peer resolves conflicting records in the same way.
-    const sorted = [...this.#records.values(), ...more].sort((a, b) => (a.id < b.id ? -1 : 1));
-    return new TrustState(this.self, sorted);
+    const sorted = [...this.#records.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+    this.#state = new TrustState(this.self, sorted);
+    return this.#state;
   }
 
   /**
@@ -111,42 +91,6 @@ export class TrustStore {
     return urls;
   }
 
-  /** Whether a sweep has ever found this peer in sync with its neighbours. */
-  get hasSynced(): boolean {
-    return this.state.presences.get(this.self)?.statement.at !== undefined;
-  }
-
-  /** The checkpoint that this peer adopts without a check, as soon as it has the record. */
-  get offeredCheckpoint(): CheckpointRef | undefined {
-    const { state } = this;
-    const recorded = state.listAdmissionsBy(this.self).map(({ statement }) => statement.offered);
-    const newest = findNewestCheckpoint([this.#offered, ...recorded]);
-    return newest && isNewerCheckpoint(newest, state.checkpoint?.statement) ? newest : undefined;
-  }
-
-  offerCheckpoint(checkpoint: CheckpointRef): void {
-    this.#offered = findNewestCheckpoint([this.#offered, checkpoint]);
-  }
-
-  /** Signs a presence record that differs from the last one by `changes`. */
-  renewPresence(changes: PresenceChanges): void {
-    const { state, self } = this;
-    const last = state.presences.get(self)?.statement;
-    const listed = state.isRestricted ? [] : this.listedKeys.filter((key) => state.isEvicted(key));
-    const serial = (last?.serial ?? 0) + 1;
-    const checkpoint = state.checkpoint?.statement.subject;
-    this.declare({ ...last, kind: 'presence', subject: self, serial, checkpoint, listed, ...changes });
-  }
-
-  /** @throws RumeurError `FORBIDDEN` if the local peer has the role `member` */
-  checkAdmin(): void {
-    if (this.state.isRestricted) {
-      throw new RumeurError('FORBIDDEN', 'this peer has the role "member", so it cannot change the cluster', {
-        hint: 'run the command at a peer with the role "admin"; getPeers shows the roles',
-      });
-    }
-  }
-
   /**
    * Signs a statement and adds it. Returns the record.
    * @throws RumeurError `LIMIT_REACHED`, `ARGUMENT_INVALID`
@@ -154,8 +98,8 @@ export class TrustStore {
   declare(statement: TrustStatement): string {
     const { kind } = statement;
     if (kind === 'token') this.#checkTokenLimit(statement.createdAt);
-    const says = JSON.stringify(statement);
-    const record = { says, key: this.signer.publicKey, signature: this.signer.sign(signable(says)) };
+    const text = JSON.stringify(statement);
+    const record = { text, key: this.signer.publicKey, signature: this.signer.sign(signable(text)) };
     if (!this.add(JSON.stringify(record))) {
       throw new RumeurError(
         'ARGUMENT_INVALID',
@@ -186,13 +130,12 @@ export class TrustStore {
   add(json: string, isWanted: RecordFilter = () => true): boolean {
     const record = readRecord(json);
     if (!record) return false;
-    const { says, key, signature, statement } = record;
+    const { text, key, signature, statement } = record;
     const by = computeFingerprint(key);
-    const id = computeDigest(by + says);
+    const id = computeDigest(by + text);
     if (this.has(id)) return true;
-    if (!isWanted(by, statement, id) || !this.signer.verify(key, signable(says), signature)) return false;
-    if (!this.#isConsistent(statement)) return false;
-    this.addVerified({ id, by, statement, json: JSON.stringify({ says, key, signature }) });
+    if (!isWanted(by, statement) || !this.signer.verify(key, signable(text), signature)) return false;
+    this.addVerified({ id, by, statement, json: JSON.stringify({ text, key, signature }) });
     return true;
   }
 
@@ -200,60 +143,18 @@ export class TrustStore {
   addVerified(record: SignedRecord): void {
     if (this.has(record.id)) return;
     this.#records.set(record.id, record);
-    this.#count(record, 1);
     if (!this.#state?.tryAdd(record)) this.#state = undefined;
     this.version++;
     this.#onChanged();
   }
 
-  #isConsistent(statement: TrustStatement): boolean {
-    if (statement.kind === 'checkpoint') {
-      return statement.subject === computeCheckpointId(toCheckpointHead(statement));
-    }
-    if (statement.kind !== 'purge') return true;
-    const proof = new TrustStore(this.signer);
-    proof.add(statement.last, (by, { kind }) => kind === 'token' && by === statement.subject);
-    return proof.records.some(
-      (last) => hasKind(last, 'token') && getTokenSerial(last.statement) === statement.upTo,
-    );
-  }
-
   /** Removes records that other records have made redundant. Each peer decides this for itself. */
   discard(records: readonly SignedRecord[]): void {
     const sizeBefore = this.size;
-    for (const record of records) {
-      if (this.#records.delete(record.id)) this.#count(record, -1);
-    }
+    for (const { id } of records) this.#records.delete(id);
     if (this.size === sizeBefore) return;
     this.#state = undefined;
     this.version++;
     this.#onChanged();
-  }
-
-  countSignedBy(key: string, kind: TrustStatement['kind']): number {
-    return this.#counts.get(key + kind) ?? 0;
-  }
-
-  #count({ by, statement: { kind } }: SignedRecord, change: number): void {
-    const count = this.countSignedBy(by, kind) + change;
-    if (count === 0) this.#counts.delete(by + kind);
-    else this.#counts.set(by + kind, count);
-  }
-
-  /**
-   * Adds a chain of admissions received from an untrusted peer. Stops at the first admission that is not
-   * signed by a known member. An attacker can therefore add no records, and can trigger at most one signature
-   * check.
-   */
-  addAdmissionPath(path: readonly string[]): void {
-    // Reject admissions signed by a public key that was evicted from the cluster, even if the eviction lists
-    // them in `kept`. An attacker who stole the private key could have signed both the admission and the
-    // eviction, and then withheld the admission until now.
-    const isAdmissionByAdmin = (by: string, { kind }: TrustStatement): boolean =>
-      kind === 'admit' && this.state.getRole(by) === 'admin';
-    for (const json of path) {
-      const isStored = this.add(json, isAdmissionByAdmin);
-      if (!isStored) return;
-    }
   }
 }

@@ -33,7 +33,7 @@ import {
   EMPTY_BATCH,
   toGenerationId,
 } from './restore-batches.js';
-import { restoreTrust } from './restore-trust.js';
+import { readTrustSection, restoreTrust } from './restore-trust.js';
 
 /** Loading pauses while more than this many bytes wait for the disk. */
 const MAX_BACKLOG_BYTES = 4 * 2 ** 20;
@@ -127,6 +127,8 @@ class Rebuild {
     const unverifiedHeader = await readHeader(this.#read('reading'));
     checkCompatible(unverifiedHeader, this.#context);
     const { header } = await verifyBackup(this.#read('verifying'));
+    // Trust records that cannot be restored must fail the rebuild before it has loaded any data.
+    if (security) readTrustSection(header);
     return (store) => this.#load(store, header.id);
   }
 

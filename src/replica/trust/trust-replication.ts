@@ -1,16 +1,16 @@
 import type { Cell } from '../../model/cell.js';
 import { type PeerId, TRUST_BUCKET } from '../../model/base/ids.js';
-import { adoptOfferedCheckpoint } from '../../model/security/adopt-checkpoint.js';
-import { listOldPeerIds } from '../../model/security/dead-records.js';
-import { compareNewestFirst, limitBatch } from '../../model/security/signed-record.js';
-import { getSweepIntervalMs } from '../../model/security/retention.js';
+import { limitBatch } from '../../model/security/signed-record.js';
+import { compareNewestFirst, getSweepIntervalMs } from '../../model/security/sweep-trust-store.js';
 import type { TrustStore } from '../../model/security/trust-store.js';
+import { MAX_SENT_TRUST_RECORDS } from '../../protocol/limits.js';
+import type { Link } from '../../protocol/link-state.js';
+import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
-import type { Component, EventListeners } from '../core/component.js';
+import type { Component, EventListeners, MessageHandlers } from '../core/component.js';
 import { listChanges } from '../core/frame-update.js';
 import type { Turn } from '../core/turn.js';
-import { EvictionWatcher } from './eviction-watcher.js';
 
 /** How often to retry writing trust records that were rejected because the local clock is wrong. */
 const RETRY_MS = 1_000;
@@ -31,7 +31,6 @@ export class TrustReplication implements Component {
   readonly #core: ReplicaCore;
   readonly #trustStore: TrustStore;
   readonly #bucket: BucketState;
-  readonly #evictions = new EvictionWatcher();
   #hasBegun = false;
   /** The keys of the bucket that have a value. The key of a record is its id. */
   readonly #inBucket = new Set<string>();
@@ -43,10 +42,14 @@ export class TrustReplication implements Component {
   #sweepAt = Infinity;
   #writeAt = 0;
 
-  readonly on: EventListeners = {
-    linked: ({ wall }) => adoptOfferedCheckpoint(this.#trustStore, Math.floor(wall)),
-    banned: (turn, { peer }) => this.#liftInvalidBan(turn, peer),
+  readonly handlers: MessageHandlers = {
+    trust: (_turn, { identity }, { records }) => {
+      if (!identity || !isTrusted(this.#trustStore.state, identity)) return;
+      for (const json of records) this.#trustStore.add(json);
+    },
   };
+
+  readonly on: EventListeners = { linked: (turn, { link }) => this.#sendUnwritten(turn, [link]) };
 
   constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
     this.#core = core;
@@ -70,7 +73,6 @@ export class TrustReplication implements Component {
     const newest = own.sort(compareNewestFirst)[0]?.statement;
     if (newest?.subject === peer) return;
     store.declare({ kind: 'peer', subject: peer, serial: (newest?.serial ?? 0) + 1 });
-    store.discard(listOldPeerIds(store.state));
   }
 
   end(turn: Turn): void {
@@ -79,39 +81,26 @@ export class TrustReplication implements Component {
       // A repair removes a key without a tombstone.
       if (cell.length === 0 && this.#inBucket.delete(entry.key)) this.#changed.add(entry.key);
       this.#loadCell(cell);
-      if (this.#lacksCatalogRecord(entry.key)) this.#sweepAt = Math.min(this.#sweepAt, turn.now + RETRY_MS);
     }
     const hasNewVersion = this.#appliedVersion !== this.#trustStore.version;
     if (hasNewVersion || this.#changed.size > 0) this.#scheduleSweep(turn);
     if (!hasNewVersion) return;
-    if (this.#evictions.hasNew(this.#trustStore.state)) this.#reloadCatalogRecords(turn);
-    adoptOfferedCheckpoint(this.#trustStore, Math.floor(turn.wall));
     this.#appliedVersion = this.#trustStore.version;
     turn.emit({ kind: 'trustChanged' });
-    for (const { statement } of this.#trustStore.state.all('peer')) {
-      this.#liftInvalidBan(turn, statement.subject as PeerId);
+    this.#sendUnwritten(turn, activeLinks(this.#core));
+  }
+
+  /** A peer without a writer id cannot write to the bucket, so its neighbours write its records for it. */
+  #sendUnwritten(turn: Turn, links: readonly Link[]): void {
+    const { awaitsWriterId, hasReleasedWriterId, options } = this.#core;
+    if (options.temporary || !(awaitsWriterId || hasReleasedWriterId)) return;
+    const { records, self } = this.#trustStore;
+    const unwritten = records.filter(({ id, by }) => by === self && !this.#inBucket.has(id));
+    const batch = limitBatch(unwritten.reverse(), MAX_SENT_TRUST_RECORDS).map(({ json }) => json);
+    if (batch.length === 0) return;
+    for (const link of links) {
+      if (link.identity) turn.send(link, { type: 'trust', records: batch });
     }
-  }
-
-  /** A peer that has deleted such a record may use a wrong placement until it is written again. */
-  #lacksCatalogRecord(id: string): boolean {
-    return !this.#inBucket.has(id) && this.#trustStore.get(id)?.statement.kind === 'catalog';
-  }
-
-  /** No other peer sends a discarded record again while the bucket still has it. */
-  #reloadCatalogRecords(turn: Turn): void {
-    for (const id of this.#inBucket) {
-      if (this.#trustStore.has(id)) continue;
-      const json = turn.get(this.#bucket, id)[0]?.value;
-      if (json) this.#trustStore.add(json, (_by, { kind }) => kind === 'catalog');
-    }
-  }
-
-  /** An eviction comes with an unsigned ban of the peer id. If the eviction is invalid, so is the ban. */
-  #liftInvalidBan(turn: Turn, peer: PeerId): void {
-    const { state } = this.#trustStore;
-    const key = state.findKey(peer);
-    if (key !== undefined && state.isReinstated(key)) turn.emit({ kind: 'readmitted', peer });
   }
 
   #loadCell(cell: Cell): void {
@@ -178,13 +167,10 @@ export class TrustReplication implements Component {
     return true;
   }
 
-  /**
-   * A temporary peer only reads the records. Its own admissions of other peers stay local. `TrustExchange`
-   * sends the records of a peer with the role `member`, and of one that has handed in its writer id.
-   */
+  /** A temporary peer only reads the records. Its own admissions of other peers stay local. */
   get #mayWrite(): boolean {
     const { options, hasReleasedWriterId, awaitsWriterId } = this.#core;
-    if (options.temporary || this.#trustStore.state.isRestricted || hasReleasedWriterId) return false;
+    if (options.temporary || hasReleasedWriterId) return false;
     // A write would use up a new writer id, before this peer can borrow one.
     return !awaitsWriterId && !this.#mayBeJoining;
   }
@@ -192,9 +178,9 @@ export class TrustReplication implements Component {
   /** Whether this peer has had no link yet, and shows no sign of running on its own. */
   get #mayBeJoining(): boolean {
     if (this.#bucket.vector.size > 0 || activeLinks(this.#core).length > 0) return false;
-    const { records, state, self } = this.#trustStore;
-    const hasOnlyOwnId = records.length <= 1;
-    return hasOnlyOwnId || [...state.members.keys()].some((key) => key !== self);
+    const { size, state } = this.#trustStore;
+    const hasOnlyOwnId = size <= 1;
+    return hasOnlyOwnId || state.members.size > 0;
   }
 
   get #nextWriteAt(): number {

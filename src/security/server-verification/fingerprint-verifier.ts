@@ -2,12 +2,8 @@ import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { computeDigest, DIGEST } from '../../model/security/key-fingerprint.js';
-import { EVICTION_PIN } from '../../protocol/eviction-pin.js';
 import { checkChannelBinding } from '../inbound-tls.js';
 import { type ServerVerifier, verificationError } from './pinning-agent.js';
-
-/** The optional part of a cluster fingerprint that follows the anchor, in milliseconds since 1970. */
-const CUTOFF = /^\d{1,15}$/;
 
 /** Returns the fingerprint of the certificate's public key. */
 export const getFingerprint = ({ publicKey }: X509Certificate): string =>
@@ -24,9 +20,8 @@ export function hasFingerprint(socket: TLSSocket, fingerprint: string): boolean 
  */
 export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   if (DIGEST.test(fingerprint)) return createPeerVerifier(fingerprint);
-  const [prefix, anchor = '', ...evictions] = fingerprint.split('.');
-  const cutoff = CUTOFF.test(evictions[0] ?? '') ? Number(evictions.shift()) : -1;
-  const hasValidDigests = DIGEST.test(anchor) && evictions.every((pin) => EVICTION_PIN.test(pin));
+  const [prefix, anchor = '', ...pins] = fingerprint.split('.');
+  const hasValidDigests = DIGEST.test(anchor) && pins.every((pin) => DIGEST.test(pin));
   if (prefix !== 'cluster' || !hasValidDigests) {
     throw new RumeurError(
       'ARGUMENT_INVALID',
@@ -43,7 +38,7 @@ export function createFingerprintVerifier(fingerprint: string): ServerVerifier {
   // Import lazily, because the schemas of the proof slow down the start of the CLI.
   const load = async (): Promise<ServerVerifier> => {
     const { MembershipVerifier } = await import('./membership-verifier.js');
-    return new MembershipVerifier(anchor, evictions, { cutoff });
+    return new MembershipVerifier(anchor, pins);
   };
   let loading: Promise<ServerVerifier> | undefined;
   return {

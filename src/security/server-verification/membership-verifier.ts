@@ -4,19 +4,19 @@ import type { TLSSocket } from 'node:tls';
 import { RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { MEMBERSHIP_PATH } from '../../net/url-paths.js';
-import { type Eviction, getEvictionDigest } from '../../protocol/eviction-pin.js';
 import {
+  type Eviction,
+  getEvictionPin,
   isChainEvicted,
   passesEvictions,
-  type VerifiedProof,
   verifyMembershipProof,
 } from '../../protocol/membership-proof.js';
 import { getChannelBinding } from '../inbound-tls.js';
 import { KeyPair } from '../key-pair.js';
 import { connectVerified, type ServerVerifier, verificationError } from './pinning-agent.js';
 
-/** A proof of this size has room for a thousand admissions and several thousand evictions. */
-const MAX_PROOF_BYTES = 2 ** 21;
+/** A proof of this size has room for an admission and an eviction of each of `MAX_PERMANENT_PEERS` keys. */
+const MAX_PROOF_BYTES = 2 ** 22;
 /** The maximum number of fingerprints and digests in the evictions that a client remembers. */
 const MAX_REMEMBERED_DIGESTS = 100_000;
 /** How often a client requests a new proof from each address that it is connected to. */
@@ -30,21 +30,15 @@ export class MembershipVerifier implements ServerVerifier {
   readonly ca = [];
   readonly #anchor: string;
   readonly #pins: readonly string[];
-  readonly #cutoff: number;
   readonly #recheckMs: number;
   readonly #keyPair = new KeyPair();
   /** The chain of admissions of each open connection. */
   readonly #chains = new Map<TLSSocket, readonly string[]>();
-  /** The evictions that verified members have reported, by digest. */
+  /** The evictions that verified members have reported, by pin. */
   #evictions: ReadonlyMap<string, Eviction> = new Map();
 
   /** @param pins the evictions that the cluster fingerprint lists */
-  constructor(
-    anchor: string,
-    pins: readonly string[],
-    { cutoff = -1, recheckMs = RECHECK_INTERVAL_MS } = {},
-  ) {
-    this.#cutoff = cutoff;
+  constructor(anchor: string, pins: readonly string[], { recheckMs = RECHECK_INTERVAL_MS } = {}) {
     this.#anchor = anchor;
     this.#pins = pins;
     this.#recheckMs = recheckMs;
@@ -58,34 +52,28 @@ export class MembershipVerifier implements ServerVerifier {
       anchor: this.#anchor,
       binding: getChannelBinding(socket),
       verifier: this.#keyPair,
-      cutoff: this.#cutoff,
     };
     const proofText = await fetchProof(socket, url, this.#anchor);
     const proof = verifyMembershipProof(proofText, context);
     if (!proof) throw notMemberError(url);
-    const evictionsByDigest = new Map(this.#evictions);
-    for (const eviction of proof.evictions) evictionsByDigest.set(getEvictionDigest(eviction), eviction);
-    if (!passesEvictions(proof, evictionsByDigest, { pins: this.#pins, cutoff: this.#cutoff })) {
+    const evictionsByPin = new Map(this.#evictions);
+    for (const eviction of proof.evictions) evictionsByPin.set(getEvictionPin(eviction), eviction);
+    if (!passesEvictions(proof.chain, evictionsByPin, this.#pins)) {
       throw verificationError(
         url,
         'was evicted from the cluster, or has not yet received an eviction',
         'use another peer, and run getPeers there to check whether this peer is still a member',
       );
     }
-    if (evictionsByDigest.size > this.#evictions.size) this.#remember(evictionsByDigest, proof);
+    if (evictionsByPin.size > this.#evictions.size) this.#remember(evictionsByPin);
     this.#track(socket, url, proof.chain);
   }
 
-  #remember(evictionsByDigest: ReadonlyMap<string, Eviction>, proof: VerifiedProof): void {
-    const evictions = [...evictionsByDigest.values()];
+  #remember(evictionsByPin: ReadonlyMap<string, Eviction>): void {
+    const evictions = [...evictionsByPin.values()];
     const keptRecords = evictions.reduce((sum, { kept }) => sum + kept.length, 0);
     const digestCount = evictions.length + keptRecords;
-    if (digestCount <= MAX_REMEMBERED_DIGESTS) {
-      this.#evictions = evictionsByDigest;
-    } else if (proof.cutoff > this.#cutoff) {
-      // The cluster has dropped the old evictions. The client does the same, to make room for the new ones.
-      this.#evictions = new Map(proof.evictions.map((eviction) => [getEvictionDigest(eviction), eviction]));
-    }
+    if (digestCount <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByPin;
     for (const [socket, chain] of this.#chains) {
       if (isChainEvicted(chain, evictions)) socket.destroy();
     }
@@ -140,5 +128,5 @@ const notMemberError = (url: string): RumeurError =>
   verificationError(
     url,
     'did not prove that it is a member of the cluster that the fingerprint identifies',
-    'check the address, and compare the fingerprint with "fingerprint --cluster". A fingerprint expires some time after the peer that printed it has left. A new peer can prove its membership after its first sync. If a proxy terminates TLS, verify its certificate with a CA instead (--ca-file or tls.ca)',
+    'check the address, and compare the fingerprint with "fingerprint --cluster". A new peer can prove its membership after its first sync. If a proxy terminates TLS, verify its certificate with a CA instead (--ca-file or tls.ca)',
   );

@@ -25,20 +25,15 @@ export class Admissions {
     this.#ownAddress = ownAddress;
   }
 
-  invite({
-    ttlMs = DEFAULT_INVITATION_TTL_MS,
-    url: requestedUrl,
-    role = 'admin',
-    labels = {},
-  }: InviteOptions): InviteResult {
-    this.#keyring.checkAdmin();
+  invite({ ttlMs = DEFAULT_INVITATION_TTL_MS, url: requestedUrl, labels = {} }: InviteOptions): InviteResult {
+    this.#keyring.checkPermanent();
     if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_INVITATION_TTL_MS) {
       throw new RumeurError('ARGUMENT_INVALID', 'the TTL of an invitation must be between 1 ms and one day', {
         hint: 'to let peers join unattended at any time, use cluster.secretFile',
       });
     }
     const url = parsePeerUrl(requestedUrl ?? this.#getDefaultUrl());
-    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, { role, labels });
+    const { secret, expiresAt } = this.#keyring.invitations.issue(ttlMs, labels);
     const invitation = formatInvitation({ url, key: this.#keyring.trustStore.self, secret });
     return { invitation, expiresAt };
   }
@@ -50,8 +45,8 @@ export class Admissions {
     return this.#ownAddress.buildUrl(host);
   }
 
-  join(invitation: string, hasWrites: boolean): Promise<JoinResult> {
-    return join(this.#keyring, invitation, this.#keyring.config.cluster.name, hasWrites);
+  join(invitation: string): Promise<JoinResult> {
+    return join(this.#keyring, invitation, this.#keyring.config.cluster.name);
   }
 
   /**
@@ -102,9 +97,9 @@ export class Admissions {
     return this.#keyring.trustStore.state.isEvicted(key);
   }
 
-  /** @throws RumeurError `FORBIDDEN` at a peer with the role `member`, `INVALID_STATE` at a temporary peer */
-  checkAdmin(): void {
-    this.#keyring.checkAdmin();
+  /** @throws RumeurError `INVALID_STATE` at a temporary peer */
+  checkPermanent(): void {
+    this.#keyring.checkPermanent();
   }
 
   /**
@@ -121,8 +116,7 @@ export class Admissions {
   /** Evicts a key from the cluster. Its records stay valid as far as this peer has them. */
   async evict(key: string): Promise<void> {
     const { state } = this.#keyring.trustStore;
-    const now = Math.floor(this.#keyring.hooks.clock());
-    if (!state.isEvicted(key)) await this.#keyring.declare(state.buildEviction(key, now));
+    if (!state.isEvicted(key)) await this.#keyring.declare(state.buildEviction(key));
   }
 }
 

@@ -106,8 +106,7 @@ export class ClusterService {
    */
   async join(invitation: string): Promise<JoinResult> {
     await this.#engine.whenApplied();
-    const hasWrites = this.#engine.buckets().some(({ vector }) => vector.size > 0);
-    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation, hasWrites);
+    const joined = await requireSecurity(this.#dependencies.admissions).join(invitation);
     await this.#engine.request({ kind: 'addPeer', url: joined.url });
     return joined;
   }

@@ -3,7 +3,6 @@ import { PEER } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
 import { defineArgument, defineOption, flagOption, textOption } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
-import { PEER_ROLES } from '../../model/security/role.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
 import type { BucketComparison } from '../../contract/schemas/status.js';
@@ -145,7 +144,6 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
       url: textOption(
         'the url at which the invited peer reaches this peer; default: the advertised url, else an address of this machine',
       ),
-      role: defineOption('the role of the invited peer; default: `admin`', () => z.enum(PEER_ROLES)),
       labels: defineOption<Readonly<Record<string, string>>>(
         'up to 16 labels of the invited peer, such as `{"shop":"lyon"}`. Over HTTP, repeat the parameter with `name=value`',
         () => signedLabels,
@@ -169,7 +167,6 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
           members: z.array(z.string()),
           url: z.string(),
           buckets: z.record(z.string(), z.unknown()),
-          role: z.enum(PEER_ROLES),
           labels: z.record(z.string(), z.string()),
         }),
       ),

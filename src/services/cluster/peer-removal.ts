@@ -50,12 +50,12 @@ export class PeerRemoval {
   /**
    * Finds a peer, and checks that this peer may remove it.
    * @param resolved a result of `resolvePeerTarget`
-   * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`
+   * @throws RumeurError `NOT_FOUND`; `INVALID_STATE` at a temporary peer
    */
   identify(resolved: string): RemovalTarget {
     const { inspector } = this.#engine;
     const { admissions } = this.#dependencies;
-    admissions?.checkAdmin();
+    admissions?.checkPermanent();
     const row = this.#dependencies.getPeers().find((peer) => getPeerTarget(peer) === resolved);
     const id = isId(resolved) ? (resolved as PeerId) : this.#findMember(resolved);
     let key = row?.fingerprint;
@@ -128,7 +128,7 @@ export class PeerRemoval {
   /**
    * Removes a peer even if that loses data, and returns a warning that describes the loss.
    * @param reference the id, name, url or fingerprint that the caller passed
-   * @throws RumeurError `FORBIDDEN`, `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for a running voter
+   * @throws RumeurError `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` for a running voter
    */
   async evict(resolved: string, reference: string): Promise<LastCopyWarning | null> {
     const found = this.identify(resolved);
@@ -158,7 +158,7 @@ export class PeerRemoval {
     if (unsynced.length === 0) return undefined;
     return (
       `this peer is not in sync with ${formatPeerNames(unsynced)}. ` +
-      `Any tokens, admissions, evictions and bucket changes by ${target.name} that this peer has not received are now void`
+      `Any tokens, admissions and bucket changes by ${target.name} that this peer has not received are now void`
     );
   }
 

@@ -30,7 +30,7 @@ export class RemovalCluster {
     return peer;
   }
 
-  /** Opens a full mesh of admins. Each has the label `name=<its name>`. */
+  /** Opens a full mesh of peers. Each has the label `name=<its name>`. */
   async openMesh<const N extends readonly string[]>(...names: N): Promise<PeerPerName<N>> {
     const all: Peer[] = [];
     for (const name of names) {

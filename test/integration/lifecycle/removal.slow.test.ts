@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => cluster.close());
 
-/** Returns an admin that has missed the bucket and the token of `creator`. All other peers are stopped. */
+/** Returns a peer that has missed the bucket and the token of `creator`. All other peers are stopped. */
 async function openOutdatedAdmin(): Promise<Peer> {
   const [outdated, creator, holder] = await cluster.openMesh('outdated', 'creator', 'holder');
   await stop(outdated, creator);

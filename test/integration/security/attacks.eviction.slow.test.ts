@@ -116,7 +116,7 @@ test('a member cannot evade eviction by admitting a second key, evicting that ke
   const hidden = createUnknownIdentity();
   const successor = createUnknownIdentity();
   stolen.declare({ kind: 'admit', subject: hidden.self, name: 'hidden' });
-  stolen.declare({ kind: 'evict', subject: hidden.self, kept: [successor.self] });
+  stolen.declare({ kind: 'evict', subject: hidden.self, kept: [successor.self], records: [] });
   await publish(a, stolen);
   await a.removePeer(stolen.self, { evict: true });
   expect((await a.getPeers()).filter(({ fingerprint }) => fingerprint)).toEqual([]);

@@ -64,8 +64,12 @@ export class Members {
   }
 
   #invite(by: SimPeer, trustStore: TrustStore, labels: Labels | undefined): void {
-    const access = { role: 'admin', labels: labels ?? {} } as const;
-    invite(by, trustStore, { ...REDEEMER, getAccess: () => access }, Math.round(this.#cluster.world.time));
+    invite(
+      by,
+      trustStore,
+      { ...REDEEMER, getLabels: () => labels ?? {} },
+      Math.round(this.#cluster.world.time),
+    );
   }
 
   /** Starts a stopped peer, unless it was removed. */

@@ -24,6 +24,7 @@ export const buildHandshakeContext = (
   binding: 'one channel',
   clock: 0,
   profile: { name: 'peer', cluster: 'simulated' },
+  isTemporary: false,
   macs: () => [],
   trusts: () => false,
   ...changes,
@@ -31,7 +32,7 @@ export const buildHandshakeContext = (
 
 export const REDEEMER: InvitationRedeemer = {
   redeem: (secret) => (secret === 'invited' ? undefined : 'uninvited'),
-  getAccess: () => ({ role: 'admin', labels: {} }),
+  getLabels: () => ({}),
   buckets: {},
 };
 

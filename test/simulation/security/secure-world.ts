@@ -17,10 +17,8 @@ export const getKey = (peer: SimPeer): string => getTrustStore(peer).self;
 /** Runs the handshake of a link. See `SimNetwork.authenticate`. */
 export function authenticate(from: SimPeer, to: SimPeer): ((peer: SimPeer) => PeerIdentity) | undefined {
   try {
-    // This handshake signs no record, so its clock only has to be after every cutoff.
-    const clock = Number.MAX_SAFE_INTEGER;
-    const dialer = buildHandshakeContext(getTrustStore(from), { clock });
-    const listener = buildHandshakeContext(getTrustStore(to), { clock });
+    const dialer = buildHandshakeContext(getTrustStore(from));
+    const listener = buildHandshakeContext(getTrustStore(to));
     runHandshake(dial(dialer), listen(listener, REDEEMER));
     return (peer) => ({ key: getKey(peer), url: null });
   } catch (error) {

@@ -1,16 +1,10 @@
 import { AssertionError } from 'node:assert';
-import { CLIENT_SCENARIOS } from './client-scenarios.js';
-import { PROBATION_SCENARIOS } from './probation-scenarios.js';
 import { REPLICA_SCENARIOS } from './replicas.js';
 import { SCENARIOS } from './scenarios.js';
-import { VISITOR_SCENARIOS } from './visitor-scenarios.js';
 
 export const ALL_SCENARIOS = {
   ...SCENARIOS,
-  ...CLIENT_SCENARIOS,
-  ...PROBATION_SCENARIOS,
   ...REPLICA_SCENARIOS,
-  ...VISITOR_SCENARIOS,
 };
 
 /** Runs the scenarios whose names contain `filter`, and describes those that fail. */

@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../../src/model/base/random.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient } from './client-scenarios.js';
-import { DAY_MS, TrustCluster } from './trust-cluster.js';
+import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
 
 const ROUNDS = 14;
 const PEERS = 6;
@@ -10,33 +9,32 @@ const SKEW_MS = 400 * DAY_MS;
 
 /**
  * Partitions a cluster for days at a time. Both sides admit, issue, revoke, evict and sweep. After each
- * partition, the peers also receive all records of a peer that left earlier.
+ * partition, the peers also receive all records of a peer that left earlier. If that peer is evicted, a thief
+ * has added a key and a token to them.
  */
 class TrustFuzzer {
   readonly #random: Random;
   readonly #cluster = new TrustCluster();
   readonly #liveTokens = new Set<string>();
-  readonly #revoked: string[] = [];
+  /** The revoked tokens, and the keys and tokens that a thief has signed. */
+  readonly #void: string[] = [];
   readonly #evicted: TrustStore[] = [];
   readonly #departed: TrustStore[] = [];
-  #deletedBuckets = 0;
 
   constructor(seed: number) {
     this.#random = Random.fromNumber(seed);
   }
 
-  /** @returns the number of checkpoints that a peer had adopted at the end of a round */
+  /** @returns the number of evictions */
   run(): number {
     const cluster = this.#cluster;
-    const cutoffs = new Set<number>();
     for (let round = 0; round < ROUNDS; round++) {
       this.#refill();
       this.#partition();
       const old = this.#random.pick(this.#departed);
-      if (old) cluster.copy(old, this.#pick());
+      if (old) this.#bringBack(old);
       cluster.passDays(1);
       this.#check();
-      cutoffs.add(this.#pick().state.cutoff);
     }
     cluster.passDays(20);
     this.#check();
@@ -44,13 +42,20 @@ class TrustFuzzer {
     const accepts = createClient(anchor);
     for (const store of cluster.online) {
       assert.equal(store.state.hash, anchor.state.hash, 'the peers must converge');
-      assert(accepts(store), 'a client must accept each running admin');
+      assert(accepts(store), 'a client must accept each running peer');
     }
     for (const store of this.#evicted) {
-      assert(!accepts(store, { cutoff: cluster.now }), 'a client must refuse an evicted key');
+      assert(!accepts(store), 'a client must refuse an evicted key');
     }
-    assert(anchor.state.members.size < 200, 'departed keys must be forgotten');
-    return cutoffs.size - 1;
+    const ended = anchor.state.all('token').filter(({ statement }) => statement.expiresAt !== null);
+    assert.equal(ended.length, 0, 'expired tokens must be reclaimed');
+    return this.#evicted.length;
+  }
+
+  #bringBack(old: TrustStore): void {
+    const cluster = this.#cluster;
+    if (this.#evicted.includes(old)) this.#void.push(cluster.issue(old), ...cluster.admitVanishing(old, 1));
+    cluster.copy(old, this.#pick());
   }
 
   #pick(stores = [...this.#cluster.online]): TrustStore {
@@ -67,11 +72,7 @@ class TrustFuzzer {
     while (cluster.online.size < PEERS) cluster.join(this.#pick());
     for (let i = 0; i < 4; i++) this.#liveTokens.add(cluster.issue(this.#pick()));
     const issuer = this.#pick();
-    for (let i = 0; i < 35; i++) cluster.issue(issuer, DAY_MS);
-    issuer.declare({
-      kind: 'catalog',
-      subject: { kind: 'delete', name: `b${this.#deletedBuckets++}`, id: 'config' },
-    });
+    for (let i = 0; i < 5; i++) cluster.issue(issuer, DAY_MS);
     cluster.sweep();
     cluster.skews.delete(skewed);
     cluster.sweep();
@@ -94,7 +95,7 @@ class TrustFuzzer {
       for (const [actor, others] of sides) {
         this.#act(actor, this.#pick(rest));
         const group = [actor, ...others.filter(({ self }) => actor.state.isMember(self))];
-        cluster.admitVanishing(this.#pick(group), random.integer(0, 10));
+        cluster.admitVanishing(this.#pick(group), random.integer(0, 1));
         cluster.sweep(group);
       }
     }
@@ -114,7 +115,7 @@ class TrustFuzzer {
     } else if (roll < 0.6 && token !== undefined) {
       cluster.revoke(actor, token);
       this.#liveTokens.delete(token);
-      this.#revoked.push(token);
+      this.#void.push(token);
     }
   }
 
@@ -124,8 +125,10 @@ class TrustFuzzer {
       for (const { self } of online) assert(state.isMember(self), 'a running peer must stay a member');
       for (const { self } of this.#evicted) assert(!state.isMember(self), 'an evicted key must not return');
       for (const token of this.#liveTokens) assert(state.tokens.has(token), 'a live token must stay');
-      for (const token of this.#revoked) assert(!state.tokens.has(token), 'a revoked token must not return');
-      assert.equal(state.catalog.length, this.#deletedBuckets, 'a deleted bucket must not return');
+      for (const subject of this.#void) {
+        assert(!state.tokens.has(subject), 'a revoked or forged token must not be valid');
+        assert(!state.isMember(subject), 'an evicted key must not admit another');
+      }
     }
   }
 }

@@ -1,13 +1,14 @@
-/** Two years of one kind of churn. Each run returns the highest number of records that a peer held. */
+/** Long runs with one kind of churn. */
 import assert from 'node:assert/strict';
 import { Random } from '../../../src/model/base/random.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
-import { createClient } from './client-scenarios.js';
-import { DAY_MS, TrustCluster } from './trust-cluster.js';
+import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
 
 const DAYS = 730;
 const SKEW_MS = 3650 * DAY_MS;
 const FAULT_INTERVAL_DAYS = 30;
+/** Two admissions, a peer id and an eviction. */
+const RECORDS_PER_KEY = 4;
 
 /** The peak number of records in the first and in the second year. */
 type Peaks = [number, number];
@@ -15,7 +16,7 @@ type Peaks = [number, number];
 function checkClients({ online }: TrustCluster): void {
   for (const anchor of online) {
     const accepts = createClient(anchor);
-    for (const server of online) assert(accepts(server), 'a client must accept each running admin');
+    for (const server of online) assert(accepts(server), 'a client must accept each running peer');
   }
 }
 
@@ -31,7 +32,6 @@ function runDays(
     if (day % FAULT_INTERVAL_DAYS === 0) injectFaults();
     while (done < (steps * day) / DAYS) step(done++);
     cluster.passDays(1);
-    checkClients(cluster);
     for (const store of cluster.online) cluster.skews.delete(store);
     sizes.push(Math.max(...[...cluster.online].map(({ size }) => size)));
   }
@@ -72,37 +72,34 @@ export function churnTokens(count: number): Peaks {
   });
 }
 
-/** Replaces the oldest of three peers, so no key lasts. A third each are evicted, retire and vanish. */
-export function churnPeers(count: number): Peaks {
+/**
+ * Replaces the oldest of three peers, so no key lasts. A third each are evicted, retire and vanish.
+ * @returns the number of records at the end
+ */
+export function churnPeers(count: number): number {
   const random = Random.fromNumber(1);
   const cluster = new TrustCluster();
   const live = cluster.issue(cluster.root);
-  const revoked = cluster.issue(cluster.root);
+  const acceptsFromStart = createClient(cluster.root);
+  const evicted: TrustStore[] = [];
   let newest = cluster.join(cluster.join());
-  const evicted: TrustStore[] = [cluster.root];
-  cluster.revoke(newest, revoked);
-  cluster.evict(newest, cluster.root);
-  newest = cluster.join(newest);
-  const step = (index: number): void => {
+  for (let index = 0; index < count; index++) {
     const [oldest = newest] = cluster.online;
-    const isEvicted = index % 3 === 0;
     cluster.sync();
-    if (isEvicted) cluster.evict(newest, oldest);
+    if (index % 3 === 0) cluster.evict(newest, oldest);
     if (index % 3 === 1) cluster.evict(oldest, oldest);
-    if (isEvicted && index % 100 === 0) evicted.push(oldest);
+    if (index % 30 === 0) evicted.push(oldest);
     cluster.copy(oldest, newest);
     cluster.online.delete(oldest);
-    newest = cluster.join(newest, index % 2 === 0 ? 'admin' : 'secret');
-  };
-  return runDays(cluster, count, step, () => {
+    newest = cluster.join(newest, index % 2 === 0 ? 'invitation' : 'secret');
+    cluster.now += DAY_MS;
     const old = random.pick(evicted) ?? cluster.root;
-    assert.notEqual(cluster.meet(old, newest, 'secret'), 'accepted', 'an evicted key must be refused');
-    cluster.copy(old, newest);
-    const { state } = newest;
-    assert(!evicted.some(({ self }) => state.isMember(self)), 'an evicted key must not return');
-    assert.deepEqual([...state.tokens.keys()], [live]);
-    checkClients(cluster);
-    cluster.sweep();
-    cluster.skews.set(newest, random.pick([SKEW_MS, -SKEW_MS]) ?? 0);
-  });
+    assert.equal(cluster.meet(old, newest, 'secret'), 'evicted');
+  }
+  cluster.sync();
+  checkClients(cluster);
+  assert(acceptsFromStart(newest), 'a cluster fingerprint must not expire');
+  assert.deepEqual([...newest.state.tokens.keys()], [live]);
+  assert(newest.size <= RECORDS_PER_KEY * newest.state.admittedCount, `${newest.size} records are too many`);
+  return newest.size;
 }

@@ -1,4 +1,4 @@
-/* `npm run simulate -- trust`: checks that the records of tokens and keys are reclaimed safely. */
+/* `npm run simulate -- trust`: checks the rules for admissions, evictions and ended tokens. */
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { parseWholeNumber } from '../long/options.js';
@@ -15,8 +15,8 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const { tokens, peers, replicas, seeds, from, mutants } = new Command('npm run simulate -- trust')
   .description('Ages secure clusters. A count of 0 skips that part. Exits with 1 if a check fails.')
   .option('--tokens <n>', 'tokens in two years', parseWholeNumber, 100_000)
-  .option('--peers <n>', 'replaced keys in two years', parseWholeNumber, 10_000)
-  .option('--replicas <n>', 'replaced peers among real replicas, at least 110', parseWholeNumber, 300)
+  .option('--peers <n>', 'replaced keys, below the limit on permanent peers', parseWholeNumber, 300)
+  .option('--replicas <n>', 'replaced peers among real replicas', parseWholeNumber, 100)
   .option('--seeds <n>', 'seeds with partitions and concurrent evictions', parseWholeNumber, 50)
   .option('--from <n>', 'first seed', parseWholeNumber, 1)
   .option('--mutants', 'run the mutants instead; each must make its scenario fail', false)
@@ -39,10 +39,10 @@ async function runMutants(): Promise<void> {
 }
 
 function runSimulations(): void {
-  for (let seed = from; seed < from + seeds; seed++) print(`seed ${seed}: ${fuzzSeed(seed)} checkpoints`);
+  for (let seed = from; seed < from + seeds; seed++) print(`seed ${seed}: ${fuzzSeed(seed)} evictions`);
   if (tokens > 0) print(`${tokens} tokens: yearly peaks of ${churnTokens(tokens).join(' and ')} records`);
-  if (replicas > 0) print(`${replicas} replaced replicas: a peak of ${churnReplicas(replicas)} records`);
-  if (peers > 0) print(`${peers} replaced keys: yearly peaks of ${churnPeers(peers).join(' and ')} records`);
+  if (replicas > 0) print(`${replicas} replaced replicas: ${churnReplicas(replicas)} records`);
+  if (peers > 0) print(`${peers} replaced keys: ${churnPeers(peers)} records`);
 }
 
 const failures = findFailures();

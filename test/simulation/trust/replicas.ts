@@ -4,10 +4,9 @@ import type { SimPeer } from '../../../simulator/sim-peer.js';
 import { World, type WorldOptions } from '../../../simulator/world.js';
 import { TRUST_BUCKET } from '../../../src/model/base/ids.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import type { PeerRole } from '../../../src/model/security/role.js';
-import { createTrustStore, REDEEMER } from '../security/handshake.js';
+import { createTrustStore } from '../security/handshake.js';
 import { authenticate, getKey, getTrustStore, invite } from '../security/secure-world.js';
-import { DAY_MS, TrustCluster } from './trust-cluster.js';
+import { DAY_MS } from './trust-cluster.js';
 
 const RETENTION_MS = 16_000;
 
@@ -17,11 +16,9 @@ class AgeingWorld extends World {
     this.network.authenticate = authenticate;
   }
 
-  admit(by?: SimPeer, role: PeerRole = 'admin', temporary = false): SimPeer {
+  admit(by?: SimPeer, temporary = false): SimPeer {
     const trustStore = createTrustStore(`peer ${this.peers.length}`);
-    if (by) {
-      invite(by, trustStore, { ...REDEEMER, getAccess: () => ({ role, labels: {} }) }, Math.floor(this.time));
-    }
+    if (by) invite(by, trustStore);
     return this.addPeer({
       settings: { trustStore, temporary, evictAfterMs: RETENTION_MS, deltaChunkBytes: 2 ** 18 },
     });
@@ -50,34 +47,32 @@ class AgeingWorld extends World {
 }
 
 /**
- * Replaces one admin every second, next to an admin, a `member` and an invited temporary peer that stay.
- * @returns the highest number of records at the admin that stays
+ * Replaces one peer every second, next to a permanent and an invited temporary peer that stay.
+ * @returns the number of records at the permanent peer
  */
 export function churnReplicas(replacements: number): number {
   const world = new AgeingWorld();
   const root = world.admit();
   const store = getTrustStore(root);
-  const staying = [root, world.admit(root, 'member'), world.admit(root, 'admin', true)];
+  const staying = [root, world.admit(root, true)];
   const first = world.admit(root);
   const token = world.issue(first, DAY_MS);
   world.advance(3000);
   let current = first;
-  let peak = 0;
   for (let i = 0; i < replacements; i++) {
     const next = world.admit(current);
     world.issue(root, 1);
     world.advance(1000);
     current.leave();
-    if (i % 2 === 0) store.declare(store.state.buildEviction(getKey(current), Math.floor(world.time)));
+    if (i % 2 === 0) store.declare(store.state.buildEviction(getKey(current)));
     current = next;
-    peak = Math.max(peak, store.size);
   }
   first.start();
   world.advance(3 * RETENTION_MS);
   for (const peer of [...staying, current]) {
     const { state } = getTrustStore(peer);
-    assert(!state.wasAdmitted(getKey(first)), `${peer.url} must forget a departed key`);
-    assert(state.tokens.has(token), 'a live token must stay');
+    assert(state.isEvicted(getKey(first)), `${peer.url} must remember an evicted key`);
+    assert.deepEqual([...state.tokens.keys()], [token], 'only the live token must stay');
     // The admissions that a temporary peer signs stay local, so it has no hash.
     if (!peer.options.settings.temporary) {
       assert.equal(state.hash, store.state.hash, 'the peers must converge');
@@ -86,9 +81,7 @@ export function churnReplicas(replacements: number): number {
   }
   const isSwept = world.run(world.now + RETENTION_MS, () => root.getBucket(TRUST_BUCKET).keys === store.size);
   assert(isSwept, 'the bucket must hold only the stored records');
-  assert(store.size < 600, `${store.size} records remain`);
-  assert(peak < 800, `the number of records must level off, but peaked at ${peak}`);
-  return peak;
+  return store.size;
 }
 
 export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
@@ -105,29 +98,7 @@ export const REPLICA_SCENARIOS: Readonly<Record<string, () => void>> = {
     assert.equal(getTrustStore(a).state.tokens.size, 50);
   },
 
-  'a new peer gets all records from an inviter that has not adopted the checkpoint'() {
-    const cluster = new TrustCluster();
-    const trustStore = cluster.root;
-    const adopter = cluster.join();
-    cluster.prepareCheckpoint();
-    cluster.passDays(2, [adopter]);
-    cluster.copy(adopter, trustStore);
-    const world = new AgeingWorld();
-    world.skipTime(cluster.now - world.time);
-    const inviter = world.addPeer({ settings: { trustStore, deltaChunkBytes: 2 ** 18 } });
-    // A peer fills its bucket once it has had a link.
-    const visitor = world.admit(inviter);
-    world.advance(3000);
-    visitor.crash();
-    const discarded = trustStore.records.filter(({ id }) => !adopter.has(id));
-    inviter.write(TRUST_BUCKET, ...discarded.map(({ id }) => ({ key: id, value: null })));
-    world.advance(100);
-    const deleted = trustStore.size - inviter.getBucket(TRUST_BUCKET).keys;
-    assert(deleted >= 40, `only ${deleted} of ${discarded.length} records were deleted`);
-    const newcomer = world.admit(inviter);
-    world.advance(900);
-    assert.equal(getTrustStore(newcomer).state.members.size, trustStore.state.members.size);
-  },
+  'replaced peers leave their keys, and no ended token': () => void churnReplicas(6),
 
   'a peer that waits for a writer id still sends its own records'() {
     const world = new AgeingWorld({ network: { lost: { writerOffer: 1 } } });

@@ -1,17 +1,34 @@
 import assert from 'node:assert/strict';
 import { EPOCH } from '../../../simulator/world.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { adoptOfferedCheckpoint } from '../../../src/model/security/adopt-checkpoint.js';
 import { computeDigest } from '../../../src/model/security/key-fingerprint.js';
-import type { SweepContext } from '../../../src/model/security/retention.js';
-import type { PeerRole } from '../../../src/model/security/role.js';
-import { sweepTrustStore } from '../../../src/model/security/sweep-trust-store.js';
+import { listDeadRecords, purgeEndedTokens } from '../../../src/model/security/sweep-trust-store.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
+import {
+  buildMembershipProof,
+  formatClusterFingerprint,
+  getEvictionPin,
+  passesEvictions,
+  verifyMembershipProof,
+} from '../../../src/protocol/membership-proof.js';
 import { dial, type HandshakeContext, listen } from '../../../src/protocol/peer-authentication.js';
 import { buildHandshakeContext, createTrustStore, REDEEMER, runHandshake } from '../security/handshake.js';
 
 export const DAY_MS = 86_400_000;
 const RETENTION_MS = 7 * DAY_MS;
+
+/** Returns a client that has the current cluster fingerprint of `anchor`. `forgery` replaces fields of the proof. */
+export function createClient(anchor: TrustStore): (server: TrustStore, forgery?: object) => boolean {
+  const pins = formatClusterFingerprint(anchor).split('.').slice(2);
+  return (server, forgery) => {
+    const honest = JSON.parse(buildMembershipProof(server, anchor.self, 'x')) as object;
+    const context = { anchor: anchor.self, binding: 'x', verifier: anchor.signer };
+    const proof = verifyMembershipProof(JSON.stringify({ ...honest, ...forgery }), context);
+    if (!proof) return false;
+    const byPin = new Map(proof.evictions.map((eviction) => [getEvictionPin(eviction), eviction]));
+    return passesEvictions(proof.chain, byPin, pins);
+  };
+}
 
 /**
  * Trust stores with the real handshake and the real sweep, but without replicas. It copies the records between
@@ -22,6 +39,7 @@ export class TrustCluster {
   readonly root = createTrustStore('root');
   readonly online = new Set([this.root]);
   readonly skews = new WeakMap<TrustStore, number>();
+  readonly temporary = new WeakSet<TrustStore>();
   #serial = 0;
 
   getClock(store: TrustStore): number {
@@ -36,14 +54,14 @@ export class TrustCluster {
   meet(
     dialer: TrustStore,
     listener: TrustStore,
-    by: 'record' | 'secret' | PeerRole = 'record',
-    hasSecret = by === 'secret',
+    by: 'record' | 'secret' | 'invitation' = 'record',
+    redeemer = REDEEMER,
   ): string {
     const toContext = (store: TrustStore): HandshakeContext =>
       buildHandshakeContext(store, {
         clock: this.getClock(store),
-        macs: (text) => (hasSecret ? [computeDigest(text)] : []),
-        trusts: (key) => store.listedKeys.includes(key),
+        macs: (text) => (by === 'secret' ? [computeDigest(text)] : []),
+        isTemporary: this.temporary.has(store),
       });
     const invitation = {
       url: 'http://inviter:1',
@@ -51,13 +69,9 @@ export class TrustCluster {
       secret: 'invited',
       maxClockDriftMs: Infinity,
     };
-    const isInvited = by === 'admin' || by === 'member';
-    const redeemer = isInvited
-      ? { ...REDEEMER, getAccess: () => ({ role: by, labels: { as: by } }) }
-      : REDEEMER;
     try {
       runHandshake(
-        dial(toContext(dialer), isInvited ? invitation : undefined),
+        dial(toContext(dialer), by === 'invitation' ? invitation : undefined),
         listen(toContext(listener), redeemer),
       );
       return 'accepted';
@@ -67,12 +81,11 @@ export class TrustCluster {
     }
   }
 
-  join(at = this.root, by: 'secret' | PeerRole = 'admin'): TrustStore {
+  join(at = this.root, by: 'secret' | 'invitation' = 'invitation'): TrustStore {
     const store = this.createStore();
     assert.equal(this.meet(store, at, by), 'accepted', 'a new peer must be able to join');
     store.declare({ kind: 'peer', subject: store.self.slice(0, 21) });
     this.sync([at, store]);
-    adoptOfferedCheckpoint(store, this.now);
     this.online.add(store);
     return store;
   }
@@ -88,22 +101,14 @@ export class TrustCluster {
     for (const store of others) this.copy(first, store);
   }
 
-  getContext(store: TrustStore, group: readonly TrustStore[] = []): SweepContext {
-    const linked = new Set(group.filter((other) => other !== store).map(({ self }) => self));
-    // The neighbours do not confirm a clock that is ahead.
-    const now = Math.min(this.now, this.getClock(store));
-    return { now, retentionMs: RETENTION_MS, linked, isTemporary: false };
-  }
-
   sweep(group = [...this.online]): void {
     this.sync(group);
     for (const store of group) {
-      adoptOfferedCheckpoint(store, this.now);
-      const { declarations } = store;
-      sweepTrustStore(store, this.getContext(store, group));
-      if (store.declarations === declarations) continue;
-      for (const other of group) this.copy(store, other);
+      // The neighbours do not confirm a clock that is ahead.
+      purgeEndedTokens(store, Math.min(this.now, this.getClock(store)), RETENTION_MS);
     }
+    this.sync(group);
+    for (const store of group) store.discard(listDeadRecords(store.state));
   }
 
   passDays(days: number, group?: TrustStore[]): void {
@@ -113,34 +118,15 @@ export class TrustCluster {
     }
   }
 
-  /** Admits keys that never come online. */
-  admitVanishing(by: TrustStore, count: number, at = this.getClock(by)): void {
-    const { root } = by.state;
-    for (let i = 0; i < count; i++) {
-      by.declare({ kind: 'admit', subject: computeDigest(`gone ${this.#serial++}`), name: 'gone', at, root });
-    }
-  }
-
-  /** Lets enough keys come and go that the next sweep proposes to forget the peers that are offline now. */
-  prepareCheckpoint(by = this.root): void {
-    this.admitVanishing(by, 40);
-    this.passDays(5);
-    this.admitVanishing(by, 64);
-    this.passDays(10);
-    this.now += DAY_MS;
-  }
-
-  age(by = this.root): void {
-    const before = this.now;
-    this.prepareCheckpoint(by);
-    this.passDays(3);
-    for (const { state } of this.online) {
-      assert(state.cutoff > before, 'each running peer must adopt a checkpoint');
-    }
+  /** Admits keys that never come online, and returns them. */
+  admitVanishing(by: TrustStore, count: number): string[] {
+    const keys = Array.from({ length: count }, () => computeDigest(`gone ${this.#serial++}`));
+    for (const subject of keys) by.declare({ kind: 'admit', subject, name: 'gone' });
+    return keys;
   }
 
   evict(by: TrustStore, target: TrustStore): void {
-    by.declare(by.state.buildEviction(target.self, this.getClock(by)));
+    by.declare(by.state.buildEviction(target.self));
     this.online.delete(target);
   }
 

@@ -70,7 +70,7 @@ describe('a man in the middle', () => {
     const toB = await intruder.impersonate((url) => b.addPeer(url));
     await toB.exchange(toB.buildProof(attacker));
     const claim = await toB.receive();
-    expect(claim).toEqual({ path: [], macs: [expect.any(String)], knowsReceiver: false });
+    expect(claim).toEqual({ path: [], macs: [expect.any(String)] });
     const toA = await intruder.dial(a);
     expect(await toA.claim(attacker, { ...claim })).toEqual(STRANGER);
     const again = await intruder.dial(a);

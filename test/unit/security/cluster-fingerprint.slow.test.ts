@@ -232,7 +232,7 @@ describe('the client sends no token to', () => {
       'a signed record of another kind',
       ({ self }) => {
         const anchor = new TrustStore(readKeys(a).signer);
-        anchor.declare({ kind: 'evict', subject: self, kept: [] });
+        anchor.declare({ kind: 'evict', subject: self, kept: [], records: [] });
         return anchor.records.map(({ json }) => json);
       },
     ],
@@ -249,43 +249,32 @@ describe('the client sends no token to', () => {
     },
   );
 
-  test.each<[string, (thief: TrustStore, hidden: string) => void]>([
-    [
-      'its own eviction',
-      (thief, hidden) => thief.declare({ kind: 'evict', subject: thief.self, kept: [hidden] }),
-    ],
-    [
-      'an admission that an earlier eviction has invalidated',
-      (thief, hidden) => {
-        const middle = new TrustStore(new KeyPair());
-        middle.declare({ kind: 'admit', subject: hidden, name: 'hidden' });
-        for (const { json } of middle.records) thief.add(json);
-        thief.declare({ kind: 'admit', subject: middle.self, name: 'middle' });
-        thief.declare({ kind: 'evict', subject: middle.self, kept: [] });
-        thief.declare({ kind: 'evict', subject: thief.self, kept: [hidden] });
-      },
-    ],
-    [
-      'an expired token',
-      (thief, subject) =>
-        thief.declare({ kind: 'token', subject, name: 'old', grants: [], createdAt: 1, expiresAt: 2 }),
-    ],
-  ])('a key that an evicted member admits after naming it in %s', async (_name, plant) => {
+  test('a key that an evicted member admits after naming it in an expired token', async () => {
     const createStore = (): TrustStore => new TrustStore(new KeyPair());
     const member = createStore();
     const thief = createStore();
     const hidden = createStore();
     const copy = (from: TrustStore, to: TrustStore): void => from.records.forEach(({ json }) => to.add(json));
     member.declare({ kind: 'admit', subject: thief.self, name: 'thief' });
-    plant(thief, hidden.self);
+    thief.declare({
+      kind: 'token',
+      subject: hidden.self,
+      name: 'old',
+      grants: [],
+      createdAt: 1,
+      expiresAt: 2,
+    });
     copy(thief, member);
-    if (member.state.isMember(thief.self)) member.declare(member.state.buildEviction(thief.self));
+    member.declare(member.state.buildEviction(thief.self));
     const tls = trustFingerprint(formatClusterFingerprint(member));
     thief.declare({ kind: 'admit', subject: hidden.self, name: 'hidden' });
     for (const from of [member, thief]) copy(from, hidden);
     const serve = respondWith((binding) => {
       const proof = JSON.parse(buildMembershipProof(hidden, member.self, binding)) as object;
-      return JSON.stringify({ ...proof, evictions: member.state.evictions });
+      const path = [member, thief].flatMap(({ records, self }) =>
+        records.filter(({ by, statement }) => by === self && statement.kind === 'admit'),
+      );
+      return JSON.stringify({ ...proof, path: path.map(({ json }) => json) });
     });
     const attacker = await startAttacker((socket) => {
       serve(socket);
