@@ -33,8 +33,9 @@ export function serveSockets(io, db) {
   async function admit(socket) {
     const { id, user } = /** @type {Request} */ (socket.request).session;
     // Join before the check, so that a concurrent logout either fails the check or finds the socket.
-    socket.join(SESSIONS + id);
-    if (!user || !(await db.get(SESSIONS + id))) return socket.disconnect(true);
+    const sessionKey = `${SESSIONS}{${id}}`;
+    socket.join(sessionKey);
+    if (!user || !(await db.get(sessionKey))) return socket.disconnect(true);
     if (socket.disconnected) return;
 
     const sender = { user, server: db.name };

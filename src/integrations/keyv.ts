@@ -4,7 +4,7 @@ import { toTtl } from './stores/conversions.js';
 import { getAll } from './stores/get-all.js';
 
 /**
- * A store for Keyv 5 and 6. TTLs require a bucket with the policy `lww` or `leader`.
+ * A store for Keyv. TTLs require a bucket with the policy `lww` or `leader`.
  *
  * ```ts
  * const cache = new Keyv({ store: new RumeurKeyvStore(db), namespace: 'cache', ttl: 60_000 });
@@ -13,7 +13,7 @@ import { getAll } from './stores/get-all.js';
 export class RumeurKeyvStore {
   /** Keyv sets this field, and prefixes all its keys with the namespace. */
   namespace?: string;
-  /** Keyv 5 reads this field. */
+  /** Keyv reads this field. */
   readonly opts = { url: '' };
   readonly #bucket: Bucket;
 

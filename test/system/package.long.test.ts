@@ -255,12 +255,9 @@ describe('the package', () => {
   }, 60_000);
 
   describe('with the optional peer dependencies', () => {
-    const frameworks = [
-      ...Object.keys(MANIFEST.peerDependencies),
-      'keyv',
-      'express-rate-limit',
-      '@types/express-session',
-    ];
+    // Next.js is not installed here. The tests in `stacks` install it.
+    const installed = Object.keys(MANIFEST.peerDependencies).filter((name) => name !== 'next');
+    const frameworks = [...installed, '@types/express-session'];
     const links = frameworks.map((name) => join(project, 'node_modules', name));
     beforeAll(() => {
       expect(links.filter((link) => existsSync(link))).toEqual([]);

@@ -46,7 +46,7 @@ const toPrerenderedPageTag = (pageKey: string): string => `\0prerendered/${pageK
 
 /**
  * Creates the class for the Next.js setting `cacheHandler`, which stores pages, route handlers, and the
- * results of `fetch` and `unstable_cache`. Requires Next.js 16.5 or later.
+ * results of `fetch` and `unstable_cache`.
  *
  * ```js
  * export default createCacheHandler(() => openShared('rumeur.json'));

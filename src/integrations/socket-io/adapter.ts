@@ -117,13 +117,17 @@ export class RumeurAdapter extends ClusterAdapter {
       Adapter.prototype.broadcast.call(this, packet, opts);
       return;
     }
-    // `apply` visits the sockets that the broadcast reaches. It is private only in the type declarations.
-    const matcher = this as unknown as {
-      apply(opts: BroadcastOptions, visit: (socket: Socket) => void): void;
-    };
-    matcher.apply(opts, (socket) => this.#host.recovery?.recordDelivery(socket, offset));
+    for (const socket of this.#listRecipients(opts)) this.#host.recovery?.recordDelivery(socket, offset);
     // A parent namespace passes the same packet to each of its children, so it must not be modified.
     Adapter.prototype.broadcast.call(this, { type: packet.type, data: [...packet.data, offset] }, opts);
+  }
+
+  /** Returns the local sockets that a broadcast reaches. */
+  #listRecipients({ rooms, except = new Set() }: BroadcastOptions): Socket[] {
+    const listIds = (names: Set<string>): string[] => [...names].flatMap((room) => [...(this.rooms.get(room) ?? [])]);
+    const ids = new Set(rooms.size > 0 ? listIds(rooms) : this.sids.keys());
+    for (const id of listIds(except)) ids.delete(id);
+    return [...ids].flatMap((id) => this.nsp.sockets.get(id) ?? []);
   }
 
   override broadcastWithAck(

@@ -2,9 +2,8 @@
  * The mechanism of the session stores for Express and Fastify.
  *
  * A session is valid only while both its *data key* and its *active key* exist. A save overwrites the data
- * key. The active key is written once. Afterwards a store only renews or deletes it. A renewal never overrides
- * a delete ("No resurrection" in docs/internals/invariants.md), so a late save can recreate the data key, but
- * not the session.
+ * key, and only renews the active key. A renewal never overrides a delete ("No resurrection" in
+ * docs/internals/invariants.md), so a late save can recreate the data key, but not the session.
  *
  * The TTL of the data key is the deadline of the session. A renewal does not change the date in the stored
  * cookie, so `fromRecord` replaces that date.
@@ -12,11 +11,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Bucket } from '../../contract/database.js';
 import { MAX_TTL_MS } from '../../contract/limits.js';
-import type { KeyChange, KeyValue } from '../../contract/types/options.js';
+import type { KeyChange, KeyValue, ReadOptions } from '../../contract/types/options.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { checkInteger } from '../arguments.js';
-import { toTtl } from './conversions.js';
+import { checkInteger, rejectUnknownOptions } from '../arguments.js';
+import { encodeId, toTtl } from './conversions.js';
 import { hasCode } from './has-code.js';
 
 const DEFAULT_TTL_MS = 86_400_000;
@@ -28,7 +27,7 @@ const READ_BACKOFF = { firstMs: 2, maxMs: MAX_WAIT_MS };
 const MAX_MISSING_IDS = 10_000;
 
 /** The options that all session stores have. */
-export interface SessionStoreOptions {
+export interface SessionStoreOptions extends Pick<ReadOptions, 'consistency'> {
   /** The prefix of all keys. Default `session:`. */
   readonly prefix?: string | undefined;
   /** The TTL of a session whose cookie has no expiry date, in milliseconds. Default: one day. */
@@ -48,21 +47,44 @@ export interface WebSession {
   };
 }
 
+export interface SessionKeys {
+  readonly active: string;
+  readonly data: string;
+}
+
+/** The methods that return a boolean return false if the session has ended. */
 export class WebSessionRecords {
-  readonly #waitMs: number;
+  readonly prefixes: SessionKeys;
   readonly #bucket: Bucket<unknown>;
   readonly #defaultTtlMs: number;
+  readonly #waitMs: number;
+  readonly #readOptions: Pick<ReadOptions, 'consistency'> | undefined;
   /** The ids that a read must not wait for, oldest first. */
   readonly #missingIds = new Set<string>();
 
   /** @throws `ARGUMENT_INVALID` */
-  constructor(
-    bucket: Bucket<unknown>,
-    { ttlMs = DEFAULT_TTL_MS, waitMs = DEFAULT_WAIT_MS }: SessionStoreOptions,
-  ) {
+  constructor(bucket: Bucket<unknown>, options: SessionStoreOptions) {
+    const { prefix = 'session:', ttlMs = DEFAULT_TTL_MS, waitMs = DEFAULT_WAIT_MS, consistency, ...unknown } = options;
+    rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency');
+    this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
     this.#bucket = bucket;
     this.#defaultTtlMs = checkInteger('ttlMs', ttlMs, 1, MAX_TTL_MS);
     this.#waitMs = checkInteger('waitMs', waitMs, 0, MAX_WAIT_MS);
+    this.#readOptions = consistency && { consistency };
+  }
+
+  /** The braces are a hash tag, which keeps both keys in one shard. */
+  getKeys(id: string): SessionKeys {
+    const hashTag = `{${encodeId(id)}}`;
+    return { active: this.prefixes.active + hashTag, data: this.prefixes.data + hashTag };
+  }
+
+  read(key: string): Promise<KeyValue<unknown> | undefined> {
+    return this.#bucket.entry(key, this.#readOptions);
+  }
+
+  scan(prefix: string): AsyncIterable<KeyValue<unknown>> {
+    return this.#bucket.entries({ prefix, ...this.#readOptions });
   }
 
   /** Returns the TTL that the cookie asks for, or 0 if its date is past or invalid. */
@@ -86,15 +108,38 @@ export class WebSessionRecords {
       await sleep(delayMs);
       waitedMs += delayMs;
     }
-    this.rememberMissing(id);
+    this.#rememberMissing(id);
     return null;
   }
 
-  /**
-   * Applies a batch. One change must have `ifVersion: '*'`, so that the batch fails after a logout.
-   * @returns false if the session has ended, and nothing was written
-   */
-  async update(changes: KeyChange[]): Promise<boolean> {
+  async create(keys: SessionKeys, activeValue: unknown, session: WebSession, ttlMs: number): Promise<void> {
+    await this.#bucket.batch([
+      { key: keys.active, value: activeValue, ttlMs },
+      { key: keys.data, value: toRecord(session), ttlMs },
+    ]);
+  }
+
+  async update(keys: SessionKeys, session: WebSession, ttlMs: number): Promise<boolean> {
+    const write = { key: keys.data, value: toRecord(session), ttlMs, ifVersion: '*' };
+    const isWritten = await this.tryBatch([write]);
+    return isWritten && this.#touch(keys.active, ttlMs);
+  }
+
+  async renew(keys: SessionKeys, ttlMs: number): Promise<boolean> {
+    const found = await Promise.all([this.#touch(keys.active, ttlMs), this.#touch(keys.data, ttlMs)]);
+    return found.every(Boolean);
+  }
+
+  async end(id: string, keys: SessionKeys): Promise<void> {
+    this.#rememberMissing(id);
+    await this.#bucket.batch([
+      { key: keys.active, deleted: true },
+      { key: keys.data, deleted: true },
+    ]);
+  }
+
+  /** Applies a batch in which a change has `ifVersion: '*'`, so that nothing is written after a logout. */
+  async tryBatch(changes: KeyChange[]): Promise<boolean> {
     try {
       await this.#bucket.batch(changes);
       return true;
@@ -104,27 +149,19 @@ export class WebSessionRecords {
     }
   }
 
-  /** @returns false if the session has ended */
-  async renew(key: string, ttlMs: number): Promise<boolean> {
+  async #touch(key: string, ttlMs: number): Promise<boolean> {
     const { found } = await this.#bucket.touch(key, { ttlMs });
     return found;
   }
 
-  async end(id: string, keys: readonly string[]): Promise<void> {
-    this.rememberMissing(id);
-    await this.#bucket.batch(keys.map(toDelete));
-  }
-
   /** Stops later reads from waiting for this id. */
-  rememberMissing(id: string): void {
+  #rememberMissing(id: string): void {
     this.#missingIds.add(id);
     if (this.#missingIds.size <= MAX_MISSING_IDS) return;
     const [oldest] = this.#missingIds;
     this.#missingIds.delete(oldest as string);
   }
 }
-
-export const toDelete = (key: string): KeyChange => ({ key, deleted: true });
 
 /** Returns whether each request moves the date of the cookie. */
 export const hasMaxAge = ({ cookie }: WebSession): boolean =>

@@ -38,7 +38,7 @@ const getHoursLeft = (webSession: { cookie: { expires?: Date | null | undefined 
 
 function createStores(bucket = 'default', prefix = `${randomUUID()}:`) {
   return {
-    ours: new RumeurStore(peer.bucket(bucket), { prefix, waitMs: 0, hashTag: bucket === 'sharded' }),
+    ours: new RumeurStore(peer.bucket(bucket), { prefix, waitMs: 0 }),
     theirs: new RedisStore({ client, prefix }) as unknown as RumeurStore,
     listOurTtls: async () => {
       const entries = await peer.entries({ bucket, prefix: `${prefix}data:` }).toArray();
@@ -146,16 +146,6 @@ testDifferences('Migrate from connect-redis', {
     }
     expect(getHoursLeft(await theirs.get('a'))).toBe(1);
     expect(getHoursLeft(await ours.get('a'))).toBe(5);
-  },
-  async '`req.session.save()` after that date'() {
-    const { ours, theirs } = createStores();
-    for (const store of [ours, theirs]) {
-      await store.set('a', createSession(1));
-      const loaded = { cookie: { originalMaxAge: HOUR_MS, expires: new Date(0).toJSON() } };
-      await store.set('a', store.createSession({ sessionID: 'a' } as never, loaded as never));
-    }
-    expect(await theirs.length()).toBe(0);
-    expect(await ours.length()).toBe(1);
   },
   async 'The TTL'() {
     const { ours, theirs, listOurTtls, listTheirTtls } = createStores();

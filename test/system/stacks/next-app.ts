@@ -5,11 +5,12 @@ import { readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
+import { NEXT_VERSION } from '../../tools/next-version.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { createUserProject, type UserProject } from '../../tools/user-project.js';
 import { writeGuideFiles } from './guide-files.js';
 
-const PACKAGES = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1'];
+const PACKAGES = [`next@${NEXT_VERSION}`, 'react@19.3.1', 'react-dom@19.3.1'];
 export const NEXT_CLI = 'node_modules/next/dist/bin/next';
 export const COMPILE_TIMEOUT_MS = 300_000;
 

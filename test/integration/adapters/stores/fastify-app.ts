@@ -1,7 +1,6 @@
 import fastifyCookie from '@fastify/cookie';
 import fastifySession, { type FastifySessionOptions } from '@fastify/session';
 import Fastify, { type FastifyRequest } from 'fastify';
-import { createRequire } from 'node:module';
 
 declare module 'fastify' {
   interface Session {
@@ -10,7 +9,6 @@ declare module 'fastify' {
   }
 }
 
-const require = createRequire(import.meta.url);
 export const HOUR_MS = 3_600_000;
 
 export type RequestAction = (request: FastifyRequest) => unknown;
@@ -27,15 +25,12 @@ interface Visit {
 export type SessionApp = (cookie: string, action?: RequestAction) => Promise<Visit>;
 
 export async function createApp(
-  version: '11.1.1' | '11.1.3' | '11.2',
   options: Omit<FastifySessionOptions, 'secret'>,
 ): Promise<SessionApp> {
-  const plugin =
-    version === '11.2' ? fastifySession : (require(`fastify-session-${version}`) as typeof fastifySession);
   const actions: (RequestAction | undefined)[] = [];
   const app = Fastify();
   await app.register(fastifyCookie);
-  await app.register(plugin, {
+  await app.register(fastifySession, {
     secret: 'a secret of at least 32 characters',
     saveUninitialized: false,
     cookie: { secure: false, maxAge: HOUR_MS },
@@ -69,13 +64,16 @@ export const LOGOUTS: Readonly<Record<string, RequestAction>> = {
   regenerate: (request) => request.session.regenerate(),
 };
 
-export const LATE_ACTIONS: Readonly<Record<string, RequestAction>> = {
+export const LATE_REGENERATIONS: Readonly<Record<string, RequestAction>> = {
+  'regenerate with the user': (request) => request.session.regenerate(['user']),
+  'regenerate, and then assign the user': logIn,
+};
+
+export const LATE_SAVES: Readonly<Record<string, RequestAction>> = {
   'no change': () => undefined,
   'a change': (request) => request.session.set('cart', 'a book'),
   save: (request) => request.session.save(),
   'new cookie options': (request) => request.session.options({ maxAge: 2 * HOUR_MS }),
-  'regenerate with the user': (request) => request.session.regenerate(['user']),
-  'regenerate, and then assign the user': logIn,
   async 'reload, and a save of the earlier object'(request) {
     const earlier = request.session;
     await earlier.reload();

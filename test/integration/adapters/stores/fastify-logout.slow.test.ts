@@ -2,16 +2,17 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { Peer } from '../../../../src/index.js';
 import type { BucketSource } from '../../../../src/integrations/arguments.js';
-import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
+import { RumeurSessionStore, type SessionStoreOptions } from '../../../../src/integrations/fastify-session.js';
 import { openVoters } from '../../../tools/voters.js';
 import { openPair } from '../peer-pair.js';
-import { createApp, LATE_ACTIONS, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
+import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';
 import { openSharedTwice } from './shared-peer.js';
 
 /** The databases of two servers. */
 interface Deployment {
   readonly first: BucketSource;
   readonly second: BucketSource;
+  readonly options?: SessionStoreOptions;
   partition?(): void;
   /** Heals the partition, and waits for the replication. */
   sync?(): Promise<void>;
@@ -45,7 +46,8 @@ const DEPLOYMENTS: Record<string, () => Promise<Deployment>> = {
   async 'two peers of a leader bucket'() {
     const peers = await openVoters();
     const [first, second] = peers;
-    return { first, second, close: () => Promise.all(peers.map((peer) => peer.close())) };
+    const options = { consistency: 'linearizable' } as const;
+    return { first, second, options, close: () => Promise.all(peers.map((peer) => peer.close())) };
   },
 };
 
@@ -60,9 +62,9 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
     let appA: SessionApp;
     let appB: SessionApp;
     beforeAll(async () => {
-      const { first, second } = deployment;
+      const { first, second, options } = deployment;
       const serve = (source: BucketSource) =>
-        createApp('11.2', { rolling, store: new RumeurSessionStore(source, { waitMs: 1 }) });
+        createApp({ rolling, store: new RumeurSessionStore(source, { ...options, waitMs: 1 }) });
       appA = await serve(first);
       appB = second === first ? appA : await serve(second);
     });
@@ -71,7 +73,9 @@ describe.each(Object.entries(DEPLOYMENTS))('%s', (_name, open) => {
       'no concurrent request undoes a logout by %s',
       async (_how, logOut) => {
         const races = [];
-        for (const [name, action] of Object.entries(LATE_ACTIONS)) {
+        // A regeneration beyond a partition starts a valid session. The guide states this limit.
+        const actions = deployment.partition ? LATE_SAVES : { ...LATE_SAVES, ...LATE_REGENERATIONS };
+        for (const [name, action] of Object.entries(actions)) {
           const { cookie } = await appA('', logIn);
           races.push({ name, action, cookie, laterCookies: [] as string[] });
         }

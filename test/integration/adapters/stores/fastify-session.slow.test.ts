@@ -25,7 +25,7 @@ const rotate: RequestAction = (request) => request.session.regenerate(['user']);
 
 describe('at one peer', () => {
   test('a rolling session expires an hour after its last request', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const { cookie } = await app('', logIn);
     const users = [];
     for (const hours of [0.8, 0.8, 0.8, 1.1]) {
@@ -36,7 +36,7 @@ describe('at one peer', () => {
   });
 
   test('a request that changes nothing keeps a concurrent change', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const { cookie } = await app('', logIn);
     const removeUser: RequestAction = (request) => delete request.session.user;
     const waitForConcurrentChange: RequestAction = () => app(cookie, removeUser);
@@ -44,8 +44,24 @@ describe('at one peer', () => {
     expect((await app(cookie)).body).toBe('anonymous');
   });
 
+  test('a request that changes only the options of the cookie saves them', async () => {
+    const app = await createApp({ store });
+    const { cookie } = await app('', logIn);
+    await app(cookie, (request) => request.session.options({ maxAge: 5 * HOUR_MS }));
+    let maxAgeMs: unknown;
+    await app(cookie, (request) => (maxAgeMs = request.session.cookie.originalMaxAge));
+    expect(maxAgeMs).toBe(5 * HOUR_MS);
+  });
+
+  test('a logout leaves no key', async () => {
+    const app = await createApp({ store });
+    const { cookie } = await app('', logIn);
+    await app(cookie, (request) => request.session.destroy());
+    expect(await peer.keys().toArray()).toEqual([]);
+  });
+
   test('a request can save a change and then revert it', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const { cookie } = await app('', logIn);
     await app(cookie, async ({ session }) => {
       session.user = 'bob';
@@ -56,7 +72,7 @@ describe('at one peer', () => {
   });
 
   test('a request from before a login does not undo it', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const guest = await app('', addBook);
     let cookie = '';
     await app(guest.cookie, async (request) => {
@@ -67,7 +83,7 @@ describe('at one peer', () => {
   });
 
   test('a past date ends the session, and leaves no key', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const { cookie } = await app('', logIn);
     await app(cookie, (request) => {
       request.session.cookie.expires = new Date(0);
@@ -76,7 +92,7 @@ describe('at one peer', () => {
   });
 
   test('a regeneration ends the earlier cookie', async () => {
-    const app = await createApp('11.2', { store });
+    const app = await createApp({ store });
     const { cookie } = await app('', logIn);
     const rotated = await app(cookie, rotate);
     expect((await app(rotated.cookie)).body).toBe('ada');
@@ -85,7 +101,7 @@ describe('at one peer', () => {
 });
 
 test('only one of two concurrent regenerations succeeds', async () => {
-  const app = await createApp('11.2', { store });
+  const app = await createApp({ store });
   const { cookie } = await app('', logIn);
   let winner = '';
   // The inner request regenerates the session after the outer one has loaded it.
@@ -97,48 +113,34 @@ test('only one of two concurrent regenerations succeeds', async () => {
   expect((await app(winner)).body).toBe('ada');
 });
 
-test('a concurrent generation stays invalid after the generation of the logout has expired', async () => {
+test('a change to the earlier generation at another peer does not undo a login', async () => {
   const pair = await openPair();
-  const serve = (db: Peer) => createApp('11.2', { store: new RumeurSessionStore(db, { waitMs: 0 }) });
+  const serve = (db: Peer) => createApp({ store: new RumeurSessionStore(db, { waitMs: 0 }) });
   try {
     const appA = await serve(pair.peers[0]);
     const appB = await serve(pair.peers[1]);
-    const { cookie } = await appA('', logIn);
+    const guest = await appA('', addBook);
     await pair.sync();
     pair.proxy.partition();
-    await appA(cookie, (request) => request.session.regenerate());
-    clock.advance(0.5 * HOUR_MS);
-    const rotated = await appB(cookie, rotate);
-    expect(rotated.body).toBe('ada');
+    const { cookie } = await appA(guest.cookie, logIn);
+    clock.advance(1000);
+    await appB(guest.cookie, (request) => request.session.set('cart', 'a pen'));
     pair.proxy.heal();
     await pair.sync();
-    // A session lasts an hour. The logout will be 1.2 hours old, and the rotation only 0.7 hours.
-    clock.advance(0.7 * HOUR_MS);
-    expect((await appB(rotated.cookie)).body).toBe('anonymous');
+    expect((await appB(cookie)).body).toBe('ada');
   } finally {
     await pair.close();
   }
 });
 
 describe('refuses by name', () => {
-  test.each(['11.1.1', '11.1.3'] as const)('version %s', async (version) => {
-    const app = await createApp(version, { store });
-    expect((await app('', logIn)).body).toMatch(/ARGUMENT_INVALID.*11\.2/);
-    expect(await peer.keys().toArray()).toEqual([]);
-  });
-
-  test.each(['11.1.1', '11.1.3'] as const)('the Express store in %s', async (version) => {
-    const app = await createApp(version, { store: new RumeurStore(peer) as never });
-    expect((await app('', logIn)).body).toMatch(/ARGUMENT_INVALID.*express-session/);
-  });
-
-  test('the Express store in 11.2', async () => {
+  test('the Express store', async () => {
     const expressStore = new RumeurStore(peer) as never;
-    await expect(createApp('11.2', { store: expressStore })).rejects.toThrow('compareAndSet');
+    await expect(createApp({ store: expressStore })).rejects.toThrow('compareAndSet');
   });
 
   test.each(Object.keys(buckets))('the policy of the bucket %s', async (name) => {
-    const app = await createApp('11.2', { store: new RumeurSessionStore(peer.bucket(name)) });
+    const app = await createApp({ store: new RumeurSessionStore(peer.bucket(name)) });
     expect((await app('', logIn)).body).toContain('UNSUPPORTED_BY_POLICY');
   });
 });

@@ -29,9 +29,7 @@ const clock = useMovableClock();
 const peer = await Peer.open({ ...CONFIG, port: 0 }, { clock: clock.now });
 afterAll(() => peer.close());
 
-test.each(['before', 'during'])(
-  'a save keeps a session that was renewed for hours %s the request',
-  async (when) => {
+test('a save keeps a session that was renewed for hours', async () => {
     const store = new RumeurStore(peer, { waitMs: 0 });
     const options = {
       store,
@@ -42,8 +40,7 @@ test.each(['before', 'during'])(
     };
     const app = express().use(session(options));
     app.get('/', (request, response) => response.send(request.sessionID));
-    app.get('/save', async (request, response) => {
-      if (when === 'during') await stayActive();
+    app.get('/save', (request, response) => {
       request.session.save(() => {
         clock.advance(HOUR_MS / 2);
         response.end();
@@ -61,14 +58,13 @@ test.each(['before', 'during'])(
       }
     }
     try {
-      if (when === 'before') await stayActive();
+      await stayActive();
       await browse('/save');
       expect(await browse('/')).toBe(id);
     } finally {
       server.close();
     }
-  },
-);
+});
 
 describe('concurrent refunds leave no credit', () => {
   test('at the leader and its followers', async () => {

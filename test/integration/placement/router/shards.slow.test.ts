@@ -70,7 +70,7 @@ test('a batch stays within one shard, and bulk deletes reach all shards', async 
   await expect(carts.get(7 as never)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
   await expect(a.locks.query({ bucket: 'carts' })).rejects.toMatchObject({ code: 'UNSUPPORTED_BY_POLICY' });
 
-  const store = new RumeurStore(carts, { hashTag: true });
+  const store = new RumeurStore(carts);
   await store.set('id1', { cookie: {} } as never);
   expect(await store.all()).toMatchObject([{ id: 'id1' }]);
 });
