@@ -53,6 +53,64 @@ const namedNumbers = {
   }),
 };
 
+/** The names under which the text of an error travels. */
+const TEXT_NAMES = /^(message|hint|stack|lastError|responseText|\w+Message)$/;
+/** These names also hold codes and data, so only a search in them is suspect. */
+const SEARCHED_NAMES = /^(reason|body)$/;
+const ERROR_NAMES = /^(error|thrown|cause|\w+Error)$/;
+const SEARCH_METHODS = /^(includes|startsWith|endsWith|indexOf|lastIndexOf|match|matchAll|search)$/;
+
+/** Returns the name of a variable or a property, and looks through `?.` and changes of case. */
+function readName(node) {
+  if (node.type === 'ChainExpression') return readName(node.expression);
+  if (node.type === 'MemberExpression') return node.property.name ?? '';
+  if (node.type !== 'CallExpression') return node.name ?? '';
+  const [argument] = node.arguments;
+  if (node.callee.name === 'String' && argument) {
+    return ERROR_NAMES.test(readName(argument)) ? 'message' : readName(argument);
+  }
+  return /^(toLowerCase|toUpperCase|trim)$/.test(readName(node.callee)) ? readName(node.callee.object) : '';
+}
+
+const isText = (node) => TEXT_NAMES.test(readName(node));
+const isSearchable = (node) => isText(node) || SEARCHED_NAMES.test(readName(node));
+
+/** Whether a node is a non-empty string, or a constant such as `TEXTS.refused`. */
+function isFixedText(node) {
+  if (node.type === 'Literal') return typeof node.value === 'string' && node.value !== '';
+  if (node.type === 'TemplateLiteral') return true;
+  return /^[A-Z_]+$/.test((node.object ?? node).name ?? '');
+}
+
+/** The wording of an error may change, so no decision may depend on it. */
+const noErrorText = {
+  meta: { type: 'problem', schema: [] },
+  create(context) {
+    const report = (node) =>
+      context.report({
+        node,
+        message: 'Decide by the code, the class or a field of an error, not by its text.',
+      });
+    return {
+      'CallExpression[callee.type="MemberExpression"]'(node) {
+        const method = readName(node.callee);
+        const [argument] = node.arguments;
+        const isSearch = SEARCH_METHODS.test(method) && isSearchable(node.callee.object);
+        const isPatternTest = /^(test|exec)$/.test(method) && argument && isSearchable(argument);
+        if (isSearch || isPatternTest) report(node);
+      },
+      'BinaryExpression[operator=/^[!=]==?$/]'(node) {
+        if (isText(node.left) && isFixedText(node.right)) report(node);
+      },
+      SwitchStatement(node) {
+        if (isText(node.discriminant)) report(node);
+      },
+    };
+  },
+};
+
+const plugins = { rumeur: { rules: { 'named-numbers': namedNumbers, 'no-error-text': noErrorText } } };
+
 const TUPLE = 'ArrayExpression[elements.length>1]:not(:has(> SpreadElement))';
 const CONTROL_STATEMENT =
   ':matches(IfStatement, ForStatement, ForOfStatement, ForInStatement, WhileStatement)';
@@ -104,7 +162,12 @@ export const plainStatements = [
   {
     // The numbers in tests are mostly sample data.
     files: ['{src,cli,console,simulator,bench}/**/*.{ts,tsx}'],
-    plugins: { rumeur: { rules: { 'named-numbers': namedNumbers } } },
+    plugins,
     rules: { 'rumeur/named-numbers': 'error' },
+  },
+  {
+    files: ['{src,cli,console}/**/*.{ts,tsx}'],
+    plugins,
+    rules: { 'rumeur/no-error-text': 'error' },
   },
 ];

@@ -11,7 +11,6 @@ import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isBackupOverdue } from '../../src/contract/types/health.js';
 import { isLoopbackHost, isLoopbackUrl } from '../../src/model/base/address-checks.js';
-import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
 import {
   DNS_FIX,
   explainLinkFailure,
@@ -119,10 +118,8 @@ function* checkStopped(facts: Facts): Iterable<Finding> {
   yield* checkDns(dns);
   const config = local?.config;
   const ownUrl = config && isLoopbackHost(config.host) ? buildLocalUrl(config.host, config.port) : null;
-  for (const { url, error } of seeds) {
-    if (error !== undefined) {
-      yield reportLink({ name: null, url }, explainLinkFailure({ reason: error }, { url, ownUrl }));
-    }
+  for (const { url, failure } of seeds) {
+    if (failure) yield reportLink({ name: null, url }, explainLinkFailure(failure, { url, ownUrl }));
   }
   const covered: CheckName[] = ['config'];
   if (stopped) covered.push('peer', 'dns', 'disk');
@@ -251,11 +248,14 @@ function* checkLinks({ cluster, peers }: RunningFacts): Iterable<Finding> {
     yield reportLink(peer, failure);
   }
   // No dial to these peers has failed: they are frozen, or only other peers dial them.
-  for (const { id, name, url, lastError: reason = 'no response' } of silent) {
+  for (const { id, name, url, lastError: reason = 'no response', dialCode } of silent) {
     if (reported.has(id)) continue;
     // A peer whose id is unknown is listed under its URL.
     const peer = id === url ? undefined : id;
-    yield reportLink({ name, url }, explainLinkFailure({ reason }, { url, peer, ownUrl: null }));
+    yield reportLink(
+      { name, url },
+      explainLinkFailure({ reason, ...(dialCode && { dialCode }) }, { url, peer, ownUrl: null }),
+    );
   }
 }
 
@@ -277,11 +277,11 @@ function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
     const failed = dials.filter(({ peer, error }) => peer === id && error !== undefined);
     const [firstFailure] = failed;
     if (!status || !firstFailure) continue;
-    const { url, error } = firstFailure;
+    const { url, error, dialCode } = firstFailure;
     const dialers = failed.map(({ from }) => from);
     const message = `${formatList(dialers)} cannot dial ${name} at ${url}: ${error}`;
     const fix = `set "host" and "advertise" of ${name} to a reachable address, and open its port`;
-    if (error === DIAL_FAILURES.nameUnknown) yield report('DNS_FAILED', message, DNS_FIX);
+    if (dialCode === 'nameUnknown') yield report('DNS_FAILED', message, DNS_FIX);
     else yield report('ADDRESS_UNREACHABLE', message, fix);
   }
   const dialled = new Set(dials.map(({ peer }) => peer));

@@ -12,7 +12,7 @@ import type { ClusterStatus } from '../../src/contract/schemas/diagnostics.js';
 import type { DnsStatus, PeerInfo, Status } from '../../src/contract/schemas/status.js';
 import { isSameAddress, isWildcardHost } from '../../src/model/base/address-checks.js';
 import { type RumeurError, toRumeurError } from '../../src/model/base/errors.js';
-import { DIAL_FAILURES } from '../../src/model/links/dial-failures.js';
+import { createDialFailure, type DialFailure } from '../../src/model/links/dial-failures.js';
 import { describeDialFailure } from '../../src/net/disconnect-reasons.js';
 import { listenError } from '../../src/net/http/listen-error.js';
 import { resolvePeers } from '../../src/net/resolve-dns-peers.js';
@@ -63,7 +63,7 @@ interface StoppedFacts extends DiskCheckup {
   readonly listenError: RumeurError | undefined;
   readonly storeError: RumeurError | undefined;
   /** The configured peers. `error` is absent if the address accepts a TCP connection. */
-  readonly seeds: readonly { url: string; error?: string }[];
+  readonly seeds: readonly { url: string; failure?: DialFailure }[];
 }
 
 /** @throws RumeurError `ARGUMENT_INVALID` if the command line names no peer, or an invalid URL */
@@ -202,7 +202,7 @@ async function dialSeed(url: string): Promise<StoppedFacts['seeds'][number]> {
     await once(socket, 'connect', { signal });
     return { url };
   } catch (error) {
-    return { url, error: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
+    return { url, failure: signal.aborted ? createDialFailure('timeout') : describeDialFailure(error) };
   } finally {
     socket.destroy();
   }

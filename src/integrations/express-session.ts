@@ -110,7 +110,10 @@ export class RumeurStore extends Store {
   async #load(id: string): Promise<SessionData | null> {
     const keys = this.#records.getKeys(id);
     const session = await this.#records.load(id, async () => {
-      const [active, data] = await Promise.all([this.#records.read(keys.active), this.#records.read(keys.data)]);
+      const [active, data] = await Promise.all([
+        this.#records.read(keys.active),
+        this.#records.read(keys.data),
+      ]);
       return active && data;
     });
     if (session) this.#storedIds.set(session, id);

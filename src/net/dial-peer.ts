@@ -10,8 +10,13 @@ import {
 } from './peer-link.js';
 import { peerParser, MESSAGE } from './peer-parser.js';
 import { PEERS_PATH } from './url-paths.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
-import { describeDisconnect, describeDialFailure } from './disconnect-reasons.js';
+import { createDialFailure, type DialFailure } from '../model/links/dial-failures.js';
+import {
+  BAD_PACKET_CODE,
+  describeDisconnect,
+  describeDialFailure,
+  describeRefusedUpgrade,
+} from './disconnect-reasons.js';
 import { Manager, NodeWebSocket } from './socket-io-client.cjs';
 import type { SecureChannelProvider } from './secure-channel-provider.js';
 
@@ -25,7 +30,7 @@ export interface DialOptions {
 export interface DialEvents {
   /** @param secureSocket the TLS socket, if `secureChannels` created one */
   connected(connection: PeerConnection, secureSocket: Socket | undefined): ConnectionListener;
-  failed(reason: string): void;
+  failed(failure: DialFailure): void;
 }
 
 /**
@@ -34,7 +39,11 @@ export interface DialEvents {
  * @returns a function that cancels the attempt and emits `failed`. It does nothing if the attempt has already
  *   ended.
  */
-export function dialPeer(url: string, options: DialOptions, events: DialEvents): (reason: string) => void {
+export function dialPeer(
+  url: string,
+  options: DialOptions,
+  events: DialEvents,
+): (failure: DialFailure) => void {
   let raw: RawSocket | undefined;
   let remote = url;
   /** Set once the dial has succeeded. A failure then ends the link instead of the dial. */
@@ -47,37 +56,28 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
     raw.once('upgrade', ({ socket }) => {
       remote = formatRemoteAddress(socket);
     });
+    raw.once('unexpected-response', (_request, { statusCode }) => fail(describeRefusedUpgrade(statusCode)));
     reportEnd(raw, {
       ended: (reason) => {
-        if (link === undefined) fail(DIAL_FAILURES.hungUp);
+        if (link === undefined) fail(createDialFailure('hungUp'));
         else link.ended(reason);
       },
       closed: () => link?.closed(),
     });
   };
   const webSocket = createBoundedWebSocket(options.maxMessageBytes, () => secureSocket, onCreated);
-  const manager = new Manager(url, {
-    path: PEERS_PATH,
-    parser: peerParser,
-    transports: [webSocket],
-    upgrade: false,
-    reconnection: false,
-    autoConnect: false,
-  });
-  // Disable the manager's timeout, and use the timer below instead. That timer also covers the Socket.IO
-  // handshake.
-  manager.timeout(false);
-  const timer = setTimeout(() => fail(DIAL_FAILURES.timeout), options.timeoutMs);
+  const manager = createManager(url, webSocket);
+  const timer = setTimeout(() => fail(createDialFailure('timeout')), options.timeoutMs);
   const socket = manager.socket('/');
 
-  const fail = (reason: string): void => {
+  const fail = (failure: DialFailure): void => {
     if (aborter.signal.aborted || link !== undefined) return;
     aborter.abort();
     clearTimeout(timer);
     socket.disconnect();
     raw?.terminate();
     secureSocket?.destroy();
-    setImmediate(() => events.failed(reason));
+    setImmediate(() => events.failed(failure));
   };
   socket.on('connect_error', (error) => fail(describeDialFailure(error)));
   socket.on('connect', () => {
@@ -90,8 +90,8 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
   socket.onAny((_event: string, bytes: Uint8Array) => link?.received(bytes));
   socket.on('disconnect', (reason, details) => {
     if (link !== undefined) link.ended(describeDisconnect(reason, details));
-    else if (reason === 'parse error') fail(DIAL_FAILURES.notAPeer);
-    else fail(DIAL_FAILURES.hungUp);
+    else if (reason === 'parse error') fail(createDialFailure('notAPeer'));
+    else fail(createDialFailure('hungUp'));
   });
   const begin = (connection?: Socket): void => {
     secureSocket = connection;
@@ -109,9 +109,24 @@ export function dialPeer(url: string, options: DialOptions, events: DialEvents):
   return fail;
 }
 
-function describeError(thrown: unknown): string {
-  const { message, hint } = toRumeurError(thrown);
-  return hint === undefined ? message : `${message} (${hint})`;
+function createManager(url: string, webSocket: typeof NodeWebSocket): InstanceType<typeof Manager> {
+  const manager = new Manager(url, {
+    path: PEERS_PATH,
+    parser: peerParser,
+    transports: [webSocket],
+    upgrade: false,
+    reconnection: false,
+    autoConnect: false,
+  });
+  // The dial has its own timer, which also covers the Socket.IO handshake.
+  manager.timeout(false);
+  return manager;
+}
+
+function describeError(thrown: unknown): DialFailure {
+  const error = toRumeurError(thrown);
+  const failure = describeDialFailure(error);
+  return error.hint === undefined ? failure : { ...failure, reason: `${failure.reason} (${error.hint})` };
 }
 
 type Base = InstanceType<typeof NodeWebSocket>;
@@ -149,7 +164,7 @@ function createBoundedWebSocket(
       try {
         super.onPacket(packet);
       } catch (error) {
-        this.onError(`invalid packet: ${String(error)}`, undefined);
+        this.onError(`invalid packet: ${String(error)}`, { code: BAD_PACKET_CODE });
       }
     }
   };

@@ -1,4 +1,11 @@
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { RumeurError } from '../model/base/errors.js';
+import { HTTP_STATUS } from '../model/base/http-status.js';
+import {
+  createDialFailure,
+  DIAL_CODES,
+  type DialCode,
+  type DialFailure,
+} from '../model/links/dial-failures.js';
 
 /** Why the transport closed a link. Keep the texts stable, because operators search logs for them. */
 export const CLOSE_REASONS = {
@@ -11,17 +18,29 @@ export const CLOSE_REASONS = {
   stopped: 'stopped',
 } as const;
 
-const BY_SYSTEM_CODE: ReadonlyMap<string, string> = new Map([
-  ['ECONNREFUSED', DIAL_FAILURES.refused],
-  ['ENOTFOUND', DIAL_FAILURES.nameUnknown],
-  ['EAI_AGAIN', DIAL_FAILURES.nameUnknown],
-  ['EHOSTUNREACH', DIAL_FAILURES.unreachable],
-  ['ENETUNREACH', DIAL_FAILURES.unreachable],
-  ['EADDRNOTAVAIL', DIAL_FAILURES.unreachable],
-  ['ETIMEDOUT', DIAL_FAILURES.timeout],
-  ['ECONNRESET', DIAL_FAILURES.hungUp],
-  ['EPIPE', DIAL_FAILURES.hungUp],
+const BY_SYSTEM_CODE: ReadonlyMap<string, DialCode> = new Map([
+  ['ECONNREFUSED', 'refused'],
+  ['ENOTFOUND', 'nameUnknown'],
+  ['EAI_AGAIN', 'nameUnknown'],
+  ['EHOSTUNREACH', 'unreachable'],
+  ['ENETUNREACH', 'unreachable'],
+  ['EADDRNOTAVAIL', 'unreachable'],
+  ['ETIMEDOUT', 'timeout'],
+  ['ECONNRESET', 'hungUp'],
+  ['EPIPE', 'hungUp'],
 ]);
+const BY_HTTP_STATUS: ReadonlyMap<unknown, DialCode> = new Map([
+  [HTTP_STATUS.forbidden, 'forbidden'],
+  [HTTP_STATUS.upgradeRequired, 'securityRequired'],
+  [HTTP_STATUS.serviceUnavailable, 'notReady'],
+]);
+/** The keys are values of `details.refused`, which an error of the secure handshake has. */
+const BY_REFUSAL: ReadonlyMap<unknown, DialCode> = new Map([
+  ['stranger', 'notMembers'],
+  ['cluster', 'otherClusterName'],
+]);
+/** The code that the Engine.IO client gives to an unreadable packet. */
+export const BAD_PACKET_CODE = 'parser error';
 const CERTIFICATE_ERROR_CODE = /^(CERT_|DEPTH_ZERO|SELF_SIGNED|UNABLE_TO_|ERR_TLS_)/;
 
 // WebSocket close codes (RFC 6455, section 7.4.1).
@@ -29,30 +48,44 @@ const ABNORMAL_CLOSURE = 1006;
 const MESSAGE_TOO_BIG = 1009;
 
 /**
- * Converts a socket.io-client error to a dial failure text. The root cause is nested in `description.error`,
- * because the transport error wraps an event from the `ws` package, which in turn wraps the system error.
+ * Classifies the error of a dial. In an error of socket.io-client, the root cause is nested in
+ * `description.error`, because the transport error wraps an event from the `ws` package, which in turn wraps
+ * the system error.
  */
-export function describeDialFailure(reported: unknown): string {
-  const cause = findRootCause(reported);
-  const code = getStringField(cause, 'code');
+export function describeDialFailure(reported: unknown): DialFailure {
+  if (reported instanceof RumeurError) return describeSecureDialFailure(reported);
+  const code = getStringField(findRootCause(reported), 'code');
   const bySystem = BY_SYSTEM_CODE.get(code);
-  if (bySystem !== undefined) return bySystem;
-  if (CERTIFICATE_ERROR_CODE.test(code)) return DIAL_FAILURES.certificate;
-  const message = getStringField(cause, 'message');
-  if (message === DIAL_FAILURES.tooManyLinks) return message;
-  // The `ws` package reports the HTTP status of a refused upgrade only in the error message.
-  if (message.endsWith('server response: 403')) return DIAL_FAILURES.forbidden;
-  if (message.endsWith('server response: 426')) return DIAL_FAILURES.securityRequired;
-  if (message.endsWith('server response: 503')) return DIAL_FAILURES.notReady;
-  return DIAL_FAILURES.notAPeer;
+  if (bySystem !== undefined) return createDialFailure(bySystem);
+  if (CERTIFICATE_ERROR_CODE.test(code)) return createDialFailure('certificate');
+  const sentCode = getStringField(getField(reported, 'data'), 'dialCode');
+  return createDialFailure(sentCode === 'tooManyLinks' ? sentCode : 'notAPeer');
+}
+
+function describeSecureDialFailure({ message: reason, details = {} }: RumeurError): DialFailure {
+  const dialCode = DIAL_CODES.find((code) => code === details['dialCode']);
+  if (dialCode) return { reason, dialCode };
+  const { refused } = details;
+  // A refused upgrade precedes the handshake.
+  if (refused === undefined || refused === 'upgrade') return { reason };
+  return { reason, dialCode: BY_REFUSAL.get(refused) ?? 'handshakeRefused' };
+}
+
+/** Classifies an HTTP response to the request for a WebSocket. */
+export const describeRefusedUpgrade = (status: number | undefined): DialFailure =>
+  createDialFailure(BY_HTTP_STATUS.get(status) ?? 'notAPeer');
+
+/** Converts an error of the `ws` package to a close reason, if the other side has broken the protocol. */
+export function describeWebSocketError(error: Error): string | undefined {
+  const code = getStringField(error, 'code');
+  if (code === 'WS_ERR_UNSUPPORTED_MESSAGE_LENGTH') return CLOSE_REASONS.tooLarge;
+  return code.startsWith('WS_ERR_') ? CLOSE_REASONS.badMessage : undefined;
 }
 
 /** Converts a Socket.IO disconnect reason to a close reason. */
 export function describeDisconnect(reason: string, details: unknown): string {
-  const text = getStringField(findRootCause(details), 'message');
-  if (/max payload/i.test(text)) return CLOSE_REASONS.tooLarge;
-  // The Engine.IO client reports an unreadable packet as a server error.
-  if (/invalid|server error/i.test(text) || reason === 'parse error') return CLOSE_REASONS.badMessage;
+  const code = getStringField(findRootCause(details), 'code');
+  if (code === BAD_PACKET_CODE || reason === 'parse error') return CLOSE_REASONS.badMessage;
   if (reason === 'ping timeout') return CLOSE_REASONS.silent;
   return reason === 'transport error' ? CLOSE_REASONS.lost : CLOSE_REASONS.byPeer;
 }

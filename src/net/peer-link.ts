@@ -2,12 +2,17 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { LinkDirection } from './transport.js';
 import type { LinkId } from '../model/base/ids.js';
-import { CLOSE_REASONS, describeCloseCode } from './disconnect-reasons.js';
+import { CLOSE_REASONS, describeCloseCode, describeWebSocketError } from './disconnect-reasons.js';
 
 /** The subset of the `ws` WebSocket API that this module uses. Engine.IO is built on `ws` on both sides. */
 export interface RawSocket {
   once(event: 'upgrade', listener: (response: IncomingMessage) => void): unknown;
+  once(
+    event: 'unexpected-response',
+    listener: (request: unknown, response: IncomingMessage) => void,
+  ): unknown;
   prependOnceListener(event: 'close', listener: (code: number) => void): unknown;
+  prependOnceListener(event: 'error', listener: (error: Error) => void): unknown;
   terminate(): void;
   pause(): void;
   resume(): void;
@@ -36,6 +41,10 @@ function trackBacklog(engine: EngineSocket, raw: RawSocket): () => number {
 
 /** Notifies `sink` when the WebSocket `raw` closes, with a more specific reason than Engine.IO gives. */
 export function reportEnd(raw: RawSocket, sink: Pick<ConnectionListener, 'ended' | 'closed'>): void {
+  raw.prependOnceListener('error', (error) => {
+    const reason = describeWebSocketError(error);
+    if (reason !== undefined) sink.ended(reason);
+  });
   raw.prependOnceListener('close', (code) => {
     sink.ended(describeCloseCode(code));
     // Socket.IO may still hold received messages, which it delivers in later ticks. Report the close after

@@ -66,7 +66,7 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
   });
   io.use((_socket, next) => {
     if (options.hasCapacity()) next();
-    else next(new Error(DIAL_FAILURES.tooManyLinks));
+    else next(Object.assign(new Error(DIAL_FAILURES.tooManyLinks), { data: { dialCode: 'tooManyLinks' } }));
   });
   io.on('connection', (socket) => {
     const raw = websockets.get(socket.request);

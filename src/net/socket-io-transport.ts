@@ -4,7 +4,7 @@ import type { LinkId } from '../model/base/ids.js';
 import { type DialOptions, dialPeer } from './dial-peer.js';
 import { computeBacklogLimit, PeerLink, type PeerConnection } from './peer-link.js';
 import { createPeerServer } from './peer-server.js';
-import { DIAL_FAILURES } from '../model/links/dial-failures.js';
+import { createDialFailure, type DialFailure } from '../model/links/dial-failures.js';
 import { CLOSE_REASONS } from './disconnect-reasons.js';
 import { IdleConnections } from './idle-connections.js';
 import type { LinkDirection, Transport, TransportEvents } from './transport.js';
@@ -46,7 +46,7 @@ export class SocketIoTransport implements Transport {
   #lastLink = 0;
   readonly #links = new Map<LinkId, PeerLink>();
   /** The dials in progress, mapping each URL to its cancel function. */
-  readonly #dials = new Map<string, (reason: string) => void>();
+  readonly #dials = new Map<string, (failure: DialFailure) => void>();
   readonly #server: Server | undefined;
   readonly #mounts: LinkServer | undefined;
   #incoming = 0;
@@ -82,14 +82,14 @@ export class SocketIoTransport implements Transport {
         this.#dials.delete(url);
         return this.#open('out', connection, socket, url);
       },
-      failed: (reason) => {
+      failed: (failure) => {
         this.#dials.delete(url);
-        this.#events.dialFailed(url, reason);
+        this.#events.dialFailed(url, failure);
         this.#checkIdle();
       },
     });
     this.#dials.set(url, cancel);
-    if (this.#stopped !== undefined) cancel(DIAL_FAILURES.stopped);
+    if (this.#stopped !== undefined) cancel(createDialFailure('stopped'));
   }
 
   send(link: LinkId, bytes: Uint8Array): void {
@@ -129,7 +129,7 @@ export class SocketIoTransport implements Transport {
     const idle = new Promise<void>((resolve) => {
       this.#whenIdle = resolve;
     });
-    for (const cancel of this.#dials.values()) cancel(DIAL_FAILURES.stopped);
+    for (const cancel of this.#dials.values()) cancel(createDialFailure('stopped'));
     for (const link of this.#links.values()) link.close(CLOSE_REASONS.stopped);
     this.#checkIdle();
     await idle;

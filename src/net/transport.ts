@@ -1,5 +1,6 @@
 import type { LinkId } from '../model/base/ids.js';
 import type { PeerIdentity } from '../protocol/authenticated-peer-identity.js';
+import type { DialFailure } from '../model/links/dial-failures.js';
 
 /** Which side dialled: the other peer (`in`) or this peer (`out`). */
 export type LinkDirection = 'in' | 'out';
@@ -18,7 +19,7 @@ export interface TransportEvents {
   received(link: LinkId, bytes: Uint8Array): void;
   closed(link: LinkId, reason: string): void;
   /** A dial failed, so no link was opened. `url` is the one passed to `dial`. */
-  dialFailed(url: string, reason: string): void;
+  dialFailed(url: string, failure: DialFailure): void;
 }
 
 /**

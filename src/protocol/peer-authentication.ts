@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { type ErrorCode, RumeurError } from '../model/base/errors.js';
-import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from '../model/links/dial-failures.js';
+import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import type { Labels } from '../model/placement/selectors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
@@ -348,7 +348,7 @@ function createRejectionError(
   rejectedBy: 'this peer' | 'the remote peer',
 ): RumeurError {
   const [code, message, hint] = REJECTIONS[refused];
-  return new RumeurError(code, `${HANDSHAKE_REFUSAL} ${rejectedBy}: ${message}`, {
+  return new RumeurError(code, `refused by ${rejectedBy}: ${message}`, {
     hint,
     details: { refused },
   });

@@ -143,7 +143,7 @@ function openTransport(
       for (const bytes of splitBundle(received)) loop.received({ link, bytes });
     },
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
-    dialFailed: (url, reason) => loop.enqueue({ kind: 'dialFailed', url, reason }),
+    dialFailed: (url, failure) => loop.enqueue({ kind: 'dialFailed', url, ...failure }),
   };
   return wrapTransport ? wrapTransport(open, events) : open(events);
 }

@@ -54,7 +54,8 @@ export async function dialMember(
     socket?.destroySoon();
     if (signal.aborted) throw new RumeurError('PEER_UNREACHABLE', DIAL_FAILURES.timeout, { cause });
     if (cause instanceof RumeurError) throw cause;
-    throw new RumeurError('PEER_UNREACHABLE', describeDialFailure(cause), { cause });
+    const { reason, dialCode } = describeDialFailure(cause);
+    throw new RumeurError('PEER_UNREACHABLE', reason, { cause, details: { dialCode } });
   } finally {
     signal.removeEventListener('abort', abort);
   }
@@ -99,8 +100,9 @@ function upgradeError(status: number): RumeurError {
     `check the port, and check that any proxy forwards ${PEERS_PATH}. If security is off at that peer, turn it on first (docs/guides/security.md)`,
   ];
   const isTransient = status === HTTP_STATUS.tooManyRequests || status >= HTTP_STATUS.internalServerError;
-  return new RumeurError('PEER_UNREACHABLE', message, {
-    hint,
-    details: isTransient ? undefined : { refused: 'upgrade' },
-  });
+  if (isTransient) return new RumeurError('PEER_UNREACHABLE', message, { hint });
+  // A peer with security off responds with 400, or with 403 under an unlisted host name.
+  const maySecurityBeOff = status === HTTP_STATUS.badRequest || status === HTTP_STATUS.forbidden;
+  const details = { refused: 'upgrade', ...(maySecurityBeOff && { dialCode: 'notSecure' }) };
+  return new RumeurError('PEER_UNREACHABLE', message, { hint, details });
 }

@@ -145,6 +145,7 @@ export class SecureListener implements ConnectionFilter {
 
 const PLAINTEXT_REJECTED: RequestCheckResult = {
   ok: false,
+  check: 'tls',
   reason: 'it comes from another machine and is not encrypted',
   hint: 'use https:// on the same port. If there is a proxy, it must be listed in "trustedProxies" and must send X-Forwarded-Proto and X-Forwarded-For',
 };

@@ -60,7 +60,7 @@ class FaultyTransport implements Transport {
           this.#dialled.delete(link);
           events.closed(link, reason);
         }),
-      dialFailed: (url, reason) => events.dialFailed(url, reason),
+      dialFailed: (url, failure) => events.dialFailed(url, failure),
     });
   }
 
@@ -75,7 +75,7 @@ class FaultyTransport implements Transport {
   }
 
   dial(url: string): void {
-    if (this.#delayTo(url) === undefined) setImmediate(() => this.#events.dialFailed(url, CUT));
+    if (this.#delayTo(url) === undefined) setImmediate(() => this.#events.dialFailed(url, { reason: CUT }));
     else this.#inner.dial(url);
   }
 

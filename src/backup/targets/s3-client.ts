@@ -56,6 +56,7 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
         const body = await readBody(response.body, timeoutMs);
         // The SDK would take a web page for a bucket without backups.
         const isListing = commandName === 'ListObjectsV2Command' && response.statusCode === HTTP_STATUS.ok;
+        // eslint-disable-next-line rumeur/no-error-text -- This is the body of a successful response.
         if (isListing && !body.includes('<ListBucket')) throw createCodedError('InvalidListing');
         response.body = Readable.from([body]);
         return result;

@@ -1,7 +1,7 @@
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 
 /** Limits text that the server chose. */
-const MAX_REASON_LENGTH = 64;
+const MAX_CODE_LENGTH = 64;
 export const NOT_S3_HINT = 'check that AWS_ENDPOINT_URL names the S3 interface of the service';
 
 interface Diagnosis {
@@ -67,21 +67,21 @@ interface SdkError extends Error {
 }
 
 /** Returns only a code. The messages of the server and of the SDK can repeat the credentials. */
-function getReason(thrown: unknown): string {
+function readCode(thrown: unknown): string {
   const { name, code, $metadata } = thrown as SdkError;
-  if (typeof code === 'string') return code.slice(0, MAX_REASON_LENGTH);
+  if (typeof code === 'string') return code.slice(0, MAX_CODE_LENGTH);
   if (name === 'TimeoutError') return 'ETIMEDOUT';
   const status = $metadata?.httpStatusCode;
   const isUnnamed = /^(Error|Unknown|UnknownError|NotFound|\d+)$/.test(name);
   if (isUnnamed && status !== undefined) return `HTTP ${status}`;
-  return name.slice(0, MAX_REASON_LENGTH);
+  return name.slice(0, MAX_CODE_LENGTH);
 }
 
 /** Converts the error of a request. The message starts with `what`, and contains no credential. */
 export function toS3Error(what: string, thrown: unknown): RumeurError {
-  const reason = getReason(thrown);
-  const diagnosis = DIAGNOSES.find(({ pattern }) => pattern.test(reason));
-  return new RumeurError(diagnosis?.code ?? 'TARGET_FAILED', `${what}: ${reason}`, {
+  const s3Code = readCode(thrown);
+  const diagnosis = DIAGNOSES.find(({ pattern }) => pattern.test(s3Code));
+  return new RumeurError(diagnosis?.code ?? 'TARGET_FAILED', `${what}: ${s3Code}`, {
     hint:
       diagnosis?.hint ??
       "look up this code in the documentation of the S3 service, and check the bucket's settings",
@@ -90,6 +90,6 @@ export function toS3Error(what: string, thrown: unknown): RumeurError {
 
 /** Converts an error of the credential chain. */
 export const toCredentialsError = (location: string, thrown: unknown): RumeurError =>
-  new RumeurError('UNAUTHENTICATED', `cannot get credentials for ${location}: ${getReason(thrown)}`, {
+  new RumeurError('UNAUTHENTICATED', `cannot get credentials for ${location}: ${readCode(thrown)}`, {
     hint: 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile, or the role of the service account or the machine',
   });

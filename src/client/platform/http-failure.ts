@@ -4,6 +4,14 @@ import type { FailedAttempt } from './failed-attempt.js';
 const HTTP_FORBIDDEN = 403;
 const HTTP_TOO_MANY_REQUESTS = 429;
 const HTTP_SERVER_ERROR = 500;
+/** The error code of Engine.IO for a request that `allowRequest` has refused. */
+const ENGINE_IO_FORBIDDEN = 4;
+
+/** The fields that a body with the status 403 may have. */
+interface Refusal {
+  readonly code?: unknown;
+  readonly details?: { readonly check?: unknown } | null;
+}
 
 /** Explains an attempt to connect that ended with an HTTP response. */
 export function explainHttpFailure(attempt: FailedAttempt): ErrorBody {
@@ -20,16 +28,25 @@ export function explainHttpFailure(attempt: FailedAttempt): ErrorBody {
   return { code: 'PEER_UNREACHABLE', message: `cannot reach ${url}: ${reason} (HTTP ${status})` };
 }
 
+function parseRefusal(body: string): Refusal {
+  try {
+    return Object(JSON.parse(body)) as Refusal;
+  } catch {
+    // The response comes from a proxy or from another kind of server.
+    return {};
+  }
+}
+
 function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {
-  // This body means that Engine.IO itself refused the request. The peer's own checks send other bodies.
-  if (body.startsWith('{"code":4')) {
+  const { code, details } = parseRefusal(body);
+  if (code === ENGINE_IO_FORBIDDEN) {
     return {
       code: 'OVERLOADED',
       message: `${url} is stopping, or has too many clients`,
       hint: 'try again later, or use another peer',
     };
   }
-  if (body.includes('is not encrypted')) {
+  if (details?.check === 'tls') {
     // The client has used TLS, so a proxy must have terminated it.
     const isBehindProxy = url.startsWith('https:');
     return {
@@ -40,7 +57,7 @@ function explainForbidden({ url, body, tlsHint }: FailedAttempt): ErrorBody {
         : (tlsHint ?? 'connect with https://, a token and tls.ca'),
     };
   }
-  if (body.includes('allowedOrigins')) {
+  if (details?.check === 'origin') {
     return {
       code: 'FORBIDDEN',
       message: `${url} does not accept this origin`,

@@ -17,6 +17,21 @@ const STORE_FAILED_CODE = 10_077;
 /** The JetStream error codes for a message and for headers that exceed the limit of the stream. */
 const TOO_LARGE_CODES: readonly unknown[] = [10_054, 10_097];
 
+/** The names of the driver's errors for credentials and permissions. */
+const REFUSALS: readonly unknown[] = [
+  'AuthorizationError',
+  'UserAuthenticationExpiredError',
+  'PermissionViolationError',
+];
+
+interface DriverError {
+  readonly name?: unknown;
+  readonly code?: unknown;
+  readonly cause?: unknown;
+  /** What a `PermissionViolationError` forbids. */
+  readonly operation?: unknown;
+}
+
 interface NatsMessage {
   readonly id: string;
   /** The part of the subject after the configured one. */
@@ -34,7 +49,7 @@ export function createNatsSink(options: NatsSinkOptions): Sink {
   let publisher: NatsPublisher | undefined;
   const publish = async (message: NatsMessage): Promise<void> => {
     if (!publisher) throw new RumeurError('CLOSED', 'the NATS sink is not open');
-    await publisher.publish(message).catch((cause: unknown) => throwNatsError(cause, options));
+    await publisher.publish(message).catch((cause: unknown) => throwPublishError(cause, options));
   };
   return {
     maxBatchRecords: 1000,
@@ -138,29 +153,35 @@ function toNatsMessage({ id, bucket, key, value, json, version, expiresAt }: Sin
   return { id, suffix, fields, body: isByteArray(value) ? Buffer.from(value) : json };
 }
 
-function mayBeCausedByRecord({ code, message, cause }: RumeurError): boolean {
+/** Returns the error of the driver, without the `RequestError` that may wrap it. */
+function readDriverError(thrown: unknown): DriverError {
+  const error = Object(thrown) as DriverError;
+  return error.name === 'RequestError' && error.cause ? readDriverError(error.cause) : error;
+}
+
+function mayBeCausedByRecord({ code, cause }: RumeurError): boolean {
   if (code === 'RECORD_REJECTED') return true;
-  if (/permissions violation for publish/i.test(message)) return true;
-  const driverError = Object(cause) as { code?: unknown };
-  return driverError.code === STORE_FAILED_CODE;
+  const driverError = readDriverError(cause);
+  return driverError.operation === 'publish' || driverError.code === STORE_FAILED_CODE;
+}
+
+function throwPublishError(cause: unknown, options: NatsSinkOptions): never {
+  const { name, code } = readDriverError(cause);
+  // The subject and the headers are valid, so the only invalid argument is a body above `max_payload`.
+  const isTooLarge = name === 'InvalidArgumentError' || TOO_LARGE_CODES.includes(code);
+  if (!isTooLarge) throwNatsError(cause, options);
+  const { message } = toRumeurError(cause);
+  throw new RumeurError('RECORD_REJECTED', `the message is too large for NATS: ${message}`, {
+    hint: 'raise max_payload and max_msg_size, or shorten the value in a transform; then retry the record',
+    cause,
+  });
 }
 
 function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {
   const { message } = toRumeurError(cause);
-  const { name, code } = Object(cause) as { name?: unknown; code?: unknown };
+  const { name } = readDriverError(cause);
   const tlsError = explainTlsError(cause, 'NATS');
   if (tlsError) throw tlsError;
-  if (message.includes("does not support 'tls'")) {
-    throw new RumeurError('TARGET_INVALID', 'the NATS server does not offer TLS', {
-      hint: 'enable TLS there. Behind a TLS proxy, give the server "tls {}" and "allow_non_tls: true"',
-    });
-  }
-  if (TOO_LARGE_CODES.includes(code) || message.includes('max_payload')) {
-    throw new RumeurError('RECORD_REJECTED', `the message is too large for NATS: ${message}`, {
-      hint: 'raise max_payload and max_msg_size, or shorten the value in a transform; then retry the record',
-      cause,
-    });
-  }
   // The client reports this error whenever no stream answers.
   if (name === 'JetStreamNotEnabled') {
     throw new RumeurError('TARGET_INVALID', `no JetStream stream stores the subjects "${subject}.>"`, {
@@ -168,14 +189,14 @@ function throwNatsError(cause: unknown, { subject }: NatsSinkOptions): never {
       cause,
     });
   }
-  if (/authorization|permission/i.test(message)) {
+  if (REFUSALS.includes(name)) {
     throw new RumeurError('TARGET_INVALID', `NATS refused the connector: ${message}`, {
       hint: `check the credentials in the URL; they must allow publishing to "${subject}.>"`,
       cause,
     });
   }
   throw new RumeurError('TARGET_FAILED', `the request to NATS failed: ${message}`, {
-    hint: 'check that the server is running and that the stream is not full. Behind a TLS proxy, set "to.tlsFirst"; the connector retries',
+    hint: 'check that the server is running, that it offers TLS for a tls:// URL, and that the stream is not full. Behind a TLS proxy, set "to.tlsFirst", and give the server "tls {}" and "allow_non_tls: true"; the connector retries',
     cause,
   });
 }

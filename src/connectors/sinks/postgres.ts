@@ -41,6 +41,8 @@ const URL_ERROR = /^(28|3D|ERR_INVALID_URL)/;
 /** An invalid statement or a missing grant (SQLSTATE class 42), an unknown schema (3F) or feature (0A). */
 const TABLE_ERROR = /^(42|3F|0A)/;
 const QUERY_CANCELED = '57014';
+/** The user is unknown, or `pg_hba.conf` refuses this kind of connection. A wrong password has another code. */
+const LOGIN_NOT_ALLOWED = '28000';
 
 export class PostgresSink implements Sink {
   readonly storesCheckpoint = true;
@@ -281,9 +283,9 @@ function explainError(error: unknown): RumeurError {
   const message = `PostgreSQL: ${describeError(error)}`;
   const tlsError = explainTlsError(error, 'PostgreSQL');
   if (tlsError) return tlsError;
-  if (/does not support SSL|SSL required|no encryption|client certificate/.test(message)) {
+  if (readCode(error) === LOGIN_NOT_ALLOWED) {
     return new RumeurError('TARGET_INVALID', message, {
-      hint: 'make "sslmode" in the URL, "to.caFile" and "to.certFile" match what the server allows for this user',
+      hint: 'check the user in the URL, and make "sslmode", "to.caFile" and "to.certFile" match what the server allows for it',
     });
   }
   if (readCode(error) === QUERY_CANCELED) {
@@ -291,7 +293,7 @@ function explainError(error: unknown): RumeurError {
       hint: 'look for a lock or a slow trigger on the table, or raise "timeoutMs"; the connector retries',
     });
   }
-  if (URL_ERROR.test(readCode(error)) || message.includes('SASL')) {
+  if (URL_ERROR.test(readCode(error))) {
     return new RumeurError('TARGET_INVALID', message, {
       hint: 'check the user, the password and the database in the URL',
     });
@@ -302,7 +304,7 @@ function explainError(error: unknown): RumeurError {
     });
   }
   return new RumeurError('TARGET_FAILED', message, {
-    hint: 'check that PostgreSQL is reachable and accepts writes; the connector retries by itself',
+    hint: 'check that PostgreSQL is reachable and accepts writes, and that the URL has the password and the "sslmode" that it needs; the connector retries by itself',
   });
 }
 

@@ -29,9 +29,18 @@ const ALWAYS_ACCEPTED_BYTES = 2 ** 20;
 const NO_EXPIRY = -1;
 /** Splits `<bucket>:<key>` at the first colon. */
 const BUCKET_AND_KEY = /^(?<bucket>.*?):(?<key>.+)$/s;
-/** The replies that need an operator: wrong credentials or permissions, a cluster, or an old server. */
-const REFUSAL =
-  /^(WRONGPASS|NOAUTH|NOPERM|WRONGTYPE|CROSSSLOT|MOVED|ERR (AUTH|DB|unknown|The user|Error compiling))/;
+/** The first word of an error reply is its code, which the Redis protocol calls the error prefix. */
+const ERROR_PREFIX = /^[A-Z]+(?= )/;
+/** The codes that need an operator: wrong credentials or permissions, a cluster, or an old server. */
+const REFUSALS: readonly unknown[] = [
+  'WRONGPASS',
+  'NOAUTH',
+  'NOPERM',
+  'WRONGTYPE',
+  'CROSSSLOT',
+  'MOVED',
+  'ERR',
+];
 
 /** The first line of a script. A full Redis refuses the whole script, unless it has `allow-oom`. */
 const NEEDS_MEMORY = '#!lua\n';
@@ -59,7 +68,7 @@ redis.call('HDEL', KEYS[1], 'checkpoint')`;
  * (or `keep` or `delete`), and its value.
  */
 const WRITE = `local isTakeover = false ${CHECK_FENCE}
-if session ~= ARGV[3] then return redis.error_reply('ERR the checkpoint was deleted or has a new owner') end
+if session ~= ARGV[3] then return redis.error_reply('STALE the checkpoint was deleted or has a new owner') end
 for i = 2, #KEYS do
   local expiry, value = ARGV[2 * i + 1], ARGV[2 * i + 2]
   if expiry == 'delete' then redis.call('DEL', KEYS[i])
@@ -228,7 +237,12 @@ const escapeGlob = (text: string): string => text.replace(/[\\*?[\]]/g, '\\$&');
 const measureValue = ({ value, json = '' }: SinkRecord): number =>
   isByteArray(value) ? value.length : Buffer.byteLength(json);
 
-const isForbidden = (thrown: unknown): boolean => toRumeurError(thrown).message.includes('NOPERM');
+function readReplyCode(driverError: unknown): string | undefined {
+  // eslint-disable-next-line rumeur/no-error-text -- The driver does not separate the code from the text.
+  return ERROR_PREFIX.exec(toRumeurError(driverError).message)?.[0];
+}
+
+const isForbidden = (thrown: unknown): boolean => readReplyCode(toRumeurError(thrown).cause) === 'NOPERM';
 
 const isLive = ({ value, expiresAt = Infinity }: SinkRecord): boolean =>
   value !== undefined && expiresAt > Date.now();
@@ -253,21 +267,22 @@ function throwRedisError(cause: unknown): never {
   const { message } = toRumeurError(cause);
   const tlsError = explainTlsError(cause, 'Redis');
   if (tlsError) throw tlsError;
-  if (message.startsWith('OOM')) {
+  const code = readReplyCode(cause);
+  if (code === 'OOM') {
     throw new RumeurError('TARGET_FAILED', `Redis is full: ${message}`, {
       hint: 'raise maxmemory, or delete keys at the source; the connector still delivers deletes',
       details: { isFull: true },
     });
   }
-  if (message.startsWith('FENCED')) {
+  if (code === 'FENCED') {
     throw new RumeurError('CONNECTOR_FENCED', 'a newer runner of this connector writes to Redis');
   }
-  if (message.startsWith('OTHERSCOPE')) {
+  if (code === 'OTHERSCOPE') {
     throw new RumeurError('CONNECTOR_FENCED', 'a connector of another cluster writes to these Redis keys', {
       hint: 'choose another "keyPrefix", or run "connector resync" to take the keys over',
     });
   }
-  if (REFUSAL.test(message)) {
+  if (REFUSALS.includes(code)) {
     throw new RumeurError('TARGET_INVALID', `Redis refused the connector: ${message}`, {
       hint: "check the URL and its user's permissions; the server must be Redis 7 or later, not a cluster",
       cause,

@@ -293,9 +293,9 @@ function toTargetError(cause: unknown): RumeurError {
   return new RumeurError(code, message, { hint: suggestFix(error), details, cause });
 }
 
-function suggestFix({ code, message, hint }: RumeurError): string {
+function suggestFix({ code, hint }: RumeurError): string {
   if (code === 'UNSUPPORTED_BY_POLICY') return 'use a target bucket with the policy lww or leader';
-  if (code === 'PEER_REFUSED' && message.includes('certificate')) {
+  if (code === 'PEER_REFUSED') {
     return 'set "to.fingerprint" to the output of "fingerprint --cluster" at the target, or set "to.caFile"';
   }
   return hint ?? 'check that the target is reachable';

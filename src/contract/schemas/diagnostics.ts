@@ -7,6 +7,7 @@
 import * as z from 'zod';
 import { COPY_STATES } from '../../model/placement/copy-state.js';
 import { isId, type WriterId } from '../../model/base/ids.js';
+import { DIAL_CODES } from '../../model/links/dial-failures.js';
 import { MEMORY_STATES } from '../../model/memory-state.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
 import { isDotText } from '../../model/vector/dot.js';
@@ -101,7 +102,16 @@ const checkup = z.object({
   /** Present if the peer is temporary. Other peers never dial such a peer. */
   temporary: z.literal(true).exactOptional(),
   /** The advertised addresses of neighbours that the peer has tried. `error` is absent after a success. */
-  dials: z.array(z.object({ peer: text, url: text, error: text.exactOptional() })).max(MAX_LISTED_PEERS),
+  dials: z
+    .array(
+      z.object({
+        peer: text,
+        url: text,
+        error: text.exactOptional(),
+        dialCode: z.enum(DIAL_CODES).exactOptional(),
+      }),
+    )
+    .max(MAX_LISTED_PEERS),
 });
 /** The measurements that a peer makes for `rumeur doctor`. @interface */
 export type Checkup = Infer<typeof checkup>;
@@ -255,6 +265,8 @@ const clusterPeer = z.object({
   status: peerSummary.nullable().describe('null if the peer did not respond'),
   /** Why a direct request to the peer's address failed; absent if no such request was made. */
   lastError: text.exactOptional(),
+  /** The code of `lastError`, if it has one. */
+  dialCode: z.enum(DIAL_CODES).exactOptional(),
   /** A lower bound on how long the peer has been unresponsive. */
   unresponsiveMs: count,
   /**

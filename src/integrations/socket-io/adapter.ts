@@ -124,7 +124,8 @@ export class RumeurAdapter extends ClusterAdapter {
 
   /** Returns the local sockets that a broadcast reaches. */
   #listRecipients({ rooms, except = new Set() }: BroadcastOptions): Socket[] {
-    const listIds = (names: Set<string>): string[] => [...names].flatMap((room) => [...(this.rooms.get(room) ?? [])]);
+    const listIds = (names: Set<string>): string[] =>
+      [...names].flatMap((room) => [...(this.rooms.get(room) ?? [])]);
     const ids = new Set(rooms.size > 0 ? listIds(rooms) : this.sids.keys());
     for (const id of listIds(except)) ids.delete(id);
     return [...ids].flatMap((id) => this.nsp.sockets.get(id) ?? []);

@@ -64,7 +64,13 @@ export class WebSessionRecords {
 
   /** @throws `ARGUMENT_INVALID` */
   constructor(bucket: Bucket<unknown>, options: SessionStoreOptions) {
-    const { prefix = 'session:', ttlMs = DEFAULT_TTL_MS, waitMs = DEFAULT_WAIT_MS, consistency, ...unknown } = options;
+    const {
+      prefix = 'session:',
+      ttlMs = DEFAULT_TTL_MS,
+      waitMs = DEFAULT_WAIT_MS,
+      consistency,
+      ...unknown
+    } = options;
     rejectUnknownOptions(unknown, 'prefix, ttlMs, waitMs, consistency');
     this.prefixes = { active: `${prefix}active:`, data: `${prefix}data:` };
     this.#bucket = bucket;

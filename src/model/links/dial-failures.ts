@@ -1,4 +1,4 @@
-/** Why a dial failed. `explainLinkFailure` derives the cause and the fix from these texts. */
+/** The codes of failed dials, and their texts. `explainLinkFailure` derives the cause and the fix from the code. */
 export const DIAL_FAILURES = {
   refused: 'connection refused',
   nameUnknown: 'host name not found',
@@ -11,6 +11,7 @@ export const DIAL_FAILURES = {
   notSecure: 'the server is not a peer of a secure cluster',
   notMembers: 'the two peers are not members of the same cluster',
   otherClusterName: 'the two peers are configured with different cluster names',
+  handshakeRefused: 'refused in the secure handshake',
   notReady: 'not ready: the peer is starting, stopping or waiting for its disk (503)',
   notAPeer: 'not a Rumeur peer',
   tooManyLinks: 'too many links',
@@ -18,5 +19,17 @@ export const DIAL_FAILURES = {
   stopped: 'stopped',
 } as const;
 
-/** The start of the text of every rejection in the secure handshake. */
-export const HANDSHAKE_REFUSAL = 'refused by';
+export type DialCode = keyof typeof DIAL_FAILURES;
+export const DIAL_CODES = Object.keys(DIAL_FAILURES) as readonly DialCode[];
+
+export interface DialFailure {
+  /** The text for the operator. */
+  readonly reason: string;
+  /** Absent if no code describes the failure. */
+  readonly dialCode?: DialCode;
+}
+
+export const createDialFailure = (dialCode: DialCode): Required<DialFailure> => ({
+  reason: DIAL_FAILURES[dialCode],
+  dialCode,
+});

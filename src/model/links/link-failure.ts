@@ -5,7 +5,7 @@
  * `rumeur <its config>` one for that peer. The CLI replaces both with what the user would type.
  */
 import { isLoopbackUrl } from '../base/address-checks.js';
-import { DIAL_FAILURES, HANDSHAKE_REFUSAL } from './dial-failures.js';
+import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
 
 const REFUSALS = ['INVITATION_NEEDED', 'CLUSTER_MISMATCH', 'GENERATION_MISMATCH', 'PEER_REFUSED'] as const;
 export const LINK_FAILURE_CAUSES = ['PEER_UNREACHABLE', 'LOOPBACK_ONLY', 'DNS_FAILED', ...REFUSALS] as const;
@@ -13,14 +13,11 @@ export const LINK_FAILURE_CAUSES = ['PEER_UNREACHABLE', 'LOOPBACK_ONLY', 'DNS_FA
 export const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
 const SET_HOST = 'set host to "0.0.0.0"';
 const SET_SECURITY = 'set security.mode to "required"';
-/** A peer with security off responds to the TLS upgrade with 400, or with 403 under an unlisted host name. */
-const SECURITY_OFF_REASONS = [400, 403].map((status) => `${DIAL_FAILURES.notSecure} (HTTP ${status})`);
 
 /** What the dialling peer has observed. */
-export interface FailedLink {
+export interface FailedLink extends DialFailure {
   /** The code of the `goodbye` message. Absent if the dial itself failed. */
   readonly code?: string;
-  readonly reason: string;
 }
 
 interface LinkEnds {
@@ -43,26 +40,23 @@ export interface LinkFailure {
 /** Whether that peer is running, and one of the two rejects the link. */
 export const isRefusal = ({ cause }: LinkFailure): boolean => REFUSALS.some((refusal) => refusal === cause);
 
-export function explainLinkFailure({ code, reason }: FailedLink, ends: LinkEnds): LinkFailure {
-  if (code === undefined) return explainFailedDial(reason, ends);
+export function explainLinkFailure(failed: FailedLink, ends: LinkEnds): LinkFailure {
+  const { code, reason } = failed;
+  if (code === undefined) return explainFailedDial(failed, ends);
   if (code === 'CLUSTER_MISMATCH') return explainOtherCluster(reason, ends);
   if (code === 'GENERATION_MISMATCH') return explainGenerationMismatch(reason);
   if (code === 'TIMEOUT') return explainUnreachable(reason, ends);
   return explainRefusal(reason);
 }
 
-function explainFailedDial(reason: string, ends: LinkEnds): LinkFailure {
-  if (reason === DIAL_FAILURES.nameUnknown) return { cause: 'DNS_FAILED', message: reason, fix: DNS_FIX };
-  if (reason === DIAL_FAILURES.refused) return explainClosedPort(ends);
-  if (reason === DIAL_FAILURES.securityRequired) return explainSecurityOffHere(ends);
-  if (SECURITY_OFF_REASONS.some((text) => reason.startsWith(text))) return explainSecurityOffThere(ends);
-  if (reason.includes(DIAL_FAILURES.notMembers)) return explainNotMembers(ends);
-  if (reason.includes(DIAL_FAILURES.otherClusterName)) {
-    return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
-  }
-  if (reason.startsWith(HANDSHAKE_REFUSAL) || reason === DIAL_FAILURES.forbidden) {
-    return explainRefusal(reason);
-  }
+function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): LinkFailure {
+  if (dialCode === 'nameUnknown') return { cause: 'DNS_FAILED', message: reason, fix: DNS_FIX };
+  if (dialCode === 'refused') return explainClosedPort(ends);
+  if (dialCode === 'securityRequired') return explainSecurityOffHere(ends);
+  if (dialCode === 'notSecure') return explainSecurityOffThere(ends);
+  if (dialCode === 'notMembers') return explainNotMembers(ends);
+  if (dialCode === 'otherClusterName') return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
+  if (dialCode === 'handshakeRefused' || dialCode === 'forbidden') return explainRefusal(reason);
   return explainUnreachable(reason, ends);
 }
 

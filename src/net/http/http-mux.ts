@@ -188,7 +188,8 @@ export abstract class HttpMux {
     const checker = this.options.connectionFilter ?? this.options;
     const result = checker.checkRequest(request);
     if (result.ok) return undefined;
-    const rejection = forbiddenError(result.reason, result.hint);
+    const { reason, hint, check } = result;
+    const rejection = { ...forbiddenError(reason, hint), ...(check && { details: { check } }) };
     this.options.onRefused?.(request.socket.remoteAddress ?? '?', rejection);
     return rejection;
   }

@@ -20,7 +20,15 @@ export interface OriginCheckOptions {
   allowedOrigins?: readonly string[];
 }
 
-export type RequestCheckResult = { ok: true } | { ok: false; reason: string; hint: string };
+export type RequestCheckResult =
+  | { ok: true }
+  | {
+      ok: false;
+      reason: string;
+      hint: string;
+      /** The check that failed, if it is not that of the headers or the host. A client gets it in `details`. */
+      check?: 'origin' | 'tls';
+    };
 
 /** Checks the raw headers of a request, given as alternating names and values. */
 export type OriginCheck = (rawHeaders: readonly string[]) => RequestCheckResult;
@@ -82,10 +90,10 @@ export function createOriginCheck(options: OriginCheckOptions): OriginCheck {
     const [origin, ...otherOrigins] = getHeaderValues(rawHeaders, 'origin');
     if (otherOrigins.length > 0) return reject('the Origin header is duplicated', HEADER_HINT);
     if (origin !== undefined) {
-      return isAllowed(origin) ? OK : reject(`the origin ${quote(origin)} is not allowed`, ALLOW_ORIGIN_HINT);
+      return isAllowed(origin) ? OK : rejectOrigin(`the origin ${quote(origin)} is not allowed`);
     }
     return isForeign(rawHeaders, isAllowed)
-      ? reject('it comes from a web page with a different origin', ALLOW_ORIGIN_HINT)
+      ? rejectOrigin('it comes from a web page with a different origin')
       : OK;
   };
 }
@@ -161,3 +169,9 @@ function canonicalOrigin(text: string): string | undefined {
 const quote = (text: string): string => JSON.stringify(text.slice(0, 100));
 
 const reject = (reason: string, hint: string): RequestCheckResult => ({ ok: false, reason, hint });
+const rejectOrigin = (reason: string): RequestCheckResult => ({
+  ok: false,
+  reason,
+  hint: ALLOW_ORIGIN_HINT,
+  check: 'origin',
+});

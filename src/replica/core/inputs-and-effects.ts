@@ -21,6 +21,7 @@ import type { BucketChange, CopyChange } from '../../model/placement/placement-v
 import type { BucketDefinition } from '../../model/placement/statements.js';
 import type { MemoryState } from '../../model/memory-state.js';
 import type { PendingTransaction } from '../../model/transactions/transaction-types.js';
+import type { DialFailure } from '../../model/links/dial-failures.js';
 
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */
 export interface LocalWrite {
@@ -45,7 +46,7 @@ export type ReplicaInput =
       readonly identity?: PeerIdentity | undefined;
     }
   | { readonly kind: 'linkClosed'; readonly link: LinkId; readonly reason: string }
-  | { readonly kind: 'dialFailed'; readonly url: string; readonly reason: string }
+  | ({ readonly kind: 'dialFailed'; readonly url: string } & DialFailure)
   /** The canonical URLs that the DNS entries of the config currently resolve to. */
   | { readonly kind: 'resolved'; readonly urls: readonly string[] }
   | { readonly kind: 'addPeer'; readonly request: number; readonly url: string }

@@ -117,7 +117,7 @@ export class Overlay implements Component {
       linkOpened: (turn, input) => this.#onOpened(turn, input),
       checkLink: (turn, { link }) => this.#heartbeat.check(turn, link),
       linkClosed: (turn, { link, reason }) => this.#onClosed(turn, link, reason),
-      dialFailed: (turn, { url, reason }) => this.#onDialFailed(turn, url, reason),
+      dialFailed: (turn, input) => this.#onDialFailed(turn, input.url, input),
       resolved: (_, { urls }) => core.addresses.setResolved(urls, (id) => findLink(core, id)),
       addPeer: withReply((turn, { url }) => addPeer(core, turn, url)),
       removePeer: withReply((turn, { target }) => {
@@ -380,12 +380,12 @@ export class Overlay implements Component {
     );
   }
 
-  #onDialFailed(turn: Turn, url: string, reason: string): void {
+  #onDialFailed(turn: Turn, url: string, failed: FailedLink): void {
     this.failureDetector.dialFailed(url);
     this.#dialer.failed(url, turn.now);
     const address = this.#core.addresses.get(url);
     const previous = address && explainLastFailure(this.#core, address);
-    const { message = reason, cause, fix } = this.#recordFailure(url, { reason }) ?? {};
+    const { message = failed.reason, cause, fix } = this.#recordFailure(url, failed) ?? {};
     // An unverified address in a partial view has already left the address book, and is never logged at `info`.
     const isFirst = address?.failures === 1;
     const isUnverified = address?.record.source === 'gossip' && !address.isVerified;

@@ -1,4 +1,3 @@
-import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
 import type {
   DemoPeer,
   PeerSummary,
@@ -38,7 +37,7 @@ export const sortByZone = (peers: readonly ClusterPeer[]): ClusterPeer[] =>
   peers.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '', 'en'));
 export const countMissingWrites = ({ lag }: ClusterPeer): number => sum(Object.values(lag));
 /** Whether the peer's host refuses connections. */
-export const isDown = ({ lastError }: ClusterPeer): boolean => lastError === DIAL_FAILURES.refused;
+export const isDown = ({ dialCode }: ClusterPeer): boolean => dialCode === 'refused';
 export const isBehind = (peer: ClusterPeer): boolean =>
   peer.behindMs >= LAG_THRESHOLD_MS && countMissingWrites(peer) > 0;
 export const hasWrongClock = ({ clockAheadMs }: ClusterPeer): boolean =>

@@ -4,7 +4,7 @@ import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import type { PeerId } from '../../model/base/ids.js';
 import { isJson } from '../../model/base/is-json.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
-import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
+import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { trySpend } from '../../replica/core/rate-limits.js';
 import { fetchSummary } from './fetch-summary.js';
@@ -50,10 +50,12 @@ export class Checkups {
       .filter(({ peer }) => isRequester || peer === requester)
       .slice(0, MAX_LISTED_PEERS)
       .map(async ({ peer, url, isRemoteLoopback }) => {
-        const error = isRemoteLoopback
-          ? 'a loopback address of another machine'
+        const failure: DialFailure | undefined = isRemoteLoopback
+          ? { reason: 'a loopback address of another machine' }
           : await this.#dial(peer, url);
-        return { peer, url, ...(error !== undefined && { error }) };
+        if (!failure) return { peer, url };
+        const { reason, ...code } = failure;
+        return { peer, url, error: reason, ...code };
       });
     const { certificateExpiresAt, jwtKeys, temporary } = ownStatus;
     return {
@@ -66,14 +68,14 @@ export class Checkups {
   }
 
   /** Returns why `url` does not lead to `peer`, or `undefined` if it does. */
-  async #dial(peer: PeerId, url: string): Promise<string | undefined> {
+  async #dial(peer: PeerId, url: string): Promise<DialFailure | undefined> {
     const fetched = await fetchSummary(url, CHECKUP_TIMEOUT_MS, this.#context.secureChannels);
-    if ('lastError' in fetched) return fetched.lastError;
-    if (!isJson(fetched.text)) return DIAL_FAILURES.notAPeer;
+    if ('reason' in fetched) return fetched;
+    if (!isJson(fetched.text)) return createDialFailure('notAPeer');
     const summary = JSON.parse(fetched.text) as { id?: unknown } | null;
     const id = summary?.id;
-    if (id === undefined) return DIAL_FAILURES.notAPeer;
-    return id === peer ? undefined : 'a different peer responds at this address';
+    if (id === undefined) return createDialFailure('notAPeer');
+    return id === peer ? undefined : { reason: 'a different peer responds at this address' };
   }
 
   async #testDisk(): Promise<DiskCheckup> {

@@ -227,7 +227,10 @@ export class ClusterQuery {
     const probes = missing.map(async (peer, i): Promise<ExpectedPeer[]> => {
       if (peer.url === null || i >= MAX_PROBES) return [peer];
       const fetched = await fetchSummary(peer.url, timeoutMs, context.secureChannels);
-      if ('lastError' in fetched) return [{ ...peer, ...fetched }];
+      if ('reason' in fetched) {
+        const { reason, ...code } = fetched;
+        return [{ ...peer, lastError: reason, ...code }];
+      }
       const isValid = collector.add(fetched.text);
       if (isValid) return [];
       return [{ ...peer, lastError: 'the address responds, but not as a peer of this cluster' }];

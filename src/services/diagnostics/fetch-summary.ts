@@ -2,8 +2,7 @@ import { once } from 'node:events';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
-import { RumeurError } from '../../model/base/errors.js';
-import { DIAL_FAILURES } from '../../model/links/dial-failures.js';
+import { createDialFailure, type DialFailure } from '../../model/links/dial-failures.js';
 import { describeDialFailure } from '../../net/disconnect-reasons.js';
 import type { SecureChannelProvider } from '../../net/secure-channel-provider.js';
 import { PEERS_PATH } from '../../net/url-paths.js';
@@ -11,7 +10,7 @@ import { MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 
 /** The unvalidated response body, or the reason why there is none. */
-type FetchResult = { readonly text: string } | { readonly lastError: string };
+type FetchResult = { readonly text: string } | DialFailure;
 
 /** Fetches a peer's summary over a new HTTP connection. It works without a link to that peer. */
 export async function fetchSummary(
@@ -29,10 +28,9 @@ export async function fetchSummary(
       if (body !== undefined) return { text: body };
     }
     const text = await readBody(`${url}/node-summary`, signal, secureSocket);
-    return text === undefined ? { lastError: DIAL_FAILURES.notAPeer } : { text };
+    return text === undefined ? createDialFailure('notAPeer') : { text };
   } catch (error) {
-    if (error instanceof RumeurError) return { lastError: error.message };
-    return { lastError: signal.aborted ? DIAL_FAILURES.timeout : describeDialFailure(error) };
+    return signal.aborted ? createDialFailure('timeout') : describeDialFailure(error);
   }
 }
 

@@ -4,6 +4,7 @@ import { computeMedianOffset } from '../../replica/core/clock-offset.js';
 import { INDEXES_PER_EPOCH } from '../../replica/consensus/raft-log.js';
 import type { PeerResponse } from './response-collector.js';
 import type { ClusterPeer } from '../../contract/schemas/diagnostics.js';
+import type { DialCode } from '../../model/links/dial-failures.js';
 
 /**
  * The maximum number of `Watermark` snapshots kept for a lagging peer. The table keeps the oldest snapshot
@@ -33,6 +34,7 @@ export interface ExpectedPeer {
   /** Milliseconds since the link to the peer closed, or 0 if unknown. */
   readonly disconnectedMs: number;
   readonly lastError?: string;
+  readonly dialCode?: DialCode;
 }
 
 interface Row {

@@ -1,5 +1,6 @@
 import type { LinkId } from '../../../src/model/base/ids.js';
 import type { LinkDirection, TransportEvents } from '../../../src/net/transport.js';
+import type { DialFailure } from '../../../src/model/links/dial-failures.js';
 
 export interface RecordedLink {
   readonly id: LinkId;
@@ -41,7 +42,7 @@ export class TransportRecorder implements TransportEvents {
     this.#wake();
   }
 
-  dialFailed(url: string, reason: string): void {
+  dialFailed(url: string, { reason }: DialFailure): void {
     this.failures.push({ url, reason });
     this.#wake();
   }

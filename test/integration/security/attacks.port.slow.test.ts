@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Socket } from 'node:net';
+import { explainHttpFailure } from '../../../src/client/platform/http-failure.js';
 import { Peer } from '../../../src/index.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { eventually } from '../../tools/eventually.js';
@@ -107,6 +108,14 @@ test('X-Forwarded-For cannot evade the failure limit or shift failures to anothe
   expect(await attempts(30, hostile, (i) => `192.0.2.${i}`)).toContain(429);
   expect(await attempts(30, proxy, (i) => `${victim}, 192.0.2.${i}, 198.51.100.1`)).toContain(429);
   expect(await attempts(2, proxy, () => victim)).toEqual([101, 101]);
+});
+
+test('a remote client without TLS learns that the peer needs it', async () => {
+  const { url } = await peers.open('a', { trustedProxies: ['127.0.0.1'] });
+  const headers = { 'x-forwarded-for': '192.0.2.1', 'x-forwarded-proto': 'http' };
+  const response = await fetch(`${url}/socket.io/?EIO=4&transport=polling`, { headers });
+  const error = explainHttpFailure({ url, status: response.status, body: await response.text() });
+  expect(error.message).toContain('accepts remote clients only over TLS');
 });
 
 test('a client cannot appear local or encrypted by prepending values to the X-Forwarded headers', async () => {

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { Server } from 'socket.io';
 import { io, type Socket as Client } from 'socket.io-client';
 
+import { explainHttpFailure } from '../../../src/client/platform/http-failure.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { StandaloneHttpServer } from '../../../src/net/http/standalone-http-server.js';
 import { listenError } from '../../../src/net/http/listen-error.js';
@@ -47,20 +48,32 @@ describe('StandaloneHttpServer', () => {
     expect(errors.splice(0)).toEqual([]);
   });
 
-  const foreign: [string, Record<string, string>][] = [
-    ['a foreign Host', { Host: 'evil.example' }],
-    ['a foreign Origin', { Host: 'localhost', Origin: 'http://evil.example' }],
-    ['a null Origin', { Host: 'localhost', Origin: 'null' }],
-    ['a foreign page without Origin', { Host: 'localhost', 'Sec-Fetch-Site': 'same-site' }],
+  const foreign: [string, Record<string, string>, 'host' | 'origin'][] = [
+    ['a foreign Host', { Host: 'evil.example' }, 'host'],
+    ['a foreign Origin', { Host: 'localhost', Origin: 'http://evil.example' }, 'origin'],
+    ['a null Origin', { Host: 'localhost', Origin: 'null' }, 'origin'],
+    ['a foreign page without Origin', { Host: 'localhost', 'Sec-Fetch-Site': 'same-site' }, 'origin'],
   ];
-  describe.each(foreign)('%s', (_name, fields) => {
+  describe.each(foreign)('%s', (_name, fields, refused) => {
+    test('is named by the error of a client', async () => {
+      const { status, text: body } = await request(port, POLLING, fields);
+      const { message } = explainHttpFailure({ url: 'http://peer', status, body });
+      expect(message).toContain(`does not accept this ${refused}`);
+    });
+
     test.each(['/', BUNDLE, POLLING, WEBSOCKET, PEERS_WEBSOCKET, '/nowhere'])(
       'gets 403 on %s',
       async (path) => {
         const response = await request(port, path, fields);
         expect(response.status).toBe(403);
         const anyText: unknown = expect.stringMatching(/./);
-        expect(JSON.parse(response.text)).toEqual({ error: anyText, code: 'FORBIDDEN', hint: anyText });
+        const details = refused === 'origin' ? { check: 'origin' } : undefined;
+        expect(JSON.parse(response.text)).toEqual({
+          error: anyText,
+          code: 'FORBIDDEN',
+          hint: anyText,
+          details,
+        });
       },
     );
 

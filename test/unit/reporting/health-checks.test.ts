@@ -81,7 +81,10 @@ const chain = changeSummaries(({ links }, n) => {
 const silent = (...targets: number[]): Change =>
   combine(cut(...targets), changePeers(targets, { status: null, unresponsiveMs: 120_400 }));
 const down = (...targets: number[]): Change =>
-  combine(silent(...targets), changePeers(targets, { lastError: DIAL_FAILURES.refused }));
+  combine(
+    silent(...targets),
+    changePeers(targets, { lastError: DIAL_FAILURES.refused, dialCode: 'refused' }),
+  );
 const behind = (target: number, behindMs = 4_200): Change =>
   changePeers([target], { lag: { carts: 6 }, behindMs });
 const clockAhead = (target: number, clockAheadMs: number): Change => changePeers([target], { clockAheadMs });

@@ -24,9 +24,7 @@ interface Visit {
 /** Sends a request, whose handler runs `action`. */
 export type SessionApp = (cookie: string, action?: RequestAction) => Promise<Visit>;
 
-export async function createApp(
-  options: Omit<FastifySessionOptions, 'secret'>,
-): Promise<SessionApp> {
+export async function createApp(options: Omit<FastifySessionOptions, 'secret'>): Promise<SessionApp> {
   const actions: (RequestAction | undefined)[] = [];
   const app = Fastify();
   await app.register(fastifyCookie);

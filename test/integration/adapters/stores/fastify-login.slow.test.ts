@@ -1,4 +1,4 @@
-import { afterAll, describe, expect, jest, test } from '@jest/globals';
+import { afterAll, expect, jest, test } from '@jest/globals';
 import { RumeurSessionStore } from '../../../../src/integrations/fastify-session.js';
 import { eventually } from '../../../tools/eventually.js';
 import { openVoters } from '../../../tools/voters.js';

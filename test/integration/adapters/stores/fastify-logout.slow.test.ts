@@ -2,7 +2,10 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { Peer } from '../../../../src/index.js';
 import type { BucketSource } from '../../../../src/integrations/arguments.js';
-import { RumeurSessionStore, type SessionStoreOptions } from '../../../../src/integrations/fastify-session.js';
+import {
+  RumeurSessionStore,
+  type SessionStoreOptions,
+} from '../../../../src/integrations/fastify-session.js';
 import { openVoters } from '../../../tools/voters.js';
 import { openPair } from '../peer-pair.js';
 import { createApp, LATE_REGENERATIONS, LATE_SAVES, logIn, LOGOUTS, type SessionApp } from './fastify-app.js';

@@ -30,40 +30,40 @@ const peer = await Peer.open({ ...CONFIG, port: 0 }, { clock: clock.now });
 afterAll(() => peer.close());
 
 test('a save keeps a session that was renewed for hours', async () => {
-    const store = new RumeurStore(peer, { waitMs: 0 });
-    const options = {
-      store,
-      secret: 's',
-      resave: false,
-      saveUninitialized: true,
-      cookie: { maxAge: HOUR_MS },
-    };
-    const app = express().use(session(options));
-    app.get('/', (request, response) => response.send(request.sessionID));
-    app.get('/save', (request, response) => {
-      request.session.save(() => {
-        clock.advance(HOUR_MS / 2);
-        response.end();
-      });
+  const store = new RumeurStore(peer, { waitMs: 0 });
+  const options = {
+    store,
+    secret: 's',
+    resave: false,
+    saveUninitialized: true,
+    cookie: { maxAge: HOUR_MS },
+  };
+  const app = express().use(session(options));
+  app.get('/', (request, response) => response.send(request.sessionID));
+  app.get('/save', (request, response) => {
+    request.session.save(() => {
+      clock.advance(HOUR_MS / 2);
+      response.end();
     });
-    const server = await listen(app);
-    const first = await fetch(server.url);
-    const id = await first.text();
-    const headers = { cookie: first.headers.get('set-cookie') ?? '' };
-    const browse = async (path: string) => (await fetch(server.url + path, { headers })).text();
-    async function stayActive(): Promise<void> {
-      for (let visits = 0; visits < 4; visits++) {
-        clock.advance(HOUR_MS / 2);
-        await browse('/');
-      }
+  });
+  const server = await listen(app);
+  const first = await fetch(server.url);
+  const id = await first.text();
+  const headers = { cookie: first.headers.get('set-cookie') ?? '' };
+  const browse = async (path: string) => (await fetch(server.url + path, { headers })).text();
+  async function stayActive(): Promise<void> {
+    for (let visits = 0; visits < 4; visits++) {
+      clock.advance(HOUR_MS / 2);
+      await browse('/');
     }
-    try {
-      await stayActive();
-      await browse('/save');
-      expect(await browse('/')).toBe(id);
-    } finally {
-      server.close();
-    }
+  }
+  try {
+    await stayActive();
+    await browse('/save');
+    expect(await browse('/')).toBe(id);
+  } finally {
+    server.close();
+  }
 });
 
 describe('concurrent refunds leave no credit', () => {
