@@ -55,6 +55,8 @@ export type CallOptions<N extends OperationName> = (OptionsOf<N> & AbortOption) 
 /** What a remote client or an explicit session has seen. */
 export interface DatabaseSession {
   readonly state: SessionState;
+  /** Present in a remote client. */
+  readonly onWarning?: (warning: RumeurError) => void;
   reset(): void;
 }
 
@@ -64,13 +66,16 @@ export class Lifetime {
   readonly root: Lifetime;
   /** The session of the database. An embedded `Peer` has none. */
   readonly session: DatabaseSession | undefined;
+  /** Receives the problems that fail no call. */
+  readonly onWarning: (warning: RumeurError) => void;
   /** Each listener, with the function that removes it from the parent. */
   readonly #listeners = new Map<() => void, (() => void) | undefined>();
   readonly #parent: Lifetime | undefined;
   #isOpen = true;
 
   /** @param parent closing it also closes this lifetime. It references only the listeners of its children. */
-  constructor(parent?: Lifetime, session?: DatabaseSession) {
+  constructor(parent?: Lifetime, session?: DatabaseSession, onWarning = session?.onWarning) {
+    this.onWarning = onWarning ?? parent?.onWarning ?? console.warn;
     this.session = session;
     this.#parent = parent;
     this.root = parent?.root ?? this;

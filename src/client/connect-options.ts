@@ -39,7 +39,7 @@ export interface ConnectOptions {
    * Receives the problems that fail no call. The code is `SESSION_BEHIND` if no peer has had the client's writes
    * for `timeoutMs`, so that the client continues without them. It is `PRECONDITION_FAILED` if the ephemeral key
    * in `details.key` was lost during a disconnection, and `UNAUTHENTICATED` if the `token` function failed
-   * to refresh a token. Default: `console.warn`.
+   * to refresh a token. It is `LIMIT_REACHED` if a session token has no room for a write. Default: `console.warn`.
    */
   readonly onWarning?: ((error: RumeurError) => void) | undefined;
 }

@@ -5,6 +5,7 @@ import type { CallKind } from '../contract/invoker.js';
 import type { StandardSchema } from '../contract/types/standard-schema.js';
 import { checkString, decodeValue, encodeValue, parseList } from '../contract/key-value-validation.js';
 import { toToken } from '../model/base/session-token.js';
+import type { SessionState } from '../model/base/sessions/session-state.js';
 import { checkSchema } from './bucket-schema.js';
 import { CallGuard, Lifetime, LONG_READ, LONG_WRITE, READ, WRITE } from './call-guard.js';
 import { createKeyValueStore } from './key-value-store.js';
@@ -59,7 +60,7 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
         message: decodeValue(item.message) as T,
       })),
     // A `Peer` is not a session, and replaces this method.
-    sessionToken: () => (session ? toToken(session.state) : ''),
+    sessionToken: () => (session ? issueToken(session.state, lifetime) : ''),
     session(token) {
       const child = new SessionInvoker(invoker, token);
       const childLifetime = new Lifetime(lifetime, child);
@@ -69,6 +70,13 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+function issueToken(state: SessionState, { onWarning }: Lifetime): string {
+  return toToken(state, (warning) => {
+    state.hasDroppedWrites = true;
+    onWarning(warning);
+  });
 }
 
 const createAdmin = (guard: CallGuard): Admin => ({

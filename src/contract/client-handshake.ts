@@ -26,7 +26,7 @@ export interface LibraryLimits extends ValueLimits {
  */
 export const SESSION_EVENT = 'seen';
 
-/** A change of what a plain client has seen. Both fields are session tokens. */
+/** A change of what a plain client has seen. Both fields are session tokens. Only a client sends `removed`. */
 export interface SessionUpdate {
   readonly added?: string | undefined;
   readonly removed?: string | undefined;

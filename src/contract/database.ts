@@ -456,8 +456,13 @@ export interface Admin {
   recoverQuorum(
     options: AbortOption & { readonly bucket: string; readonly acceptDataLoss: true },
   ): Promise<QuorumRecoveryResult>;
-  /** Compares version vectors with every connected peer, so that `status` shows each peer's current lag. */
-  checkSync(options?: AbortOption): Promise<SyncCheck>;
+  /**
+   * Compares version vectors with every connected peer, so that `status` shows each peer's current lag.
+   *
+   * With `bucket`, the holders that answer this peer's reads instead fetch the bucket's writes from all peers.
+   * `inSync` is then true if they have every write from before the call, and false if a peer is unreachable.
+   */
+  checkSync(options?: AbortOption & { readonly bucket?: string | undefined }): Promise<SyncCheck>;
   /**
    * Compares the local data with the data of connected peers, entry by entry, and returns the differences.
    * The call is read-only, and takes a few round trips per bucket. Without `peer`, it
@@ -548,8 +553,9 @@ export interface Database extends KeyValueStore, Admin {
    */
   subscribe<T = Json>(pattern: string, options?: AbortOption): AsyncStream<Message<T>>;
   /**
-   * Returns a token for everything that this session has written or read. The token is opaque, safe in a
-   * cookie or a header, and shorter than 2 KB. A `Peer` is not a session: its token names every write that
+   * Returns a token for the writes of the last ten minutes that this session has made or read. The token is
+   * opaque, safe in a cookie or a header, and shorter than 2 KB. If it lacks room, it omits the oldest reads, and
+   * then the oldest writes with one warning. A `Peer` is not a session: its token names the recent writes that
    * the peer has now, which excludes the writes that it has forwarded to other holders.
    */
   sessionToken(): string;
@@ -560,7 +566,7 @@ export interface Database extends KeyValueStore, Admin {
    * The session shares the connections of this database, and is cheap enough to create for each HTTP request.
    * You need not close it. Closing it ends only its own streams and locks.
    * @param token from `sessionToken`. Default: a session that has seen nothing
-   * @throws `SESSION_INVALID` for a damaged token. A token of another cluster fails on its first call.
+   * @throws `SESSION_INVALID` for a token that is damaged or has another format. A token of another cluster fails on its first call.
    */
   session(token?: string): Database;
   /**

@@ -6,8 +6,8 @@ export type VersionRef = readonly [stamp: string, writerId: WriterId, seq: numbe
 /** The owner of an ephemeral value: the id of its host, and a number that is unique within that host. */
 export type Owner = readonly [host: string, number: number];
 
-/** Writes of the same bucket, as intervals of sequence numbers. */
-export type Dependencies = readonly (readonly [writerId: WriterId, lo: number, hi: number])[];
+/** An interval of writes in the same bucket, with the time of the newest in milliseconds since 1970. */
+export type Cause = readonly [writerId: WriterId, lo: number, hi: number, time: number];
 
 /** A total of a counter that a tombstone has deleted. `expiresAt` is absent unless the total had a TTL. */
 export type DeletedTotalRow = readonly [writerId: WriterId, seq: number, total: number, expiresAt?: number];
@@ -36,9 +36,7 @@ export interface EntryMeta {
   /** Marks a sibling that a restore has written. See `policies/without-restored-copies.ts`. */
   readonly fromBackup?: true;
   /** The writes that a session must see once it has read this one. See `causal-dependencies.ts`. */
-  readonly after?: Dependencies;
-  /** In a renewal, the number of leading rows of `after` that come from the renewed value. */
-  readonly inherited?: number;
+  readonly causes?: readonly Cause[];
   /** In the tombstone of a counter, the totals that readers subtract. See `policies/counter-deletes.ts`. */
   readonly deletedTotals?: readonly DeletedTotalRow[];
   /** The writes that are known to continue `deletedTotals`. Every peer keeps the tombstone for them. */

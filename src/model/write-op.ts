@@ -1,5 +1,5 @@
 import type { Version } from './renewals-and-invalidations.js';
-import type { Dependencies, Owner } from './entry-metadata.js';
+import type { Cause, Owner } from './entry-metadata.js';
 import type { Stamp } from './timestamp.js';
 import type { VersionVector } from './vector/version-vector.js';
 import { RumeurError } from './base/errors.js';
@@ -30,8 +30,8 @@ export interface WriteContext {
 
 /** An operation requested on this peer. The bucket's policy turns it into the content of a write. */
 export type LocalOp = (PutOp | IncrementOp | TouchOp | InvalidateOp) & {
-  /** The causal dependencies of the write. Only `Engine.write` sets them. */
-  readonly after?: Dependencies;
+  /** The causes of the write. Only `Engine.write` sets them. */
+  readonly causes?: readonly Cause[];
 };
 
 /** An op as services receive it, before `ttlMs` is converted to `expiresAt`. */

@@ -23,6 +23,7 @@ import { PlacementService } from '../services/placement/placement-service.js';
 import { PubSubService } from '../services/pubsub/pubsub-service.js';
 import type { Dispatcher } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
+import type { RumeurError } from '../model/base/errors.js';
 import { SessionService } from '../services/sessions/session-service.js';
 import { LatencyTracker } from '../services/status/latency-tracker.js';
 import { StatusService } from '../services/status/status-service.js';
@@ -73,8 +74,9 @@ export function createServices(environment: ServiceEnvironment): Services {
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();
   const cluster = createClusterService(environment, queryPeers);
-  const queryVectors = () => diagnostics.monitor.queryVectors();
-  const sessions = new SessionService({ ...shared, status, queryVectors, clusterName: config.cluster.name });
+  const onDrop = ({ message, hint }: RumeurError): void =>
+    environment.onLog({ level: 'warn', event: 'session-token-full', message, fields: { hint } });
+  const sessions = new SessionService({ ...shared, status, onDrop, clusterName: config.cluster.name });
   const getTrustStore = () => requireSecurity(security).keyring.trustStore;
   const backupStreams = new BackupStreams({
     ...shared,

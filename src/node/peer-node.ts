@@ -43,7 +43,7 @@ import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 import { recoverOverdueTransactions } from '../services/transactions/operations.js';
 import { connectRemoteKeys } from '../services/ephemeral/operations.js';
 import { handOver } from '../services/lifecycle/handover.js';
-import { releaseWriterIds } from '../services/sessions/departures.js';
+import { releaseWriterIds } from '../services/lifecycle/release-writer-ids.js';
 import type { ReadableStore } from '../storage/store-types.js';
 
 /**
@@ -297,10 +297,7 @@ export class PeerNode {
     const handoverError = await this.#handOver();
     const leavesForGood = this.config.temporary || this.config.storage === 'memory';
     const departs = leavesForGood && !handoverError;
-    if (departs) {
-      this.#refuseWrites();
-      await this.services.sessions.depart();
-    }
+    if (departs) this.#refuseWrites();
     await releaseWriterIds(this.#engine, departs);
     const { supervisor } = this.#engine;
     await supervisor.leave();

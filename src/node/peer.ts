@@ -106,7 +106,8 @@ export const Peer = {
 function createPeer(node: PeerNode): Peer {
   const { dispatcher, services } = node;
   const close = (): Promise<void> => node.close();
-  const guard = new CallGuard(createLocalInvoker(dispatcher, close), new Lifetime());
+  const lifetime = new Lifetime(undefined, undefined, services.sessions.reportDrop);
+  const guard = new CallGuard(createLocalInvoker(dispatcher, close), lifetime);
   /**
    * Runs a method that bypasses the dispatcher. Checks the options and the abort signal as for any other
    * call.

@@ -301,7 +301,7 @@ function openCore(
     typeof voters === 'object' ? voters : [],
   );
   const inviters = settings.trustStore?.inviters ?? [];
-  const writerId = mayResumeWriterId(settings, stored, view) ? stored.writerId : (random.id() as WriterId);
+  const writerId = mayResumeWriterId(settings, stored) ? stored.writerId : (random.id() as WriterId);
   return {
     options: settings,
     self: {

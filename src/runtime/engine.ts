@@ -10,7 +10,7 @@
 import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName, PeerId } from '../model/base/ids.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
-import type { Dependencies } from '../model/entry-metadata.js';
+import type { Cause } from '../model/entry-metadata.js';
 import type { CopyChange, PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
@@ -41,9 +41,6 @@ export interface Engine {
   /** Set while the peer hands over its writes, and afterwards. New writes and locks fail with this error. */
   writeRefusal: RumeurError | undefined;
 
-  /** Like `write`, but ignores `writeRefusal`. It is for the last record of a peer that leaves. */
-  writeDespiteRefusal(bucket: BucketName, ops: readonly LocalOp[]): Promise<void>;
-
   /**
    * Returns the local wall-clock time, corrected for this peer's clock offset from the cluster, in
    * milliseconds since 1970. It ignores small steps back, and reports the others to `onTimeStepBack`.
@@ -68,8 +65,8 @@ export interface Engine {
    * @param map converts the results, so that the caller does not need to chain a second promise
    */
   write<T>(bucket: BucketName, ops: readonly LocalOp[], map: (results: readonly OpResult[]) => T): Promise<T>;
-  /** Sets the causal dependencies that all later calls of `write` record in a bucket. */
-  setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void;
+  /** Sets the causes that all later calls of `write` record in a bucket. */
+  setWriteCauses(bucket: BucketName, causes: readonly Cause[] | undefined): void;
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
   /** Resolves when all readable writes are on disk. Rejects if `failure` is set, or the store fails. */

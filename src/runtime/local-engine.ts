@@ -4,7 +4,7 @@ import { isLive } from '../model/cell.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import { toRecordId } from '../model/idempotency-record-keys.js';
 import { hasValue } from '../model/ttl.js';
-import type { Dependencies } from '../model/entry-metadata.js';
+import type { Cause } from '../model/entry-metadata.js';
 import type { PlacementView } from '../model/placement/placement-view.js';
 import type { LocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
@@ -43,7 +43,7 @@ export class LocalEngine implements Engine {
   writeRefusal: RumeurError | undefined;
   readonly #options: EngineOptions;
   readonly #listeners: EngineListener[] = [];
-  readonly #dependencies = new Map<BucketName, Dependencies>();
+  readonly #causes = new Map<BucketName, readonly Cause[]>();
   /** The readings of both clocks from which `now` last computed the time. */
   #reading = { wall: NaN, now: NaN };
   /** The last result of `now`. */
@@ -165,19 +165,15 @@ export class LocalEngine implements Engine {
     const { loop } = this.supervisor.incarnation;
     if (!loop) return Promise.reject(this.failure ?? closedError());
     if (this.writeRefusal && ops.length > 0) return Promise.reject(this.writeRefusal);
-    const after = this.#dependencies.size > 0 ? this.#dependencies.get(bucket) : undefined;
-    if (!after) return loop.writeAndMap(bucket, ops, map);
-    const dependentOps = ops.map((op) => Object.assign({}, op, { after }));
+    const causes = this.#causes.size > 0 ? this.#causes.get(bucket) : undefined;
+    if (!causes) return loop.writeAndMap(bucket, ops, map);
+    const dependentOps = ops.map((op) => Object.assign({}, op, { causes }));
     return loop.writeAndMap(bucket, dependentOps, map);
   }
 
-  writeDespiteRefusal(bucket: BucketName, ops: readonly LocalOp[]): Promise<void> {
-    return this.#loop.writeAndMap(bucket, ops, () => undefined);
-  }
-
-  setWriteDependencies(bucket: BucketName, after: Dependencies | undefined): void {
-    if (after) this.#dependencies.set(bucket, after);
-    else this.#dependencies.delete(bucket);
+  setWriteCauses(bucket: BucketName, causes: readonly Cause[] | undefined): void {
+    if (causes) this.#causes.set(bucket, causes);
+    else this.#causes.delete(bucket);
   }
 
   whenApplied(): Promise<void> | undefined {

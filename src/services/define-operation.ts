@@ -414,7 +414,7 @@ const MAX_STREAM_PAGE_BYTES = 2 ** 16;
  * fails before the response starts.
  */
 async function readAllPages(scan: Scan, caller: Caller, requested: Options): Promise<Reply & RowsReply> {
-  const { placement, sessions } = widen(caller).services;
+  const { placement } = widen(caller).services;
   const name = getBucket(requested);
   // The qualified name keeps the scan from continuing in a new bucket of the same name.
   const bucket = placement.isPlain(name) ? name : toQualifiedName(placement.resolve(name));
@@ -438,8 +438,6 @@ async function readAllPages(scan: Scan, caller: Caller, requested: Options): Pro
     }
   }
   if (session === undefined) return { value: pages() };
-  const isComplete = first.after === undefined || first.value.length >= remaining;
-  if (isComplete) return { value: pages(), session };
-  const routed = placement.isPlain(name) ? [] : placement.resolve(name).stored;
-  return { value: pages(), session: sessions.coverLaterPages(session, name, routed) };
+  // The token precedes the rows in the response, so it covers only the state at the first page.
+  return { value: pages(), session };
 }

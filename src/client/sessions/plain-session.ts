@@ -11,7 +11,6 @@ import { SESSION_EVENT, type SessionUpdate } from '../../contract/client-handsha
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import {
   formatWithin,
-  isPruned,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
   type SessionRow,
@@ -87,15 +86,12 @@ export class PlainSession {
   #receive(connection: Connection, update: SessionUpdate): void {
     try {
       const added = parseSession(update.added);
-      const removed = parseSession(update.removed);
       const peer = this.#peers.get(connection);
       const wasComplete = peer?.version === this.state.version;
-      for (const state of [this.state, peer?.remembered]) {
-        state?.add(added);
-        state?.remove(removed.rows.values());
-      }
+      this.state.add(added);
+      peer?.remembered.add(added);
       // The peer has the rows that it has reported, so they need no check.
-      if (wasComplete && !update.removed) peer.version = this.state.version;
+      if (wasComplete) peer.version = this.state.version;
     } catch {
       // An exception in this listener would end the process. The pending calls fail instead.
       connection.socket.disconnect();
@@ -176,8 +172,6 @@ export class PlainSession {
   #forget(rows: readonly SessionRow[]): void {
     this.#stall = undefined;
     this.state.remove(rows);
-    // A pruned row may have grown since the failure, and still includes the older writes.
-    this.state.remove([...this.state.rows.values()].filter(isPruned));
     for (const [connection, { remembered }] of this.#peers) {
       const removed = [...remembered.rows.values()].filter((row) => !this.state.rows.has(toRowKey(row)));
       remembered.remove(removed);

@@ -1,11 +1,23 @@
 import type { Database } from '../../contract/database.js';
-import { MAX_TOKEN_LENGTH } from '../../model/base/session-token.js';
+import {
+  findNewestTime,
+  formatSession,
+  MAX_ROW_AGE_MS,
+  MAX_TOKEN_LENGTH,
+  parseSession,
+} from '../../model/base/session-token.js';
 
 const COOKIE_NAME = 'rumeur-session';
 /** Captures the value of that cookie in a `Cookie` header. */
 const COOKIE_PATTERN = /(?:^|;\s*)rumeur-session=([^;]+)/;
-/** A cookie expires this long after its last change, which ends a session whose writes are lost. */
+/** A cookie expires this long after its last change, because all of its rows have ended by then. */
 const MAX_AGE_SECONDS = 600;
+
+/**
+ * For each database, an upper bound on how far the clock of this process is ahead of the peers' clocks, in
+ * milliseconds. Without it, a fast clock would end the rows of a cookie early.
+ */
+const clockLeads = new WeakMap<Database, number>();
 
 /** The part of a `node:http` or Express request that `sessionFromCookie` uses. */
 export interface CookieRequest {
@@ -33,8 +45,9 @@ export interface CookieResponse {
  * ```
  *
  * The cookie is set when the response sends its headers, if the token has changed. Await your calls before
- * you send the response. The cookie expires ten minutes after its last change.
- * @throws `SESSION_INVALID` for a damaged cookie. The response then deletes the cookie.
+ * you send the response. The cookie keeps each write for ten minutes.
+ * @throws `SESSION_INVALID` for a cookie that is damaged or has another format. The response then deletes the
+ *   cookie, so the browser's next request starts a new session.
  */
 export function sessionFromCookie(db: Database, request: CookieRequest, response: CookieResponse): Database {
   const setCookie = (token: string, maxAge: number): unknown =>
@@ -47,7 +60,7 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
   let session: Database;
   try {
     // A longer cookie is forged. Truncating it makes its checksum fail.
-    session = db.session(received?.slice(0, MAX_TOKEN_LENGTH));
+    session = db.session(omitEndedRows(db, received?.slice(0, MAX_TOKEN_LENGTH)));
   } catch (error) {
     setCookie('', 0);
     throw error;
@@ -58,6 +71,7 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
   response.writeHead = (...args: unknown[]) => {
     const token = session.sessionToken();
     if (token === initial) return writeHead(...args);
+    measureClockLead(db, token);
     // Headers that are passed to `writeHead` would replace the cookie, so apply them first.
     const last = args.at(-1);
     const hasHeaders = typeof last === 'object' && last !== null;
@@ -69,6 +83,21 @@ export function sessionFromCookie(db: Database, request: CookieRequest, response
     return writeHead(...args);
   };
   return session;
+}
+
+/** Calls to one bucket renew the cookie. That must not extend the life of its other rows. */
+function omitEndedRows(db: Database, token: string | undefined): string {
+  const session = parseSession(token);
+  const peerTime = Date.now() - (clockLeads.get(db) ?? Infinity);
+  const rows = [...session.rows.values()].filter(({ time }) => peerTime - time < MAX_ROW_AGE_MS);
+  return formatSession(session, rows);
+}
+
+function measureClockLead(db: Database, token: string): void {
+  const { rows } = parseSession(token);
+  // The time of a row is never later than that of the peers.
+  const leadMs = Math.max(0, Date.now() - findNewestTime(rows.values()));
+  clockLeads.set(db, Math.min(leadMs, clockLeads.get(db) ?? Infinity));
 }
 
 /** Lists the headers of `writeHead`: an object, a list of pairs, or a list in which names and values alternate. */

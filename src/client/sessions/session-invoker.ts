@@ -5,16 +5,23 @@
 import type { CallKind, Invoker, StreamSource } from '../../contract/invoker.js';
 import { andThen, type MaybePromise } from '../../contract/maybe-promise.js';
 import {
-  ALL_BUCKETS,
-  formatRow,
+  formatSession,
   formatWithin,
-  MAX_ROWS_LENGTH,
+  MAX_TOKEN_LENGTH,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
 } from '../../model/base/session-token.js';
-import { selectRows, type SessionCall, SessionState } from '../../model/base/sessions/session-state.js';
+import {
+  listUnseen,
+  selectRows,
+  type SessionCall,
+  SessionState,
+} from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
+
+/** More rows than this never fit in `MAX_TOKEN_LENGTH`, so the invoker need not try. */
+const MAX_WHOLE_ROWS = 128;
 
 export class SessionInvoker implements Invoker {
   state = new SessionState();
@@ -58,12 +65,11 @@ export class SessionInvoker implements Invoker {
     return andThen(result, (reply) => {
       if (!reply.session) return reply;
       const received = parseSession(reply.session);
-      // The sent token matters only if the peer has shortened it, or if the session has been reset since.
-      const wasShortened = reply.session.includes(ALL_BUCKETS);
-      if (wasShortened || stateAtCall !== this.state) {
-        this.state.mergeReply(parseSession(sent), received);
+      if (stateAtCall === this.state) {
+        this.state.add(received);
       } else {
-        stateAtCall.add(received);
+        // The session has been reset since the call, so the rows that the call carried must not return.
+        this.state.add(received, listUnseen(parseSession(sent), received.rows.values()));
       }
       return reply;
     });
@@ -79,24 +85,16 @@ export class SessionInvoker implements Invoker {
     return Promise.resolve();
   }
 
-  /**
-   * Builds the token for a call. It has the rows that the call needs. Any remaining space goes to the oldest
-   * other rows, so that the peer can prune them.
-   */
+  /** Builds the token for a call. It has all rows if they are few, and otherwise those that the call needs. */
   #formatFor(call: SessionCall): string {
     const { state } = this;
     if (this.#whole?.version === state.version) return this.#whole.token;
-    const rows = new Set(selectRows(state.rows.values(), call));
-    const indexes = new Map<string, string>();
-    let length = 0;
-    for (const row of rows) length += formatRow(row, indexes).length;
-    for (const row of state.rows.values()) {
-      if (!rows.has(row)) length += formatRow(row, indexes).length;
-      if (length > MAX_ROWS_LENGTH) break;
-      rows.add(row);
+    const rows = [...state.rows.values()];
+    const token = rows.length <= MAX_WHOLE_ROWS ? formatSession(state, rows) : undefined;
+    if (token === undefined || token.length > MAX_TOKEN_LENGTH) {
+      return formatWithin(state, selectRows(rows, call), MAX_WIRE_TOKEN_LENGTH);
     }
-    const token = formatWithin(state, [...rows], MAX_WIRE_TOKEN_LENGTH);
-    if (length <= MAX_ROWS_LENGTH) this.#whole = { token, version: state.version };
+    this.#whole = { token, version: state.version };
     return token;
   }
 }

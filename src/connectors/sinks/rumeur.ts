@@ -5,6 +5,7 @@
  * is the id of a peer with that source bucket, because cluster names and bucket names are not unique. The path
  * reveals a loop before the sink writes. Its last hop shows which keys of the target the connector may delete.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
 import { bytesFromJson, bytesToJson, isByteArray, isStoredBytes } from '../../contract/bytes-value.js';
 import type { Database } from '../../contract/database.js';
@@ -22,13 +23,13 @@ import type {
   SinkSession,
 } from '../../contract/connectors/sink.js';
 import type { RumeurSinkOptions } from '../../contract/connectors/sink-options.js';
-import { TargetBarrier } from './target-barrier.js';
 import { readPem } from './target-tls.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
-/** How long `open` waits for the barrier. A healthy target passes it sooner, which saves a sweep. */
-const BARRIER_WAIT_MS = 1_000;
+/** How long `open` waits for the target to catch up. A healthy target is faster, which saves a sweep. */
+const CATCH_UP_WAIT_MS = 1_000;
+const CATCH_UP_RETRY_MS = 1_000;
 /** Matches `via:<position>:<connector>:<bucket>:<holder>`. */
 const HOP_TAG = /^via:(?<position>\d+):(?<connector>[^:]+):(?<bucket>[^:]+):(?<holder>[^:]+)$/;
 /** The errors that can affect some keys or all of them. */
@@ -51,14 +52,14 @@ interface Hop {
 }
 
 interface OpenTarget {
-  db: Database;
+  readonly db: Database;
   readonly sinkSession: SinkSession;
   /** The ids of the peers that hold the target bucket. */
   readonly holders: readonly string[];
   /** In a leader bucket, only a linearizable read is sure to see the writes of a former runner. */
   readonly consistency: 'linearizable' | undefined;
-  /** In an `lww` bucket, reads see those writes once this barrier has passed. */
-  readonly barrier: TargetBarrier | undefined;
+  /** In an `lww` bucket, reads may miss those writes until the target has caught up. */
+  isBehind: boolean;
 }
 
 export class RumeurSink implements Sink {
@@ -73,8 +74,7 @@ export class RumeurSink implements Sink {
   }
 
   get isBehind(): boolean {
-    const barrier = this.#opened?.barrier;
-    return barrier?.isWaiting ?? false;
+    return this.#opened?.isBehind ?? false;
   }
 
   async open(sinkSession: SinkSession): Promise<undefined> {
@@ -93,14 +93,25 @@ export class RumeurSink implements Sink {
     const needsDisk = usesConsensus ? this.#options.acks === 'all' : this.#options.acks !== 0;
     if (sinkSession.fence && needsDisk) checkDurableHolder(name, placement);
     const consistency = usesConsensus ? 'linearizable' : undefined;
-    const barrier = usesConsensus ? undefined : new TargetBarrier(name);
     sinkSession.signal.throwIfAborted();
-    this.#opened = { db, sinkSession, holders, consistency, barrier };
-    if (barrier) await waitAtMost(barrier.wait(db, this.#options, sinkSession.signal), BARRIER_WAIT_MS);
+    this.#opened = { db, sinkSession, holders, consistency, isBehind: !usesConsensus };
+    await waitAtMost(this.#catchUp(this.#opened), CATCH_UP_WAIT_MS);
+  }
+
+  /** Resolves when the target's reads see the writes of earlier connections, or the connection has ended. */
+  async #catchUp(target: OpenTarget): Promise<void> {
+    const { signal } = target.sinkSession;
+    while (target.isBehind && !signal.aborted) {
+      // The runner logs that the sink is behind. Any other fault of the target also fails the writes.
+      const check = await target.db
+        .checkSync({ bucket: this.#options.bucket, signal })
+        .catch(() => undefined);
+      if (check?.inSync) target.isBehind = false;
+      else await sleep(CATCH_UP_RETRY_MS, undefined, { signal }).catch(() => undefined);
+    }
   }
 
   async write({ records }: SinkBatch): Promise<RejectedRecord[]> {
-    this.#applyBarrier();
     const { db, sinkSession } = this.#state;
     const { source, signal } = sinkSession;
     const sourceHolders = new Map<string, string | undefined>();
@@ -144,7 +155,6 @@ export class RumeurSink implements Sink {
   }
 
   async *scan(): AsyncIterable<RecordKey[]> {
-    this.#applyBarrier();
     const { db, sinkSession } = this.#state;
     const { bucket, keyPrefix } = this.#options;
     const range = { bucket, prefix: keyPrefix, limit: this.maxBatchRecords, signal: sinkSession.signal };
@@ -166,7 +176,6 @@ export class RumeurSink implements Sink {
   }
 
   async compare(records: readonly SinkRecord[]): Promise<{ record: SinkRecord; isMissing: boolean }[]> {
-    this.#applyBarrier();
     const entries = await Promise.all(records.map((record) => this.#readOwn(record))).catch(throwTargetError);
     return records.flatMap((record, i) => {
       const entry = entries[i];
@@ -181,11 +190,6 @@ export class RumeurSink implements Sink {
   get #state(): OpenTarget {
     assert(this.#opened !== undefined, 'the sink is open');
     return this.#opened;
-  }
-
-  #applyBarrier(): void {
-    const state = this.#state;
-    if (state.barrier) state.db = state.barrier.applyTo(state.db);
   }
 
   #toKey({ bucket, key }: RecordKey): string {

@@ -195,7 +195,7 @@ interface OperationMap<E extends Encoding = 'json'> {
   status: Call<[], Shared<'bucket'>, Schemas.Status>;
   clusterStatus: Call<[], { checkup?: boolean }, Schemas.ClusterStatus>;
   nodeSummary: Call<[], NoOptions, Schemas.NodeSummary>;
-  checkSync: Call<[], NoOptions, Schemas.SyncCheck>;
+  checkSync: Call<[], { bucket?: string }, Schemas.SyncCheck>;
   verify: Call<[], Shared<'bucket'> & { peer?: string }, Schemas.BucketComparison[]>;
   explain: Call<[key: string], Shared<'bucket' | 'maxValueBytes' | 'raw' | 'consistency'>, ExplainedKey<E>>;
   trace: Call<[version: string], Shared<'bucket'> & { shard?: number }, Schemas.Trace>;

@@ -194,10 +194,8 @@ export const nodeSummary = z.object({
   /** The responding peer's current time, in milliseconds since 1970. */
   clock: z.int(),
   status: peerSummary,
-  /** The responding peer's current writer id. Absent while it lacks the writes of earlier holders. */
+  /** The responding peer's current writer id. */
   writerId: id.exactOptional(),
-  /** The further witnesses of coarse session rows for which the peer answers, such as its pooled writer ids. */
-  witnesses: z.array(id).exactOptional(),
   /** The version vector of each bucket. */
   vectors: z.record(bucket, z.array(z.tuple([id as unknown as z.ZodType<WriterId>, intervals]))),
   /**

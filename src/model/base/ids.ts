@@ -41,11 +41,6 @@ export const TRUST_BUCKET = 'rumeur-trust' as BucketName;
  */
 export const WRITERS_BUCKET = 'rumeur-writers' as BucketName;
 
-/** The key in `WRITERS_BUCKET` of a witness's departure record. See `services/sessions/departures.ts`. */
-export const toDepartureKey = (witness: string): string => `departed:${witness}`;
-/** The key in `WRITERS_BUCKET` of the latest hand-in record of a writer id. */
-export const toHandInKey = (writerId: string): string => `handed-in:${writerId}`;
-
 /** The internal bucket that stores the definitions of buckets. See docs/internals/placement.md. */
 export const CATALOG_BUCKET = 'rumeur-catalog' as BucketName;
 

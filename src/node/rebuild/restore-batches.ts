@@ -27,18 +27,11 @@ function listRestoredCells({ bucket, cells }: BackupChunk): Cell[] {
   });
 }
 
-/**
- * Returns the batch that stores a chunk. It also adds the causes of each write to the vector of the chunk's
- * bucket, because a session would wait forever for a cause that is lost.
- */
+/** Returns the batch that stores a chunk. */
 export function consumeChunk(chunk: BackupChunk): StoreBatch {
-  const { name, vector } = chunk.bucket;
+  const { name } = chunk.bucket;
   const puts = [];
   for (const cell of listRestoredCells(chunk)) {
-    for (const { meta } of cell) {
-      if (!meta?.after) continue;
-      for (const [writerId, firstSeq, lastSeq] of meta.after) vector.add(writerId, firstSeq, lastSeq);
-    }
     puts.push({ bucket: name, key: getCellKey(cell), before: EMPTY_CELL, after: cell });
   }
   return { ...EMPTY_BATCH, puts };

@@ -1,6 +1,6 @@
 import { isId } from '../../model/base/ids.js';
 import { isIntervals } from '../../model/base/intervals.js';
-import { MAX_DEPENDENCIES } from '../../model/causal-dependencies.js';
+import { MAX_CAUSES } from '../../model/causal-dependencies.js';
 import {
   type EntryMeta,
   formatMeta,
@@ -25,8 +25,8 @@ const SAME_AS_PREVIOUS = 0;
 const MAX_EXPANDED_LENGTH = 32 * 2 ** 20;
 
 const MAX_HOST_LENGTH = 64;
-/** A dependency is `[writer id, first, last]`, and a version reference is `[stamp, writer id, seq]`. */
-const DEPENDENCY_LENGTH = 3;
+/** A cause is `[writer id, first, last, time]`, and a version reference is `[stamp, writer id, seq]`. */
+const CAUSE_LENGTH = 4;
 const VERSION_REF_LENGTH = 3;
 
 /** A validator for each known field. Unknown fields are accepted, so that later versions can add fields. */
@@ -38,8 +38,7 @@ const VALIDATORS: Readonly<Record<keyof EntryMeta, (value: unknown) => boolean>>
   owner: isOwner,
   follows: isVersionRef,
   fromBackup: (value) => value === true,
-  after: (value) => Array.isArray(value) && value.length <= MAX_DEPENDENCIES && value.every(isDependency),
-  inherited: isPositiveInteger,
+  causes: (value) => Array.isArray(value) && value.length <= MAX_CAUSES && value.every(isCause),
   deletedTotals: areDeletedTotals,
   pinnedTo: (value) => Array.isArray(value) && value.length <= MAX_PINS && value.every(isPin),
 };
@@ -112,10 +111,10 @@ function isOwner(value: unknown): boolean {
   return typeof host === 'string' && host.length <= MAX_HOST_LENGTH && Number.isSafeInteger(number);
 }
 
-function isDependency(value: unknown): boolean {
-  if (!Array.isArray(value) || value.length !== DEPENDENCY_LENGTH) return false;
-  const [writerId, ...bounds] = value as unknown[];
-  return isId(writerId) && isIntervals(bounds);
+function isCause(value: unknown): boolean {
+  if (!Array.isArray(value) || value.length !== CAUSE_LENGTH) return false;
+  const [writerId, lo, hi, time] = value as unknown[];
+  return isId(writerId) && isIntervals([lo, hi]) && isPositiveInteger(time);
 }
 
 function isVersionRef(value: unknown): boolean {

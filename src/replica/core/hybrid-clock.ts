@@ -1,11 +1,4 @@
-import {
-  type Stamp,
-  createStamp,
-  MAX_COUNTER,
-  maxStamp,
-  STAMP_ZERO,
-  stampMillis,
-} from '../../model/timestamp.js';
+import { type Stamp, createStamp, MAX_COUNTER, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
 
 /**
  * The amount by which this peer's last timestamp may exceed the clock drift limit. With a larger excess, this
@@ -33,7 +26,6 @@ export const isExhausted = (stamp: Stamp): boolean => stamp > MAX_STAMP;
  */
 export class HybridClock {
   #last: Stamp;
-  #peakBeforeRestart = STAMP_ZERO;
   readonly #maxDriftMs: number;
   /** A cache of the smallest timestamp for the wall-clock millisecond in `#now`. */
   #earliest = STAMP_ZERO;
@@ -49,11 +41,6 @@ export class HybridClock {
 
   get last(): Stamp {
     return this.#last;
-  }
-
-  /** The greatest timestamp so far. Unlike `last`, it does not fall with `restart`. */
-  get peak(): Stamp {
-    return maxStamp(this.#last, this.#peakBeforeRestart);
   }
 
   /** Returns the latest physical time that a timestamp may carry, in milliseconds since 1970. */
@@ -93,7 +80,6 @@ export class HybridClock {
 
   /** Resets the clock to `now`. The caller must switch to a new writer id. */
   restart(now: number): void {
-    this.#peakBeforeRestart = this.peak;
     this.#last = createStamp(Math.min(now, MAX_STAMP_MS));
   }
 

@@ -9,13 +9,7 @@ import type { StoreBatch } from '../state/store-interface.js';
 import type { VerifyResult } from './repair-result.js';
 import type { LeaderCommand, CommandResult } from '../../model/consensus/leader-command-types.js';
 import type { QuorumRecoveryResult } from '../../model/consensus/leadership.js';
-import type {
-  IdleWriter,
-  TracedWrite,
-  VectorSelection,
-  StatusResponse,
-  StatusRequest,
-} from '../../protocol/messages.js';
+import type { TracedWrite, VectorSelection, StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import type { PeerIdentity } from '../../protocol/authenticated-peer-identity.js';
 import type { BucketChange, CopyChange } from '../../model/placement/placement-view.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -192,7 +186,7 @@ export type RequestOutcome =
   | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
   /** `ended` lists the writer ids that no neighbour has taken. */
-  | { readonly kind: 'released'; readonly ended: readonly IdleWriter[] }
+  | { readonly kind: 'released' }
   /** The new definition, or the last definition of a deleted bucket. */
   | { readonly kind: 'bucketChanged'; readonly definition: BucketDefinition }
   /** `members` is the cluster size on which the quorum is based. */

@@ -1,23 +1,20 @@
 /** Reads and replaces the writer id of this peer. See "Writer ids" in docs/internals/replication.md. */
-import { type BucketName, toDepartureKey, type WriterId, WRITERS_BUCKET } from '../../model/base/ids.js';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest, prefix } from '../../model/base/intervals.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { IdleWriter } from '../../protocol/messages.js';
-import type { LastSeqs, StoredState, StoreView } from '../state/store-interface.js';
+import type { LastSeqs, StoredState } from '../state/store-interface.js';
 import { buildsOnOwnWrites, hasUnrecordedDrop } from '../state/writer-history.js';
 import type { BucketState } from './bucket-state.js';
 import type { LocalWrite } from './inputs-and-effects.js';
 import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
 
 /** Whether a starting peer may continue with the writer id of its store. */
-export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState, view: StoreView): boolean {
+export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState): boolean {
   // This disk may be an image from before the peer handed the id in.
   if (options.temporary) return false;
   // The id would repeat its versions if the bucket returned.
-  if (hasUnrecordedDrop(stored)) return false;
-  if (!stored.buckets.has(WRITERS_BUCKET)) return true;
-  // A departure record states that the id makes no more writes.
-  return view.get(WRITERS_BUCKET, toDepartureKey(stored.writerId)).length === 0;
+  return !hasUnrecordedDrop(stored);
 }
 
 /** Makes the next local write in a bucket follow all earlier writes of the writer id. */

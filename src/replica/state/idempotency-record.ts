@@ -57,7 +57,7 @@ export const fingerprintRequest = (ops: readonly (LocalOp | LeaderOp)[]): string
  */
 function listFields(op: LocalOp | LeaderOp): unknown[] {
   const fields = Object.entries(op).filter(([name, value]) => {
-    if (value === undefined || name === 'after') return false;
+    if (value === undefined || name === 'causes') return false;
     const isComputedExpiry = name === 'expiresAt' && 'ttlMs' in op;
     return !isComputedExpiry;
   });

@@ -27,11 +27,6 @@ export type DotOrder = 'falling' | 'rising';
 export interface StoreView {
   /** Returns bounds for the timestamps of a writer's entries without a disk read, or `undefined` if it has none. */
   getStampRange?(bucket: BucketName, writerId: WriterId): StampRange | undefined;
-  /**
-   * Returns a writer's last write up to sequence number `hi`, without a disk read. It considers all current
-   * writes, and the superseded ones that are still in the log.
-   */
-  findLastWrite?(bucket: BucketName, writerId: WriterId, hi: number): StampedSeq | undefined;
   /** Rises whenever the store adds an entry. */
   readonly position?: number;
   /** Returns at least the writers of the current entries that the store has added since it was at `position`. */
@@ -265,8 +260,6 @@ export interface StoredBucket {
   /** Absent if no batch has named the bucket in `copies`, as for a plain config bucket. */
   readonly copy?: StoredCopy | undefined;
 }
-
-export type StampedSeq = Pick<Entry, 'seq' | 'stamp'>;
 
 /** Inclusive bounds, which need not be tight. */
 export interface StampRange {

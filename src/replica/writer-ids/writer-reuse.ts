@@ -51,8 +51,8 @@ export class WriterReuse implements Component {
     retire: () => this.#stopLending(),
     stopLending: () => this.#stopLending(),
     releaseWriterIds: (turn, { request, includesOwn }) => {
-      const ended = this.#release(turn, includesOwn);
-      turn.reply(request, { kind: 'released', ended });
+      this.#release(turn, includesOwn);
+      turn.reply(request, { kind: 'released' });
     },
   };
 
@@ -64,7 +64,7 @@ export class WriterReuse implements Component {
     },
     writerIdNeeded: (turn) => this.#borrower.beforeWrite(turn.now),
     writerIdAbandoned: (turn, { writer }) => {
-      // A member has announced the id, and sessions rely on its former ids making no more writes.
+      // A member has announced the id, so other peers take all of its writes for writes of that member.
       if (!this.#core.options.durable && isTransferable(writer)) this.pool.add(turn, writer);
     },
   };
@@ -110,25 +110,23 @@ export class WriterReuse implements Component {
     }
   }
 
-  /** Hands ids to one neighbour. Returns those that it could not hand in, which no peer will use again. */
-  #release(turn: Turn, includesOwn: boolean): IdleWriter[] {
+  /** Hands ids to one neighbour. Without a neighbour, no peer uses them again. */
+  #release(turn: Turn, includesOwn: boolean): void {
     const core = this.#core;
     this.#stopLending();
     this.#borrower.stop();
     const recipient = this.#lenders.findRecipient(this.#isSuspect);
     const pooled = this.pool.takeAll();
     const own = describeOwnWriter(core);
-    // An earlier call may have reported the id as ended.
+    // An earlier call may have released the id.
     const releasesOwn = includesOwn && !core.hasReleasedWriterId && own.lastSeqs.length > 0;
     if (includesOwn) core.hasReleasedWriterId = true;
-    if (!recipient) return releasesOwn ? [...pooled, own] : pooled;
+    if (!recipient) return;
     for (const writer of pooled) turn.send(recipient, { type: 'writerTransfer', isReply: false, writer });
-    if (!releasesOwn) return [];
-    if (!isTransferable(own)) return [own];
+    if (!releasesOwn || !isTransferable(own)) return;
     // This needs no flush: a store that is not closed cleanly takes a new id anyway.
     switchWriterId(core, core.random.id() as WriterId);
     turn.send(recipient, { type: 'writerTransfer', isReply: false, writer: own });
-    return [];
   }
 
   end(turn: Turn): void {

@@ -55,7 +55,7 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
   return outcomes;
 }
 
-type BlindOp = PutOp & Pick<LocalOp, 'after'>;
+type BlindOp = PutOp & Pick<LocalOp, 'causes'>;
 
 const isBlind = (op: LocalOp): op is BlindOp =>
   'value' in op &&
@@ -118,12 +118,12 @@ class FrameDraft {
   }
 
   /** Reuses the metadata of the previous write if it is equal, so that it is serialised only once. */
-  #buildMeta({ expiresAt, tags, after }: BlindOp): EntryMeta | undefined {
-    const meta = after ? { ...buildMeta(expiresAt, tags), after } : buildMeta(expiresAt, tags);
+  #buildMeta({ expiresAt, tags, causes }: BlindOp): EntryMeta | undefined {
+    const meta = causes ? { ...buildMeta(expiresAt, tags), causes } : buildMeta(expiresAt, tags);
     if (!meta) return undefined;
     const last = this.#metas.at(-1);
     if (!last) return meta;
-    const isSame = last.expiresAt === meta.expiresAt && last.tags === meta.tags && last.after === after;
+    const isSame = last.expiresAt === meta.expiresAt && last.tags === meta.tags && last.causes === causes;
     return isSame ? last : meta;
   }
 

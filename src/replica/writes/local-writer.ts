@@ -2,11 +2,8 @@ import { splitIntoBatches } from '../../model/atomic-batch.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
-import {
-  buildRenewalDependencies,
-  type CausalMeta,
-  inheritDependencies,
-} from '../../model/causal-dependencies.js';
+import { mergeCauses } from '../../model/causal-dependencies.js';
+import type { Cause } from '../../model/entry-metadata.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
 import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
@@ -307,8 +304,8 @@ export class LocalWriter {
     // that the delete wins against a concurrent renewal on another peer.
     if ('touch' in op && !found) return { cell, found, content: undefined };
     if (content && !isSystemBucket(bucket.name)) this.#checkMemory(op, content, cell);
-    const causes = findDependencies(op, visible, bucket, this.#core.writerId);
-    if (content && causes) content = { ...content, meta: { ...content.meta, ...causes } };
+    const causes = findCauses(op, visible, this.#core.writerId, turn.wall);
+    if (content && causes) content = { ...content, meta: { ...content.meta, causes } };
     return { cell, found, content };
   }
 
@@ -550,16 +547,16 @@ function findGreatestAbove(writes: readonly { readonly above?: Stamp | undefined
   return greatest;
 }
 
-/** A renewal builds on the visible value, and an increment on this writer's total. */
-function findDependencies(
+/** A renewal inherits the causes of the visible value, and an increment those of this writer's total. */
+function findCauses(
   op: LocalOp,
   visible: Cell,
-  { vector }: BucketState,
   writerId: WriterId,
-): CausalMeta | undefined {
-  if ('touch' in op && visible[0]) return buildRenewalDependencies(op.after, visible[0], writerId, vector);
-  if (!('increment' in op)) return op.after && { after: op.after };
-  const earlier = visible.filter((entry) => entry.writerId === writerId).map(({ meta }) => meta?.after);
-  const after = inheritDependencies(op.after, earlier, vector);
-  return after && { after };
+  now: number,
+): readonly Cause[] | undefined {
+  if ('touch' in op) return mergeCauses([op.causes, visible[0]?.meta?.causes], now);
+  if (!('increment' in op)) return op.causes;
+  const total = visible.find((entry) => entry.writerId === writerId);
+  const inherited = total?.meta?.causes;
+  return inherited ? mergeCauses([op.causes, inherited], now) : op.causes;
 }

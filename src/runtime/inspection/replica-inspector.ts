@@ -19,15 +19,13 @@ import { createAuthorLookup } from './create-author-lookup.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
-import { isEvicted, isOmitted, type MemberRecord } from '../../protocol/member-records.js';
+import { isEvicted } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { describeOwnWriter } from '../../replica/core/own-writer-id.js';
 import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
 import type { Replica } from '../../replica/replica.js';
-import type { LastSeqs } from '../../replica/state/store-interface.js';
 import { findMissingDots, countUnconfirmed, remoteHas } from '../../replica/sync/remote-vectors.js';
 import type { ReplicaSupervisor, DiskState } from '../replica-supervisor.js';
 import {
@@ -131,35 +129,6 @@ export class ReplicaInspector {
     return this.#replica.core.options.durable;
   }
 
-  /** How long the cluster keeps the records of a peer that has left, in milliseconds. */
-  get retentionMs(): number {
-    return this.#replica.core.options.evictAfterMs;
-  }
-
-  /** Names this peer in the coarse row of a scan. Only a member can use its writer id, which it has announced. */
-  get scanWitness(): string {
-    return this.isDurable ? this.writerId : this.#replica.core.self.session;
-  }
-
-  /** Whether the serving copies have all writes of the current writer id, including those of earlier holders. */
-  hasOwnWrites(): boolean {
-    const { buckets, writerHistory, writerId } = this.#replica.core;
-    return [...writerHistory.lastSeqs.keys()].every((name) => {
-      const bucket = buckets.get(name);
-      return !bucket || isSystemBucket(name) || !writerHistory.isIncomplete(bucket, writerId);
-    });
-  }
-
-  /** The latest timestamp of any write that this peer has made or received. */
-  get peakStamp(): Stamp {
-    return this.#replica.core.clock.peak;
-  }
-
-  /** Lists the last sequence numbers of the current writer id, including those of earlier holders. */
-  listOwnLastSeqs(): LastSeqs {
-    return describeOwnWriter(this.#replica.core).lastSeqs;
-  }
-
   /** Lists the pooled writer ids of which no write is missing. */
   listPooledWriterIds(): WriterId[] {
     return this.#replica.listPooledWriterIds();
@@ -237,11 +206,6 @@ export class ReplicaInspector {
     return this.#replica.members.listActive().map(({ peer: id, name }) => ({ id, name }));
   }
 
-  /** Returns the last announcement of each past and present member. */
-  listAnnouncements(): MemberRecord[] {
-    return [...this.#replica.members.all()];
-  }
-
   /** Returns the ids of all past and present members. */
   listRecordedIds(): PeerId[] {
     return [...this.#replica.members.all()].map(({ peer }) => peer);
@@ -259,26 +223,6 @@ export class ReplicaInspector {
   isSuspected(peer: PeerId): boolean {
     const { liveness } = this.#replica;
     return liveness.isSuspect(peer) || liveness.isDown(peer);
-  }
-
-  /** Returns the writes that every member has announced and that every neighbour has. */
-  findStableWrites(bucket: BucketState): VersionVector {
-    const vectors = this.listRemoteVectors(bucket);
-    // A peer that knows of no member and has no link may be partitioned, so none of its writes is stable.
-    return vectors.length === 0
-      ? new VersionVector()
-      : vectors.reduce((all, vector) => all.intersect(vector), bucket.vector);
-  }
-
-  /** Returns the last known vector of each other member, and of each linked peer that shares the bucket. */
-  listRemoteVectors({ name }: BucketState): VersionVector[] {
-    const links = this.#links.filter(({ shared }) => shared.has(name));
-    const announced = [...this.#replica.members.listAnnouncedVectors(name)];
-    return [
-      // A session would wait for ever for the write in a placeholder.
-      ...announced.map(([, vector]) => (isOmitted(vector) ? new VersionVector() : vector)),
-      ...links.map((link) => link.vectors.get(name) ?? new VersionVector()),
-    ];
   }
 
   /** Whether a peer has ever announced a member record. */

@@ -198,7 +198,7 @@ function respond(
   const context = buildResponseContext(caller.services, operation, call);
   const result = execute(dispatcher, caller, operation.httpVariant ?? operation, call);
   return andThen(result, (response) => {
-    setSessionHeader(reply, response);
+    setSessionHeader(caller.services, reply, response);
     sendResult(request, reply, operation, context, response);
   });
 }
@@ -262,7 +262,7 @@ async function sendRows(
   // For a HEAD request, read only one row. Otherwise Fastify would read all rows just to discard them.
   const limited = reply.request.method === 'HEAD' ? { ...options, limit: 1 } : options;
   const result = await dispatcher.dispatch(caller, operation, args, limited);
-  setSessionHeader(reply, result);
+  setSessionHeader(caller.services, reply, result);
   const { value: pages } = result as RowsReply;
   async function* lines(): AsyncGenerator<string> {
     for await (const rows of pages) yield `${rows.map(renderLine).join('\n')}\n`;

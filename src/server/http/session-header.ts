@@ -1,12 +1,8 @@
 /** Carries session tokens in the header `Rumeur-Session`, in both directions. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Action, Reply } from '../../contract/operation.js';
-import {
-  MAX_TOKEN_LENGTH,
-  NEW_SESSION_TOKEN,
-  parseSession,
-  toToken,
-} from '../../model/base/session-token.js';
+import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
+import type { FullCaller } from '../../services/dispatcher.js';
 import type { HttpCall } from './request.js';
 
 export const SESSION_HEADER = 'rumeur-session';
@@ -22,14 +18,12 @@ export function addSession(call: HttpCall, { access }: Action, request: FastifyR
   return { ...call, options: Object.assign({ session }, call.options) };
 }
 
-function fitInHeader(token: string): string {
-  if (token.length <= MAX_TOKEN_LENGTH) return token;
-  // Encoding the session again gives a coarser token that fits.
-  return toToken(parseSession(token));
-}
-
 /** Sends the new token, or repeats the request's token if the call has not changed it. */
-export function setSessionHeader(reply: FastifyReply, { session }: Pick<Reply, 'session'>): void {
-  const token = session === undefined ? readSessionHeader(reply.request) : fitInHeader(session);
+export function setSessionHeader(
+  { sessions }: FullCaller['services'],
+  reply: FastifyReply,
+  { session }: Pick<Reply, 'session'>,
+): void {
+  const token = session === undefined ? readSessionHeader(reply.request) : sessions.shorten(session);
   if (token !== undefined) reply.header(SESSION_HEADER, token);
 }

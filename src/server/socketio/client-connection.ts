@@ -122,7 +122,7 @@ export class ClientConnection implements FullCaller {
     if (!isLibrary) return;
     const timeoutMs: unknown = socket.handshake.auth['timeoutMs'];
     if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) {
-      this.session = new ConnectionSession(this.services.sessions, this, timeoutMs);
+      this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
     const { keyBytes, valueBytes, valueDepth } = this.limits;
@@ -260,7 +260,7 @@ export class ClientConnection implements FullCaller {
       const session = usesSession(operation) ? this.#addSession(options) : undefined;
       const respond = (body: Reply): void => {
         if (!ack) return;
-        const sent = session?.recordReply(body) ?? body;
+        const sent = session?.recordReply(body) ?? this.#shortenToken(body);
         ack({ ok: true, ...sent });
       };
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
@@ -269,6 +269,12 @@ export class ClientConnection implements FullCaller {
     } catch (thrown) {
       this.#fail(thrown, name, ack);
     }
+  }
+
+  /** A library client keeps the rows of a session itself. Any other client stores the token as it is. */
+  #shortenToken(reply: Reply): Reply {
+    if (reply.session === undefined || this.#replies) return reply;
+    return { ...reply, session: this.services.sessions.shorten(reply.session) };
   }
 
   /** An update cannot be rejected, because the next call relies on it. So a failure ends the connection. */
@@ -283,7 +289,7 @@ export class ClientConnection implements FullCaller {
     }
   }
 
-  /** Forged rows can make this fail. That ends the connection, because no reply may arrive without its update. */
+  /** A failure ends the connection, because no reply may arrive without its update. */
   #takeUpdate(): SessionUpdate | undefined {
     try {
       return this.session?.takeUpdate();

@@ -28,6 +28,8 @@ export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'uncon
   readonly served: ReadonlySet<BucketName>;
 }
 
+type CatchUpDependencies = Pick<BackupDependencies, 'consensus' | 'diagnostics' | 'engine' | 'status'>;
+
 /** Whether a stored bucket belongs in the backup. */
 type BucketFilter = (name: BucketName) => boolean;
 
@@ -42,7 +44,7 @@ const createCatchingUpError = (reason: string): RumeurError =>
  * @throws RumeurError `CATCHING_UP`
  */
 export async function catchUp(
-  dependencies: BackupDependencies,
+  dependencies: CatchUpDependencies,
   selected: readonly string[] | undefined,
 ): Promise<CatchUpResult> {
   const { engine, status, consensus } = dependencies;
@@ -69,7 +71,7 @@ export async function catchUp(
  * transaction that is prepared now. The promise never rejects.
  */
 export async function takeBarriers(
-  { engine, consensus }: BackupDependencies,
+  { engine, consensus }: CatchUpDependencies,
   isSelected: BucketFilter,
 ): Promise<CatchUpResult> {
   const buckets = [...consensus.buckets.values()].filter(
@@ -89,7 +91,7 @@ export async function takeBarriers(
 
 /** Fetches the current writes of all peers. Returns the peers and buckets for which that failed. */
 async function fetchWrites(
-  { engine, diagnostics }: BackupDependencies,
+  { engine, diagnostics }: CatchUpDependencies,
   isSelected: BucketFilter,
 ): Promise<CatchUpResult> {
   const isConnected = (peer: { id: string }): boolean =>

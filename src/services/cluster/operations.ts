@@ -4,6 +4,7 @@ import { pickOptions } from '../../contract/shared-options.js';
 import { defineArgument, defineOption, flagOption, textOption } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { signedLabels } from '../../model/security/trust-statement-schemas.js';
+import { syncBucket } from './sync-bucket.js';
 import { verifyAllBuckets, verifyBucket } from './verify-buckets.js';
 import type { BucketComparison } from '../../contract/schemas/status.js';
 import type { ResolvedBucket } from '../placement/bucket-names.js';
@@ -110,12 +111,21 @@ export const CLUSTER_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'checkSync',
     summary: 'compares version vectors with every linked peer, and returns whether all are in sync',
+    options: {
+      bucket: textOption(
+        'instead, make a holder of each shard of this bucket fetch the writes of all peers, and return whether it has them',
+      ),
+    },
     output: ({ reply, syncCheck }) => reply(syncCheck),
     access: 'read',
     resource: 'cluster',
     http: { method: 'GET', path: '/check-sync' },
-    uses: ['cluster'],
-    handler: async ({ services }) => ({ value: await services.cluster.checkSync() }),
+    uses: ['cluster', 'placement'],
+    handler: async (caller, _args, { bucket }) => {
+      const { cluster, placement } = caller.services;
+      if (bucket === undefined) return { value: await cluster.checkSync() };
+      return { value: await syncBucket(caller, placement.resolve(bucket).stored) };
+    },
   }),
   defineOperation({
     name: 'verify',

@@ -1,5 +1,5 @@
 /*
- * Restores the whole version vectors from shortened status responses. Backups and sessions need them to decide
+ * Restores the whole version vectors from shortened status responses. Backups need them to decide
  * whether this peer has every write of another peer.
  *
  * The omitted rows usually equal those of a vector that this peer already knows, and the hash proves it.

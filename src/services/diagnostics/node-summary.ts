@@ -77,7 +77,7 @@ export function buildNodeSummary(
       ...(checkup && { checkup }),
     },
     unreachable: listUnreachable(local),
-    ...describeWitnesses(local),
+    writerId: inspector.writerId,
     ...summarizeVectors(buckets, traced, vectorsOf?.buckets),
     ...(moving.length > 0 && { copies }),
     ...(trustHash !== undefined && { trustHash }),
@@ -185,15 +185,4 @@ export function listExpectedPeers({ engine, clock }: LocalState): ExpectedPeer[]
     const disconnectedMs = hasDowntime ? Math.max(0, clock - disconnectedAt) : 0;
     return { id: id ?? url ?? '', name, url, disconnectedMs };
   });
-}
-
-function describeWitnesses({
-  engine: { inspector },
-}: LocalState): Pick<NodeSummary, 'writerId' | 'witnesses'> {
-  const witnesses: string[] = inspector.listPooledWriterIds();
-  if (!inspector.isDurable) witnesses.push(inspector.scanWitness);
-  return {
-    ...(inspector.hasOwnWrites() && { writerId: inspector.writerId }),
-    ...(witnesses.length > 0 && { witnesses }),
-  };
 }

@@ -25,7 +25,7 @@ import {
 } from './decommission-checks.js';
 import type { DecommissionState } from './decommission-state.js';
 import { type DecommissionStep, MAX_STEP_WAIT_MS } from './decommission-step.js';
-import { recordDeparture, releaseWriterIds } from '../sessions/departures.js';
+import { releaseWriterIds } from './release-writer-ids.js';
 import { handOver } from './handover.js';
 import { planVoterChanges } from './voter-changes.js';
 import { pollUntil } from '../../contract/poll-until.js';
@@ -166,7 +166,6 @@ async function handOverAll({ engine, state }: DecommissionDependencies): Promise
   // A replica that restarted after a disk failure would acknowledge its own writes again.
   engine.enqueue({ kind: 'retire' });
   await handOver(engine, { members: 'linked', withinMs: MAX_STEP_WAIT_MS });
-  await recordDeparture(engine, engine.peerId);
   await state.enter('handed-over');
 }
 

@@ -1,27 +1,19 @@
 import type { SessionUpdate } from '../../contract/client-handshake.js';
 import type { Reply } from '../../contract/operation.js';
 import {
-  coversBucket,
-  formatSession,
   formatWithin,
-  isCoarse,
-  isPruned,
   MAX_WIRE_TOKEN_LENGTH,
   parseSession,
-  type Session,
   type SessionRow,
 } from '../../model/base/session-token.js';
-import { listDifference, SessionState } from '../../model/base/sessions/session-state.js';
+import { SessionState } from '../../model/base/sessions/session-state.js';
 import type { Dot } from '../../model/vector/dot.js';
-import { type CallerSession, createRequest, formatRequest, type SessionRequest } from './session-request.js';
-import type { SessionCaller, SessionService } from './session-service.js';
+import { type CallerSession, formatRequest, type SessionRequest } from './session-request.js';
+import type { SessionService } from './session-service.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
-/** With more rows, a connection forgets the writes that every member has. */
-const MAX_EXACT_ROWS = 32;
 /** The cache of requests is cleared after their texts have reached this total length. */
 const MAX_CACHED_REQUEST_LENGTH = 65_536;
-const PRUNE_INTERVAL_MS = 1_000;
 /** A client must have time to ask this many peers, or it would get `TIMEOUT` instead of `SESSION_BEHIND`. */
 const WAITS_PER_TIMEOUT = 4;
 
@@ -34,10 +26,8 @@ const WAITS_PER_TIMEOUT = 4;
  */
 export class ConnectionSession implements CallerSession {
   readonly #sessions: SessionService;
-  readonly #caller: SessionCaller;
   readonly #waitMs: number;
   readonly #state = new SessionState();
-  #pruneAt = 0;
   /** What the calls have made or read since the last reply packet. */
   readonly #unreported = new SessionState();
   /** The latest write in each stored bucket, if `#unreported` still lacks its rows. */
@@ -49,9 +39,8 @@ export class ConnectionSession implements CallerSession {
   #addedLength = 0;
 
   /** @param timeoutMs how long the client waits for a reply */
-  constructor(sessions: SessionService, caller: SessionCaller, timeoutMs: number) {
+  constructor(sessions: SessionService, timeoutMs: number) {
     this.#sessions = sessions;
-    this.#caller = caller;
     const timeoutShareMs = Math.max(1, Math.floor(timeoutMs / WAITS_PER_TIMEOUT));
     this.#waitMs = Math.min(MAX_SESSION_WAIT_MS, timeoutShareMs);
   }
@@ -68,13 +57,7 @@ export class ConnectionSession implements CallerSession {
   }
 
   #forget(token: string): void {
-    const state = this.#state;
-    const rows = [...parseSession(token).rows.values()];
-    // A coarse row summarizes other rows, but does not list them. So a coarse row in the token may refer to
-    // any stored row, and a stored coarse row may include any row of the token.
-    if (rows.some((row) => isCoarse(row) && !isPruned(row))) state.rows.clear();
-    const storedCoarseRows = [...state.rows.values()].filter(isCoarse);
-    state.remove([...rows, ...storedCoarseRows]);
+    this.#state.remove(parseSession(token).rows.values());
     this.#requests.clear();
   }
 
@@ -94,20 +77,17 @@ export class ConnectionSession implements CallerSession {
   #buildRequest(bucket: string): SessionRequest {
     const rows = new Map<string, SessionRow>();
     for (const [key, row] of this.#state.rows) {
-      if (coversBucket(row, bucket)) rows.set(key, row);
+      if (row.bucket === bucket) rows.set(key, row);
     }
     // The client has checked the identity of the cluster, so the token needs none.
     const session = { cluster: '', rows };
     const token = formatWithin(session, [...rows.values()], MAX_WIRE_TOKEN_LENGTH);
-    return createRequest(formatRequest(token, this.#waitMs), session, this.#waitMs);
+    return { text: formatRequest(token, this.#waitMs), session, plainWaitMs: this.#waitMs };
   }
 
   /** Discards the cached requests that lack the changed rows. */
   #invalidate(changed: readonly SessionRow[]): void {
-    for (const row of changed) {
-      if (isCoarse(row)) this.#requests.clear();
-      else this.#requests.delete(row.bucket);
-    }
+    for (const row of changed) this.#requests.delete(row.bucket);
   }
 
   record(rows: Iterable<SessionRow>): void {
@@ -140,35 +120,13 @@ export class ConnectionSession implements CallerSession {
     state.cluster = this.#sessions.cluster;
     this.#unreported.rows.clear();
     this.#invalidate(addedRows);
-    const remaining = this.#pruneIfDue();
-    let removed: string | undefined;
-    const wasPruned = remaining !== state;
-    if (wasPruned) {
-      const stable = listDifference(state, remaining);
-      this.#requests.clear();
-      state.remove(stable);
-      const replacementRows = state.add(remaining);
-      addedRows.push(...replacementRows);
-      removed = formatWithin(state, stable, MAX_WIRE_TOKEN_LENGTH);
-    }
-    if (addedRows.length === 0 && removed === undefined) return undefined;
-    const added = formatSession(state, addedRows);
+    if (addedRows.length === 0) return undefined;
+    const added = formatWithin(state, addedRows, MAX_WIRE_TOKEN_LENGTH);
     this.#limitSize(added);
-    return { added, removed };
+    return { added };
   }
 
-  /** Returns the state itself if nothing is pruned. */
-  #pruneIfDue(): Session {
-    const state = this.#state;
-    // A pruned row must be renewed when the members change.
-    const needsPruning = state.rows.size > MAX_EXACT_ROWS || [...state.rows.values()].some(isPruned);
-    if (!needsPruning) return state;
-    if (performance.now() < this.#pruneAt) return state;
-    this.#pruneAt = performance.now() + PRUNE_INTERVAL_MS;
-    return this.#sessions.prune(state, this.#caller);
-  }
-
-  /** Makes the rows coarse if they no longer fit in a token. It measures them only now and then. */
+  /** Drops the rows that no longer fit in a token. It measures them only now and then. */
   #limitSize(added: string): void {
     this.#addedLength += added.length;
     if (this.#addedLength < MAX_WIRE_TOKEN_LENGTH) return;

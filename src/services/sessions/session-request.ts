@@ -1,31 +1,19 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
 import { getBucket, type Options } from '../../contract/shared-options.js';
-import { isId } from '../../model/base/ids.js';
-import { has, highest, subtract } from '../../model/base/intervals.js';
-import {
-  createInvalidSessionError,
-  isCoarse,
-  listWitnesses,
-  parseSession,
-  type Session,
-  type SessionRow,
-} from '../../model/base/session-token.js';
+import { has } from '../../model/base/intervals.js';
+import { parseSession, type Session, type SessionRow } from '../../model/base/session-token.js';
 import type { Dot } from '../../model/vector/dot.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_SESSION_WAIT_MS } from './session-waiters.js';
 
 /** Such as `plain250:`, where the number is `plainWaitMs`. */
 const PLAIN_PREFIX = /^plain(\d{1,4}):/;
-/** Every shard of a call checks the coarse rows. An issued token has less than half as many intervals. */
-const MAX_COARSE_INTERVALS = 256;
-const MAX_WITNESSES = 2_048;
 
 /** The option `session` of a call that belongs to `caller.session`. It is no token, and never leaves the peer. */
 export const CONNECTION_SESSION = 'connection';
 
 /** The session of a plain client's connection, as a call uses it. */
 export interface CallerSession {
-  /** Returns what a call in a stored bucket must wait for. @throws `SESSION_INVALID` */
+  /** Returns what a call in a stored bucket must wait for. */
   getRequest(bucket: string): SessionRequest;
   /** Adds the writes that a call has made or read. */
   record(rows: Iterable<SessionRow>): void;
@@ -55,7 +43,6 @@ export interface SessionRequest {
   /** The request as an option. */
   readonly text: string;
   readonly session: Session;
-  readonly coarseRows: readonly SessionRow[];
   /** How long the call of a plain client may wait. `undefined` for an explicit session. */
   readonly plainWaitMs: number | undefined;
 }
@@ -68,40 +55,7 @@ export function parseRequest(text: string): SessionRequest {
   const [prefix = '', waitMs] = PLAIN_PREFIX.exec(text) ?? [];
   const session = parseSession(text.slice(prefix.length));
   const plainWaitMs = waitMs === undefined ? undefined : Math.min(Number(waitMs), MAX_SESSION_WAIT_MS);
-  return createRequest(text, session, plainWaitMs);
-}
-
-/** Validates the untrusted rows of a session. @throws `SESSION_INVALID` */
-export function createRequest(
-  text: string,
-  session: Session,
-  plainWaitMs: number | undefined,
-): SessionRequest {
-  const rows = [...session.rows.values()];
-  if (!rows.every((row) => isCoarse(row) || isId(row.writerId))) {
-    throw createInvalidSessionError('has an invalid writer id');
-  }
-  const coarseRows = rows.filter(isCoarse);
-  if (coarseRows.flatMap(listWitnesses).length > MAX_WITNESSES) {
-    throw createInvalidSessionError('names too many peers');
-  }
-  // Each interval is a pair of numbers.
-  const intervalCount = coarseRows.reduce((sum, { seqs }) => sum + seqs.length / 2, 0);
-  if (intervalCount > MAX_COARSE_INTERVALS) {
-    throw createInvalidSessionError('has too many coarse rows');
-  }
-  return { text, session, coarseRows, plainWaitMs };
-}
-
-/** Returns a write of the session that the vector of a bucket lacks. */
-export function findMissingWrite({ rows }: Session, name: string, vector: VersionVector): Dot | undefined {
-  for (const { bucket, writerId, seqs } of rows.values()) {
-    if (bucket !== name) continue;
-    const missing = subtract(seqs, vector.get(writerId));
-    const seq = highest(missing);
-    if (seq > 0) return { writerId, seq };
-  }
-  return undefined;
+  return { text, session, plainWaitMs };
 }
 
 /** A request has few rows, so a scan is faster than building the key of one. */

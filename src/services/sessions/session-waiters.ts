@@ -126,8 +126,8 @@ export class SessionWaiters {
 const createBehindError = ({ bucket }: WaitRequest): RumeurError =>
   new RumeurError(
     'SESSION_BEHIND',
-    `this peer lacks writes in bucket '${toUserName(bucket)}' that the session has seen`,
+    `this peer lacks writes in bucket '${toUserName(bucket)}' that the session has seen, or is still catching up after its start`,
     {
-      hint: "retry, use another peer, or read with consistency: 'stale'. If the writes are lost, start a new session or call resetSession()",
+      hint: "retry, use another peer, or read with consistency: 'stale'. If the writes are lost, the session recovers within 10 minutes, or at once after resetSession()",
     },
   );

@@ -13,7 +13,6 @@ interface MembershipSnapshot {
   /** The hashed ids of all past and present members. */
   readonly knownIds: ReadonlySet<string>;
   readonly isMember: boolean;
-  readonly isFetching: boolean;
   readonly isCaughtUp: boolean;
 }
 
@@ -36,14 +35,9 @@ export class TokenScope {
     return `${this.#nameHash}_${this.#view.clusterId}`;
   }
 
-  /** Whether this peer has caught up since its start. Until then, it may lack writes that it once reported. */
+  /** Whether this peer has caught up since its start. Until then, it may lack writes that no row names any more. */
   get isCaughtUp(): boolean {
-    return this.#view.isCaughtUp;
-  }
-
-  /** Whether this peer is new, restarted or no member, and is still fetching writes from a neighbour. */
-  get isFetching(): boolean {
-    return this.#view.isFetching;
+    return this.#hasSynced || this.#view.isCaughtUp;
   }
 
   /**
@@ -67,11 +61,11 @@ export class TokenScope {
   }
 
   /**
-   * Call this after a wait has failed. A member that reaches all of its peers has every record by then.
+   * Call this after a wait for an unrecognized token has failed. A member that reaches all of its peers has every record by then.
    * @throws `SESSION_INVALID`
    */
-  rejectIfForeign(session: Session): void {
-    if (this.recognizes(session) || !this.#view.isMember) return;
+  rejectIfForeign(): void {
+    if (!this.#view.isMember) return;
     if (this.#engine.inspector.knownPeers().every(({ state }) => state === 'connected')) {
       throw createInvalidSessionError('belongs to another cluster with the same name');
     }
@@ -96,18 +90,19 @@ export class TokenScope {
     const { inspector, peerId } = this.#engine;
     const members = inspector.members().map(({ id }) => id);
     const [smallest] = members.sort();
-    const isMember = members.includes(peerId);
     this.#hasSynced ||= this.#passesSyncCheck();
-    // A write becomes stable only once every member has it. A peer that is no member may still lack it.
-    const hasStableWrites = isMember && this.#hasSynced;
-    const isFetching = !hasStableWrites && inspector.measureCatchUp().source !== undefined;
     return {
       until: performance.now() + REFRESH_MS,
       clusterId: smallest === undefined ? '' : hashText(smallest),
       knownIds: new Set(inspector.listRecordedIds().map(hashText)),
-      isMember,
-      isFetching,
-      isCaughtUp: this.#hasSynced && !isFetching,
+      isMember: members.includes(peerId),
+      isCaughtUp: this.#hasSynced || !this.#expectsWrites(),
     };
+  }
+
+  /** Readiness also waits for leaders and for unreachable peers, which need not delay a session. */
+  #expectsWrites(): boolean {
+    const { isWaiting, isIsolated, isEmpty } = this.#engine.inspector.measureCatchUp();
+    return isWaiting || (isIsolated && isEmpty);
   }
 }

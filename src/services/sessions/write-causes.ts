@@ -1,50 +1,63 @@
-import { toDependencies } from '../../model/causal-dependencies.js';
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { VersionVector } from '../../model/vector/version-vector.js';
+import { intersect, pairs } from '../../model/base/intervals.js';
+import { isRecent, type Session } from '../../model/base/session-token.js';
+import { mergeCauses } from '../../model/causal-dependencies.js';
+import type { Cause } from '../../model/entry-metadata.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 
+interface RunningWrites {
+  calls: number;
+  causes: readonly Cause[] | undefined;
+}
+
 /**
- * Makes the writes of a session record their causal dependencies.
+ * Makes the writes of a session record their causes.
  *
- * A call such as `clear` writes in several steps, so the dependencies are set for the bucket while the call
- * runs. Concurrent writes of other callers record them too. That is harmless, because this peer has them all.
+ * A call such as `clear` writes in several steps, so the causes are set for the bucket while the call runs.
+ * Concurrent writes of other callers record them too. That is harmless, because this peer has them all.
  */
 export class WriteCauses {
   readonly #engine: Engine;
-  readonly #running = new Map<BucketName, { calls: number; dots: VersionVector }>();
+  readonly #running = new Map<BucketName, RunningWrites>();
 
   constructor(engine: Engine) {
     this.#engine = engine;
   }
 
-  /**
-   * Runs a call whose writes depend on `causes`.
-   * @param stable the writes that every member has. No write needs to record them.
-   */
-  async run<T>(
-    bucket: BucketName,
-    causes: VersionVector,
-    stable: VersionVector,
-    call: () => T | Promise<T>,
-  ): Promise<T> {
-    const running = getOrCreate(this.#running, bucket, () => ({ calls: 0, dots: new VersionVector() }));
+  /** Runs a call whose writes depend on what the session has seen in the bucket. */
+  run<T>(session: Session, bucket: BucketState, call: () => T | Promise<T>): T | Promise<T> {
+    if (session.rows.size === 0) return call();
+    const causes = listCauses(session, bucket, this.#engine.now());
+    return causes.length === 0 ? call() : this.#runAfter(causes, bucket.name, call);
+  }
+
+  async #runAfter<T>(causes: readonly Cause[], bucket: BucketName, call: () => T | Promise<T>): Promise<T> {
+    const running = getOrCreate(this.#running, bucket, () => ({ calls: 0, causes: undefined }));
     running.calls++;
-    if (!causes.within(running.dots)) {
-      // The causes of this call come first, so that `MAX_DEPENDENCIES` omits those of earlier calls.
-      const dots = causes.clone();
-      dots.merge(running.dots.minus(stable));
-      running.dots = dots;
-      this.#engine.setWriteDependencies(bucket, toDependencies(dots));
-    }
+    running.causes = mergeCauses([causes, running.causes], this.#engine.now());
+    this.#engine.setWriteCauses(bucket, running.causes);
     try {
       return await call();
     } finally {
       running.calls--;
       if (running.calls === 0) {
         this.#running.delete(bucket);
-        this.#engine.setWriteDependencies(bucket, undefined);
+        this.#engine.setWriteCauses(bucket, undefined);
       }
     }
   }
+}
+
+/** A token is untrusted. A cause that this peer lacks, or whose time lies ahead, would delay other sessions. */
+function listCauses({ rows }: Session, { name, vector }: BucketState, now: number): Cause[] {
+  const causes: Cause[] = [];
+  for (const row of rows.values()) {
+    if (row.bucket !== name || !isRecent(row.time, now)) continue;
+    const time = Math.floor(Math.min(row.time, now));
+    const held = intersect(row.seqs, vector.get(row.writerId));
+    for (const [lo, hi] of pairs(held)) causes.push([row.writerId, lo, hi, time]);
+  }
+  return causes;
 }

@@ -7,12 +7,7 @@ import { type Dot, isSameDot } from '../../model/vector/dot.js';
 import { compareEntries, type Entry } from '../../model/entry.js';
 import { type Frame, FrameEntry } from '../../protocol/frame/frame.js';
 import type { IndexRange } from '../../model/key-range.js';
-import type {
-  StampedSeq,
-  StampRange,
-  StoreSnapshot,
-  StoreView,
-} from '../../replica/state/store-interface.js';
+import type { StampRange, StoreSnapshot, StoreView } from '../../replica/state/store-interface.js';
 import { BucketIndex, type Slots } from './bucket-index.js';
 import type { FrameLocation } from './writer-frames.js';
 import { IndexSnapshot } from './index-snapshot.js';
@@ -357,10 +352,6 @@ export class LogIndex implements StoreView {
     const frame = bucket?.getOnlyFrame(writerId)?.frame;
     if (!frame) return bucket?.getFrames(writerId);
     return { oldest: frame.stamp(0), newest: frame.stamp(frame.count - 1) };
-  }
-
-  findLastWrite(name: BucketName, writerId: WriterId, hi: number): StampedSeq | undefined {
-    return this.#buckets.get(name)?.getFrames(writerId)?.findLastWrite(hi);
   }
 
   get position(): number {

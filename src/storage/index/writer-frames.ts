@@ -1,6 +1,6 @@
 import { lowerBound } from '../../model/base/collections.js';
 import type { Entry } from '../../model/entry.js';
-import type { DotOrder, StampedSeq, StampRange } from '../../replica/state/store-interface.js';
+import type { DotOrder, StampRange } from '../../replica/state/store-interface.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { maxStamp, type Stamp } from '../../model/timestamp.js';
 
@@ -69,21 +69,6 @@ export class WriterFrames implements StampRange {
       if (i < frame.count && frame.seq(i) === seq) slots.push(base + i);
     }
     return slots;
-  }
-
-  /** Returns the last stored write up to sequence number `hi`, even if it is superseded. */
-  findLastWrite(hi: number): StampedSeq | undefined {
-    let last: StampedSeq | undefined;
-    for (let at = this.#firstAbove(hi) - 1; at >= 0; at--) {
-      const lastSeq = last?.seq ?? 0;
-      // An earlier frame can have a later write only if the frames overlap.
-      const highestRemaining = Math.min(hi, this.#maxSeqs[at] as number);
-      if (lastSeq >= highestRemaining) break;
-      const { frame } = this.#frames[at] as FrameLocation;
-      const i = frame.findIndex(hi + 1) - 1;
-      if (frame.seq(i) > lastSeq) last = { seq: frame.seq(i), stamp: frame.stamp(i) };
-    }
-    return last;
   }
 
   copy(): FrameLocation[] {

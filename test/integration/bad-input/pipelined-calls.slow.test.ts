@@ -150,7 +150,7 @@ test('a session update during a transaction cannot keep its keys locked', async 
   const auth = { ...LIBRARY_HANDSHAKE, timeoutMs: 10_000, token };
   const socket = await connect(`http://127.0.0.1:${peer.port}`, { transports: ['websocket'], auth });
   const session = parseSession(peer.sessionToken());
-  const forged = [...session.rows.values()].map((row) => ({ ...row, writerId: 'forged' as WriterId }));
+  const forged = [...session.rows.values()].map((row) => ({ ...row, writerId: 'f'.repeat(21) as WriterId }));
   const items = buckets.map((bucket) => ({ bucket, key: 'n', incr: 1 }));
   // The first transaction loads the coordinator. The next one then prepares before the update arrives.
   expect(await sendForCodes(socket, [['txn', items, {}]])).toEqual(['OK']);

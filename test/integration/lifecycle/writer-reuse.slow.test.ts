@@ -7,8 +7,8 @@ import { Proxy } from '../../tools/proxy.js';
 import { SecurePeers } from '../../tools/secure-peers.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { waitForHolders } from '../placement/router/cluster.js';
-import { declare, nameBuckets, read, writeToAll } from '../sessions/long-tokens.js';
-import { hasCoarseWriters, retryWhileBehind } from '../sessions/peer-pair.js';
+import { declare, nameBuckets, readAll, writeToAll } from '../sessions/many-buckets.js';
+import { retryWhileBehind } from '../sessions/peer-pair.js';
 import { RemovalCluster } from './removal-cluster.js';
 
 jest.setTimeout(60_000);
@@ -83,7 +83,7 @@ test('a borrower inherits the idempotency records of an id, but not its ephemera
   await second.close();
 });
 
-test('a coarse token follows its writer id to a borrower, and outlives a restart of the lender', async () => {
+test('a session token follows its writer id to a borrower, and outlives a restart of the lender', async () => {
   const names = nameBuckets(50);
   const config = {
     ...PLAIN,
@@ -103,14 +103,13 @@ test('a coarse token follows its writer id to a borrower, and outlives a restart
     proxy.partition();
     await eventually('the borrower is cut off', async () => (await main.getPeers()).length === 0);
     const token = await writeToAll(second, names);
-    expect(hasCoarseWriters(token)).toBe(true);
-    expect(await getOutcomeCode(read(main, token, names))).toBe('SESSION_BEHIND');
+    expect(await getOutcomeCode(readAll(main, token, names))).toBe('SESSION_BEHIND');
     proxy.heal();
     await second.close();
     await eventually('the id is pooled', async () => (await readTableSize(main, 'pooled_writer_ids')) === 1);
     await main.close();
     const restarted = await peers.open('main', config);
-    expect(await retryWhileBehind(() => read(restarted, token, names))).toBe(1);
+    expect(await retryWhileBehind(() => readAll(restarted, token, names))).toEqual(names.map(() => 1));
   } finally {
     await proxy.close();
   }

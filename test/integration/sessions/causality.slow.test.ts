@@ -4,9 +4,6 @@ import { type Database, Peer } from '../../../src/index.js';
 import { has } from '../../../src/model/base/intervals.js';
 import { parseSession } from '../../../src/model/base/session-token.js';
 import { dotFromText } from '../../../src/model/vector/dot.js';
-import { eventually } from '../../tools/eventually.js';
-import { findFreePorts } from '../../tools/ports.js';
-import { Proxy } from '../../tools/proxy.js';
 import { record, retryWhileBehind } from './peer-pair.js';
 
 const buckets = {
@@ -15,31 +12,16 @@ const buckets = {
   visits: { policy: 'counter' },
   tags: { policy: 'set' },
 } as const;
-let peers: Peer[];
 let a: Peer;
 let b: Peer;
-let proxy: Proxy;
 
-// The third peer has a link to `b` that delivers nothing, so `b` never knows that every peer has a write.
 beforeAll(async () => {
-  const gossip = { discovery: false, pingTimeoutMs: 600_000 };
-  const config = { storage: 'memory', log: { level: 'silent' }, gossip, buckets } as const;
-  const [port = 0] = await findFreePorts(1);
-  proxy = await Proxy.to(port);
-  b = await Peer.open({ ...config, port });
-  a = await Peer.open({ ...config, port: 0, peers: [port] });
-  const cutOff = await Peer.open({ ...config, port: 0, peers: [proxy.port] });
-  peers = [a, b, cutOff];
-  await eventually('b has two links', async () => {
-    const neighbours = await b.getPeers();
-    return neighbours.filter(({ state }) => state === 'connected').length === 2;
-  });
-  proxy.hold('both');
+  const config = { port: 0, storage: 'memory', log: { level: 'silent' }, buckets } as const;
+  b = await Peer.open(config);
+  a = await Peer.open({ ...config, peers: [b.port] });
+  await a.whenSynced();
 }, 60_000);
-afterAll(async () => {
-  await proxy.close();
-  await Promise.all(peers.map((peer) => peer.close()));
-});
+afterAll(() => Promise.all([a.close(), b.close()]));
 
 function dependsOn(token: string, bucket: string, version: string | undefined): boolean {
   const dot = dotFromText(version ?? '');

@@ -3,13 +3,12 @@ import { connect } from '../../../src/client/connect.js';
 import type { Database } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { getOutcomeCode } from '../../tools/voters.js';
-import { hasCoarseWriters, openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
+import { openPair, type PeerPair, record, retryWhileBehind } from './peer-pair.js';
 
-const MANY = Array.from({ length: 70 }, (_, i) => `bucket-${i}`);
 let pair: PeerPair;
 
 beforeAll(async () => {
-  pair = await openPair(Object.fromEntries(MANY.map((name) => [name, {}])));
+  pair = await openPair();
 }, 60_000);
 beforeEach(() => pair.sync(), 60_000);
 afterAll(() => pair.close());
@@ -201,26 +200,3 @@ test('a session does not read a write before that write is durable', async () =>
     return first === 'write';
   });
 });
-
-test('a token is coarse while a member lacks its writes, and shrinks afterwards', async () => {
-  pair.network.partition();
-  const session = pair.a.session();
-  await Promise.all(MANY.map((name) => session.bucket(name).set('k', 1)));
-  const coarse = session.sessionToken();
-  const read = (db: Database): Promise<unknown> => db.session(coarse).bucket('bucket-0').get('k');
-  expect(coarse.length).toBeLessThan(2048);
-  expect(await getOutcomeCode(read(pair.b))).toBe('SESSION_BEHIND');
-  expect(await read(pair.a)).toBe(1);
-  expect(await session.bucket('bucket-0').get('k')).toBe(1);
-  await pair.sync();
-  expect(await retryWhileBehind(() => read(pair.b))).toBe(1);
-  const moved = pair.b.session(coarse);
-  for (const db of [session, moved]) {
-    await eventually('the token is pruned', async () => {
-      await db.set('tick', 1);
-      return !hasCoarseWriters(db.sessionToken());
-    });
-  }
-  const values = await Promise.all(MANY.map((name) => retryWhileBehind(() => moved.bucket(name).get('k'))));
-  expect(values).toEqual(MANY.map(() => 1));
-}, 60_000);

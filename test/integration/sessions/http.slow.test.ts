@@ -50,14 +50,14 @@ describe('the header Rumeur-Session', () => {
     expect(getToken(await send(b, '/key/city'))).toBe('none');
   }, 60_000);
 
-  test('covers the later pages of a streamed scan', async () => {
+  test('covers the writes that precede a streamed scan, also on its later pages', async () => {
     const { a, b, network } = pair;
     for (const key of ['page/1', 'page/2', 'page/3']) await a.set(key, 'x'.repeat(60_000));
     await pair.sync();
     network.partition();
     const headers = { accept: 'application/x-ndjson', 'Rumeur-Session': 'new' };
-    const scan = await fetch(`http://localhost:${a.port}/entries?prefix=page/`, { headers });
     await a.set('page/4', 'late');
+    const scan = await fetch(`http://localhost:${a.port}/entries?prefix=page/`, { headers });
     expect(await scan.text()).toContain('page/3');
     const read = (): Promise<unknown> => b.session(getToken(scan)).get('page/4');
     expect(await getOutcomeCode(read())).toBe('SESSION_BEHIND');

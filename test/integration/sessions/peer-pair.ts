@@ -2,7 +2,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConfigInput, type Database, Peer } from '../../../src/index.js';
-import { isCoarse, isPruned, parseSession } from '../../../src/model/base/session-token.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
@@ -20,7 +19,7 @@ export interface PeerPair {
 /** How far the clock of `b` is behind, in milliseconds. It is within the permitted drift. */
 const SKEW_MS = 20_000;
 
-export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promise<PeerPair> {
+export async function openPair(): Promise<PeerPair> {
   const folder = await mkdtemp(join(tmpdir(), 'rumeur-sessions-'));
   const [portA = 0, portB = 0] = await findFreePorts(2);
   const proxies = await Promise.all([Proxy.to(portA), Proxy.to(portB)]);
@@ -41,7 +40,6 @@ export async function openPair(moreBuckets: ConfigInput['buckets'] = {}): Promis
       visits: { policy: 'counter' },
       tags: { policy: 'set' },
       seats: { policy: 'leader', voters: [urlA], forward: true },
-      ...moreBuckets,
     },
   });
   const a = await Peer.open({ ...configure('a'), port: portA, advertise: urlA });
@@ -89,7 +87,3 @@ export async function record(db: Database, action: (session: Database) => Promis
   await action(session);
   return session.sessionToken();
 }
-
-/** Whether a token has a coarse row that names writers. A pruned row is coarse too, but does not count. */
-export const hasCoarseWriters = (token: string): boolean =>
-  [...parseSession(token).rows.values()].some((row) => isCoarse(row) && !isPruned(row));

@@ -101,10 +101,9 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
   await waitUntilLinked(a, b);
   await a.createBucket('wide', { shards: 64, replicas: 2 });
   await waitForHolders(a, 'wide', 2);
-  // While a holder is down, no row can be pruned.
   await b.close();
   const proxy = await Proxy.to(a.port);
-  await using db = await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 30_000 });
+  await using db = await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 30_000, onWarning: jest.fn() });
   const wide = db.bucket('wide');
   const session = db.session();
   try {
@@ -132,6 +131,8 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
   }
 
   const restarted = await cluster.open('b', [a]);
+  // A token may lack room for some shards, so the peer must have their writes already.
+  await eventually('b has caught up', async () => (await restarted.checkSync({ bucket: 'wide' })).inSync);
   for (const token of [db.sessionToken(), session.sessionToken()]) {
     expect(token.length).toBeLessThanOrEqual(2000);
     const values = await retryWhileBehind(() => restarted.session(token).bucket('wide').getMany(KEYS));

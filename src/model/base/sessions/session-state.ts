@@ -2,13 +2,17 @@ import { findShard } from '../find-shard.js';
 import { DEFAULT_BUCKET } from '../ids.js';
 import { subtract } from '../intervals.js';
 import {
-  ALL_BUCKETS,
-  findUnseen,
+  findNewestTime,
+  includesRow,
+  MAX_ROW_AGE_MS,
   mergeRow,
   type Session,
   type SessionRow,
   toRowKey,
 } from '../session-token.js';
+
+/** A session looks for ended rows whenever its rows show that this much time has passed, in milliseconds. */
+const SWEEP_INTERVAL_MS = 60_000;
 
 /** A call whose arguments and options have not been validated yet. */
 export interface SessionCall {
@@ -20,12 +24,18 @@ export interface SessionCall {
 /** The operations whose first argument names all keys that they use. */
 const KEYED_CALLS = /^(get|entry|smembers|set|delete|touch|incr|sadd|srem|getMany|setMany|batch)$/;
 
-/** A session that changes in place. Its rows are ordered by their last change, oldest first. */
+/**
+ * A session that changes in place. Its rows are ordered by their last change, oldest first.
+ *
+ * It reads no clock, because that of a client may be wrong. A new row shows which older rows have ended.
+ */
 export class SessionState implements Session {
   cluster = '';
+  hasDroppedWrites = false;
   /** Increases with every change of the rows, so that callers can cache what they derive from them. */
   version = 0;
   readonly rows = new Map<string, SessionRow>();
+  #sweptAt = 0;
 
   /**
    * Adds some rows of another session. Returns those that had new writes.
@@ -33,20 +43,31 @@ export class SessionState implements Session {
    */
   add(from: Session, rows: Iterable<SessionRow> = from.rows.values()): SessionRow[] {
     this.cluster = from.cluster || this.cluster;
+    if (from.hasDroppedWrites) this.hasDroppedWrites = true;
     this.version++;
     const added: SessionRow[] = [];
     for (const row of rows) {
       const key = toRowKey(row);
       const before = this.rows.get(key);
       const merged = mergeRow(before, row);
-      // `union` returns its first argument if the second has nothing new.
-      if (merged.seqs === before?.seqs) continue;
+      if (merged === before) continue;
       // Deleting the row first moves it to the end of the map.
       this.rows.delete(key);
       this.rows.set(key, merged);
       added.push(row);
     }
+    if (added.length > 0) this.#sweepIfDue(findNewestTime(added));
     return added;
+  }
+
+  #sweepIfDue(time: number): void {
+    const isDue = time - this.#sweptAt >= SWEEP_INTERVAL_MS || isFarAhead(this.#sweptAt, time);
+    if (!isDue) return;
+    this.#sweptAt = time;
+    for (const [key, row] of this.rows) {
+      const hasEnded = time - row.time >= MAX_ROW_AGE_MS;
+      if (hasEnded || isFarAhead(row.time, time)) this.rows.delete(key);
+    }
   }
 
   /** Removes the given writes, wherever that shortens a row. */
@@ -61,24 +82,14 @@ export class SessionState implements Session {
       else if (seqs.length < before.seqs.length) this.rows.set(key, { ...before, seqs });
     }
   }
-
-  /**
-   * Applies the reply of one call, although other calls may have changed the session in the meantime. This is
-   * a three-way merge: it removes the writes that the peer pruned, and adds the rows that the peer extended.
-   */
-  mergeReply(sent: Session, received: Session): void {
-    this.remove(listDifference(sent, received));
-    this.add(received, listUnseen(sent, received.rows.values()));
-  }
 }
 
-/** Lists the rows that have writes which the session lacks. */
-export const listUnseen = (session: Session, rows: Iterable<SessionRow>): SessionRow[] =>
-  [...rows].filter((row) => findUnseen(session, row).length > 0);
+/** Two recent rows are never this far apart, so the later time is forged or comes from a wrong clock. */
+const isFarAhead = (time: number, recentTime: number): boolean => time - recentTime > 2 * MAX_ROW_AGE_MS;
 
-/** Lists the writes of `session` that `other` lacks. */
-export const listDifference = (session: Session, other: Session): SessionRow[] =>
-  listUnseen(other, session.rows.values()).map((row) => ({ ...row, seqs: findUnseen(other, row) }));
+/** Lists the rows that would change the session. */
+export const listUnseen = ({ rows: known }: Session, rows: Iterable<SessionRow>): SessionRow[] =>
+  [...rows].filter((row) => !includesRow(known.get(toRowKey(row)), row));
 
 /** Returns the rows of the buckets and shards that a call may use. If in doubt, it includes a row. */
 export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: SessionCall): SessionRow[] {
@@ -87,16 +98,14 @@ export function selectRows(rows: Iterable<SessionRow>, { name, args, options }: 
   const qualifiedName = typeof options['bucket'] === 'string' ? options['bucket'] : DEFAULT_BUCKET;
   const bucket = qualifiedName.includes('@') ? qualifiedName.split('@')[0] : qualifiedName;
   const prefix = `${bucket}@`;
-  const selected = [...rows].filter(
-    (row) => row.bucket === bucket || row.bucket === ALL_BUCKETS || row.bucket.startsWith(prefix),
-  );
+  const selected = [...rows].filter((row) => row.bucket === bucket || row.bucket.startsWith(prefix));
   const shards = selected.find((row) => row.shards)?.shards;
   if (!shards || !KEYED_CALLS.test(name)) return selected;
   // The first argument is one item or a list of items.
   const items = [args[0]].flat();
   const usedShards = new Set(items.map((item) => findShard(getItemKey(item), shards)));
   return selected.filter((row) => {
-    // Such a row is coarse, or belongs to another definition of the bucket.
+    // Such a row belongs to another definition of the bucket.
     const hasOtherLayout = row.shards !== shards;
     // The name of a shard ends with its number, after a dot.
     return hasOtherLayout || usedShards.has(Number(row.bucket.split('.')[1]));

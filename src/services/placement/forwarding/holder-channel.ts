@@ -10,6 +10,7 @@ import { VERIFY_COPY } from '../../cluster/verify-buckets.js';
 import { READ_VOTERS } from '../../consensus/read-voters.js';
 import type { Caller, Operation } from '../../define-operation.js';
 import { findOperation, validateOptions } from '../../dispatcher.js';
+import { SYNC_COPY } from '../../cluster/sync-bucket.js';
 import { COUNT_KEYS } from '../count-keys.js';
 import { MARKING_CODEC } from './marked-values.js';
 import type { PacketOf, RelayStream } from './relay-stream.js';
@@ -25,6 +26,7 @@ const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 const PEER_OPERATIONS: readonly Operation[] = [
   READ_VOTERS,
   VERIFY_COPY,
+  SYNC_COPY,
   COUNT_KEYS,
   FIND_CURSOR,
   PULL_FEED,

@@ -3,8 +3,6 @@ import { connect } from '../../../../src/client/connect.js';
 import type { Peer } from '../../../../src/index.js';
 import { RumeurStore } from '../../../../src/integrations/express-session.js';
 import { findShard } from '../../../../src/model/base/find-shard.js';
-import { hasCoarseWriters } from '../../sessions/peer-pair.js';
-import { eventually } from '../../../tools/eventually.js';
 import { TestCluster, waitForHolders } from './cluster.js';
 
 const cluster = new TestCluster();
@@ -96,12 +94,9 @@ test('a scan of many shards leaves a session token that fits in a cookie', async
   await a.createBucket('wide', { shards: 64, replicas: 1 });
   await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'wide', 1)));
   await Promise.all(KEYS.map((key) => a.bucket('wide').set(key, 1)));
-  // A token omits a write only after its holders have announced it.
-  await eventually('the token of a scan is short', async () => {
-    const session = b.session();
-    expect(await session.bucket('wide').keys().toArray()).toEqual(KEYS);
-    return !hasCoarseWriters(session.sessionToken());
-  });
+  const session = b.session();
+  expect(await session.bucket('wide').keys().toArray()).toEqual(KEYS);
+  expect(session.sessionToken().length).toBeLessThanOrEqual(2000);
 }, 60_000);
 
 test('a scan that cannot reach a shard fails by name, and the other shards still work', async () => {

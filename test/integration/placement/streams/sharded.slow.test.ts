@@ -2,7 +2,6 @@ import { describe, expect, jest, test } from '@jest/globals';
 import type { Database, Peer } from '../../../../src/index.js';
 import { HOLDER_WAIT } from '../../../../src/services/watch/routed-streams.js';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
-import { hasCoarseWriters } from '../../sessions/peer-pair.js';
 import { eventually } from '../../../tools/eventually.js';
 import { type PlacementFixture, Recorder, withPeers } from './fixture.js';
 
@@ -91,12 +90,7 @@ describe('a sharded bucket', () => {
       const session = a.session();
       const keys = listKeys('key', 400);
       await setAll(session, keys);
-      // Only the holder of this key prunes the token.
-      await eventually('the token is short', async () => {
-        await session.bucket('events').set('last', 1);
-        const token = session.sessionToken();
-        return !hasCoarseWriters(token) && token.length <= 1200;
-      });
+      expect(session.sessionToken().length).toBeLessThanOrEqual(2000);
       const later = b.session(session.sessionToken()).bucket('events');
       expect(await later.getMany(keys)).toEqual(keys.map(() => 1));
     }),

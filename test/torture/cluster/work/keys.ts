@@ -318,12 +318,31 @@ async function continueSession(round: Round): Promise<void> {
   await round.read('get in the session', send, (state) => state === toValueState(value));
 }
 
+/** A session that has read another client's write must read it through any other client too. */
+async function repeatSessionRead(round: Round): Promise<void> {
+  round.useNewKey();
+  const { key, value, options, choose } = round;
+  const writer = round.useLibraryClient();
+  if (!(await round.write('set', value, () => writer.set(key, value, options)))) return;
+  const session = round.useLibraryClient().session();
+  const first = await round.call('get in a new session', () => session.get(key, options));
+  if (first.status !== 'acknowledged' || first.value !== value) return;
+  const other = round.useLibraryClient().session(session.sessionToken());
+  const scanKey = async (): Promise<unknown> => {
+    const entries = await other.entries({ ...options, prefix: key }).toArray();
+    return entries.find((entry) => entry.key === key)?.value;
+  };
+  const send = choose.chance(0.5) ? scanKey : () => other.get(key, options);
+  await round.read('read again in the session', send, (state) => state === toValueState(value));
+}
+
 type Operations = Partial<Record<PlannedBucket['policy'], ((round: Round) => Promise<void>)[]>>;
 
 const READS = [get, getMany, scan];
 const VALUES = [...READS, set, set, set, batch, remove, remove, clear, setIfAbsent, load];
 const TTLS = [get, set, setWithTtl, setWithTtl, setWithTtl, touch];
 const COUNTERS = [increment, increment, incrementWithKey, createDeletableCounter, deleteCounter];
+const SESSIONS = [continueSession, repeatSessionRead];
 const TAGS = [get, setWithTag, setWithTag, invalidate];
 
 /** The operations of each workload, by policy. An operation that is listed twice is twice as frequent. */
@@ -340,12 +359,7 @@ const OPERATIONS = {
   ephemeral: { lww: [setEphemeral, setEphemeral, setEphemeral, remove, remove, setEphemeralAndClose] },
   counters: { counter: COUNTERS, leader: COUNTERS },
   reconnects: { lww: [setOnNewConnection], leader: [setOnNewConnection] },
-  sessions: {
-    lww: [continueSession],
-    fww: [continueSession],
-    siblings: [continueSession],
-    leader: [continueSession],
-  },
+  sessions: { lww: SESSIONS, fww: SESSIONS, siblings: SESSIONS, leader: SESSIONS },
 } satisfies Record<string, Operations>;
 
 export function createKeyWorkloads(

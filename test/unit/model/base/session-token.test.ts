@@ -1,20 +1,12 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import type { WriterId } from '../../../../src/model/base/ids.js';
-import { fromAscending, NO_INTERVALS, subtract } from '../../../../src/model/base/intervals.js';
+import { fromAscending, has } from '../../../../src/model/base/intervals.js';
 import {
   addRows,
-  ESTIMATE_MARK,
-  findUnseen,
-  coversBucket,
+  formatSession,
   hashText,
-  createCoarseRow,
-  isCoarse,
-  isPruned,
-  listWitnesses,
-  MAX_WIRE_TOKEN_LENGTH,
   toToken,
   parseSession,
-  pruneSession,
   type Session,
   type SessionRow,
 } from '../../../../src/model/base/session-token.js';
@@ -23,39 +15,41 @@ import { findShard } from '../../../../src/model/base/find-shard.js';
 import { selectRows, SessionState } from '../../../../src/model/base/sessions/session-state.js';
 import fc from '../../../tools/properties.js';
 
-const EMPTY: Session = { cluster: hashText('rumeur'), rows: new Map() };
-const PRUNED = createCoarseRow('*', ['~', 'peer1', 'peer2'], [1, 99]);
+const EMPTY: Session = { cluster: hashText('rumeur'), hasDroppedWrites: false, rows: new Map() };
+const NOW = 1_700_000_000_000;
+const WRITER = 'a'.repeat(21) as WriterId;
 const INVALID = expect.objectContaining({ code: 'SESSION_INVALID' }) as unknown as Error;
 
 const anyWriterId = fc.constantFrom(...['a', '-', '_'].map((letter) => letter.repeat(21) as WriterId));
 const anySeq = fc.oneof(fc.integer({ min: 1, max: 8 }), fc.constant(2 ** 53 - 1));
 const anyRow: fc.Arbitrary<SessionRow> = fc.record({
   bucket: fc.constantFrom('default', 'a-b_c'),
+  shards: fc.constantFrom(undefined, 4),
   writerId: anyWriterId,
+  time: fc.constantFrom(NOW, NOW + 1_000),
+  isWrite: fc.boolean(),
   seqs: fc.uniqueArray(anySeq, { minLength: 1 }).map((seqs) => fromAscending(seqs.sort((a, b) => a - b))),
 });
 const anyRows = fc.array(anyRow, { minLength: 1, maxLength: 6 });
 const anyToken = anyRows.map((rows) => toToken(addRows(EMPTY, rows)));
 
-/** Returns a function that looks up the stable sequence numbers of a row. */
-const findIn = (stable: Session) => (row: SessionRow) =>
-  stable.rows.get(`${row.bucket}.${row.writerId}`)?.seqs ?? NO_INTERVALS;
+const createRow = (bucket: string, more: Partial<SessionRow> = {}): SessionRow => ({
+  bucket,
+  writerId: WRITER,
+  seqs: [1, 9],
+  time: NOW,
+  isWrite: false,
+  ...more,
+});
 
-function mergeReply(current: Session, sent: Session, received: Session): Session {
-  const state = new SessionState();
-  state.add(current);
-  state.mergeReply(sent, received);
-  return state;
-}
-
-const roundTrip = (session: Session): Session => parseSession(toToken(session));
+const listBuckets = ({ rows }: Session): string[] => Array.from(rows.values(), ({ bucket }) => bucket);
 
 const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
 
 function listShardRows(buckets: number, shards: number, writers: number): SessionRow[] {
   const names = range(buckets).flatMap((i) => range(shards).map((shard) => `b${i}@id.${shard}`));
   const writerIds = range(writers).map((i) => String(i).padEnd(21, 'x') as WriterId);
-  return names.flatMap((bucket) => writerIds.map((writerId) => ({ bucket, shards, writerId, seqs: [1, 9] })));
+  return names.flatMap((bucket) => writerIds.map((writerId) => createRow(bucket, { shards, writerId })));
 }
 
 describe('a call needs the rows', () => {
@@ -80,8 +74,8 @@ describe('a call needs the rows', () => {
 describe('a session token', () => {
   test('round-trips, and needs no escaping in a cookie or a URL', () => {
     fc.assert(
-      fc.property(anyRows, fc.boolean(), (rows, hasPrunedRow) => {
-        const session = addRows(EMPTY, hasPrunedRow ? [...rows, PRUNED] : rows);
+      fc.property(anyRows, fc.boolean(), (rows, hasDroppedWrites) => {
+        const session = addRows({ ...EMPTY, hasDroppedWrites }, rows);
         const token = toToken(session);
         expect(parseSession(token)).toEqual(session);
         expect(encodeURIComponent(token)).toBe(token);
@@ -104,180 +98,99 @@ describe('a session token', () => {
   test.each(['.5.1', '.0.1', '.1', '', '.1.zzzzzzzzzzzz', '.1.2.2.3'])(
     'is rejected if it has a correct checksum and the bounds "%s"',
     (bounds) => {
-      const text = `2abc!default.${'a'.repeat(21)}${bounds}`;
+      const text = `3abc!default.${WRITER}${bounds}-1`;
       expect(() => parseSession(`${text}!${hashText(text)}`)).toThrow(INVALID);
     },
   );
+});
 
-  test.each([
-    [100, 4, 3, 3],
-    [1, 4, 100, 1],
-  ])('of %i buckets, %i shards and %i writers has %i coarse rows', (buckets, shards, writers, count) => {
-    const rows = listShardRows(buckets, shards, writers);
-    const token = toToken(addRows(EMPTY, rows));
-    const coarse = [...parseSession(token).rows.values()].filter(isCoarse);
-    expect(token.length).toBeLessThan(2000);
-    expect(encodeURI(token)).toBe(token);
-    expect(coarse).toHaveLength(count);
-    expect(coarse.flatMap(listWitnesses)).toHaveLength(writers);
-    const isCovered = (bucket: string) => coarse.some((row) => coversBucket(row, bucket));
-    const uncovered = rows.filter(({ bucket }) => !isCovered(bucket));
-    expect(uncovered).toEqual([]);
+describe('a token without room for all rows', () => {
+  /** Each row is one second newer than the previous one. */
+  const createRows = (prefix: string, count: number, more: Partial<SessionRow>): SessionRow[] =>
+    range(count).map((i) => createRow(`${prefix}${i}`, { ...more, time: (more.time ?? NOW) + 1_000 * i }));
+
+  test('keeps the writes and the newest reads, and reports nothing', () => {
+    const writes = createRows('w', 10, { isWrite: true, time: NOW - 60_000 });
+    const onDrop = jest.fn();
+    const token = toToken(addRows(EMPTY, [...writes, ...createRows('r', 200, {})]), onDrop);
+    const kept = listBuckets(parseSession(token));
+    expect(token.length).toBeLessThanOrEqual(2000);
+    expect(kept).toEqual(expect.arrayContaining(['w0', 'w9', 'r199']));
+    expect(kept).not.toContain('r0');
+    expect(onDrop).not.toHaveBeenCalled();
+  });
+
+  test('drops the oldest writes, and reports that once for its session', () => {
+    const writes = createRows('w', 200, { isWrite: true });
+    const onDrop = jest.fn();
+    const first = parseSession(toToken(addRows(EMPTY, writes), onDrop));
+    toToken(addRows(first, writes), onDrop);
+    expect(listBuckets(first)).toContain('w199');
+    expect(listBuckets(first)).not.toContain('w0');
+    expect(onDrop).toHaveBeenCalledTimes(1);
+  });
+
+  test('does not report writes that have ended', () => {
+    const ended = createRows('w', 200, { isWrite: true, time: NOW - 900_000 });
+    const onDrop = jest.fn();
+    const token = toToken(addRows(EMPTY, [...ended, createRow('read')]), onDrop);
+    expect(listBuckets(parseSession(token))).toEqual(['read']);
+    expect(onDrop).not.toHaveBeenCalled();
   });
 });
 
-describe('concurrent replies', () => {
-  test('lose only stable writes, in any order, and then mark the session as pruned', () => {
-    // `sentAt` picks the earlier state of the session that the call carried. Its reply adds the rows `seen`.
-    const anyCall = fc.record({ sentAt: fc.nat(), seen: anyRows, prunes: fc.boolean() });
-    fc.assert(
-      fc.property(fc.array(anyCall, { maxLength: 8 }), anyRows, (calls, stableRows) => {
-        const findStable = findIn(addRows(EMPTY, stableRows));
-        const states = [EMPTY];
-        for (const { sentAt, seen, prunes } of calls) {
-          const sent = states[sentAt % states.length] as Session;
-          const extended = addRows(sent, seen);
-          const received = prunes ? pruneSession(extended, PRUNED, findStable) : extended;
-          states.push(mergeReply(states.at(-1) as Session, sent, received));
-        }
-        const last = states.at(-1) as Session;
-        const all = addRows(
-          EMPTY,
-          calls.flatMap(({ seen }) => seen),
-        );
-        const isMarkedPruned = [...last.rows.values()].some(isPruned);
-        for (const row of all.rows.values()) {
-          const mayBeLost = isMarkedPruned ? findStable(row) : [];
-          const lost = findUnseen(last, row);
-          expect(subtract(lost, mayBeLost)).toEqual([]);
-        }
-        // The session also contains nothing that no reply has added.
-        const allowed = addRows(all, [PRUNED]);
-        for (const row of last.rows.values()) expect(findUnseen(allowed, row)).toEqual([]);
-      }),
-    );
-  });
-
-  test('remove the rows that a peer has pruned', () => {
-    fc.assert(
-      fc.property(anyRows, (rows) => {
-        const sent = addRows(EMPTY, rows);
-        const received = pruneSession(sent, PRUNED, findIn(sent));
-        const merged = mergeReply(sent, sent, received);
-        expect([...merged.rows.values()]).toEqual([PRUNED]);
-      }),
-    );
-  });
+test('a token has room for about 50 pairs of a shard and a writer', () => {
+  const rows = range(45).map((shard) => createRow(`events@k3x9ab12c2008.${shard}`, { shards: 64 }));
+  expect(parseSession(toToken(addRows(EMPTY, rows))).rows.size).toBe(rows.length);
 });
 
-test.each(['sequential', 'concurrent'])('pruning bounds a row that every %s reply extends', (kind) => {
-  const writerId = 'a'.repeat(21) as WriterId;
-  let session = EMPTY;
-  // The session makes every tenth write, and all earlier writes are stable by then.
-  for (let seq = 10; seq <= 1000; seq += 10) {
-    const extended = addRows(session, [{ bucket: 'default', writerId, seqs: [seq, seq] }]);
-    const findStable = (row: SessionRow) => (isPruned(row) ? [] : [1, seq - 1]);
-    const received = pruneSession(extended, PRUNED, findStable);
-    session = kind === 'sequential' ? received : mergeReply(session, session, received);
-  }
-  const rows = [...session.rows.values()];
-  expect(rows.filter(isPruned)).toEqual([PRUNED]);
-  expect(rows.filter((row) => !isPruned(row))).toMatchObject([{ seqs: [1000, 1000] }]);
-});
-
-test('a coarse token keeps its pruned row and all of its writers, also if it is shortened twice', () => {
-  const first = roundTrip(addRows(EMPTY, [PRUNED, ...listShardRows(1, 4, 300)]));
-  const second = roundTrip(addRows(first, listShardRows(100, 4, 1)));
-  const [pruned, coarse] = second.rows.values();
-  expect(pruned).toEqual(PRUNED);
-  expect(listWitnesses(coarse as SessionRow)).toHaveLength(300);
-});
-
-describe('the timestamp of a row', () => {
-  const toStamp = (time: number): string => `-${String(time).padStart(12, '0')}`;
-  const listStamps = ({ rows }: Session): unknown[] => [...rows.values()].map(({ stamp }) => stamp);
-
-  test.each([
-    ['exact', 1, 2, [4, 3, 2, 1]],
-    ['coarse for each writer', 100, 2, [400, 399]],
-    ['coarse for each of 50 writers', 1, 50, range(50).map((i) => 100 - i)],
-    ['coarse for all writers', 1, 100, [200]],
-  ])(
-    'is the latest of the rows that it represents in a token that is %s',
-    (_, buckets, writers, expected) => {
-      const rows = listShardRows(buckets, 2, writers);
-      const falling = rows.map((row, i) => ({ ...row, stamp: toStamp(rows.length - i) }));
-      expect(listStamps(roundTrip(addRows(EMPTY, falling)))).toEqual(expected.map(toStamp));
-      expect(listStamps(roundTrip(addRows(EMPTY, falling.toReversed())))).toEqual(
-        expected.map(toStamp).reverse(),
-      );
-    },
-  );
-
-  test.each([
-    [40, 40],
-    [100, 0],
-  ])('is an estimate in %d rows, of which %d stay exact', (count, exactCount) => {
-    const known = listShardRows(1, 256, 1).map((row) => ({ ...row, stamp: toStamp(1) }));
-    const writerId = 'e'.repeat(21) as WriterId;
-    const stamp = toStamp(2) + ESTIMATE_MARK;
-    const estimated = listShardRows(1, count, 1).map((row) => ({ ...row, writerId, stamp }));
-    const session = roundTrip(addRows(EMPTY, [...known, ...estimated]));
-    expect([...session.rows.values()].filter((row) => !isCoarse(row))).toHaveLength(exactCount);
-    expect(new Set(listStamps(session))).toEqual(new Set([toStamp(1), stamp]));
+describe('a row', () => {
+  test('keeps only the newest of scattered sequence numbers', () => {
+    const scattered = range(1_000).map((i) => createRow('b', { seqs: [2 * i + 1, 2 * i + 1] }));
+    const [row] = parseSession(toToken(addRows(EMPTY, scattered))).rows.values();
+    expect(row?.seqs).toHaveLength(32);
+    expect(has(row?.seqs ?? [], 1_999)).toBe(true);
   });
 
-  test('does not fall when older writes are added or removed', () => {
-    const older = { bucket: 'b', writerId: 'a'.repeat(21) as WriterId, seqs: [1, 1], stamp: toStamp(1) };
+  test('has the time of its newest write, in any order', () => {
+    const older = createRow('b', { seqs: [1, 1], isWrite: true });
+    const newer = createRow('b', { seqs: [5, 5], time: NOW + 5_000 });
+    const expected = [{ ...newer, seqs: [1, 1, 5, 5], isWrite: true }];
+    expect([...addRows(EMPTY, [older, newer]).rows.values()]).toEqual(expected);
+    expect([...addRows(EMPTY, [newer, older]).rows.values()]).toEqual(expected);
+  });
+
+  test('leaves a session once a later row shows that it has ended', () => {
     const state = new SessionState();
-    state.add(EMPTY, [{ ...older, seqs: [5, 5], stamp: toStamp(5) }, older]);
-    state.remove([older]);
-    expect(listStamps(state)).toEqual([toStamp(5)]);
+    state.add(EMPTY, [createRow('first')]);
+    state.add(EMPTY, [createRow('second', { time: NOW + 500_000 })]);
+    expect(listBuckets(state)).toEqual(['first', 'second']);
+    state.add(EMPTY, [createRow('third', { time: NOW + 600_000 })]);
+    expect(listBuckets(state)).toEqual(['second', 'third']);
   });
-});
-
-test('the writers of many shards do not become witnesses for other buckets', () => {
-  const exact = { bucket: 'default', writerId: 'a'.repeat(21) as WriterId, seqs: [1, 1] };
-  const { rows } = roundTrip(addRows(EMPTY, [exact, ...listShardRows(2, 256, 3)]));
-  const listCovering = (bucket: string) => [...rows.values()].filter((row) => coversBucket(row, bucket));
-  expect(listCovering('default')).toEqual([exact]);
-  expect(listCovering('b1@id.7').flatMap(listWitnesses)).toHaveLength(3);
 });
 
 test.each(['plain', 'placed@id', 'sharded@id.1'])(
   'a row of %s refers to an earlier writer by its index',
   (bucket) => {
     const writerIds = range(1_400).map((i) => String(i).padEnd(21, 'x') as WriterId);
-    const earlier = writerIds.map((writerId) => ({ bucket: 'a', writerId, seqs: [1, 9] }));
+    const earlier = writerIds.map((writerId) => createRow('a', { writerId }));
     const session = addRows(EMPTY, [...earlier, ...earlier.map((row) => ({ ...row, bucket }))]);
-    const token = toToken(session, MAX_WIRE_TOKEN_LENGTH);
+    const token = formatSession(session, [...session.rows.values()]);
     expect(token.match(/x{17}/g)).toHaveLength(writerIds.length);
     expect([...parseSession(token).rows]).toEqual([...session.rows]);
   },
 );
 
-test.each([
-  ['no earlier writer', '!a.~0.1.1'],
-  ['a list of witnesses, which could be long', `!*.${'w'.repeat(25)}.1.1!a.~0.1.1`],
-])('a token is rejected if a row refers to %s', (_, rows) => {
-  const text = `2${rows}`;
+test('a token is rejected if a row refers to no earlier writer', () => {
+  const text = '3!a.~0.1.1-1';
   expect(() => parseSession(`${text}!${hashText(text)}`)).toThrow(INVALID);
-});
-
-test('the bucket of a coarse row does not absorb a short id', () => {
-  const session = addRows(EMPTY, [createCoarseRow('b@*', ['abcde'], [2 ** 30, 2 ** 30])]);
-  expect(roundTrip(session)).toEqual(session);
-});
-
-test('a token with too many writers names a witness that never answers', () => {
-  const { rows } = roundTrip(addRows(EMPTY, listShardRows(1, 1, 500)));
-  expect([...rows.values()].flatMap(listWitnesses)).toEqual(['-----']);
 });
 
 test('a token can name the last shard of a bucket with any valid id', () => {
   for (let id = 'a'; BUCKET_ID.test(id); id += 'a') {
     const bucket = toStoredName({ name: 'b'.repeat(64), id }, MAX_SHARDS - 1);
-    const written = { bucket, shards: MAX_SHARDS, writerId: 'w'.repeat(21) as WriterId, seqs: [1, 2] };
+    const written = createRow(bucket, { shards: MAX_SHARDS });
     const token = toToken(addRows(parseSession(), [written]));
     expect([...parseSession(token).rows.values()]).toEqual([written]);
   }

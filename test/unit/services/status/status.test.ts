@@ -2,7 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { PeerState, PeerSync } from '../../../../src/contract/schemas/status.js';
 import { createOmittedVector } from '../../../../src/protocol/member-records.js';
-import { ReplicaInspector } from '../../../../src/runtime/inspection/replica-inspector.js';
 import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.js';
 import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
 import { listPeers, describeOverlay } from '../../../../src/runtime/inspection/peer-list.js';
@@ -171,15 +170,6 @@ describe('the placeholder of an omitted vector', () => {
     const { replica } = announceOmitted();
     const lag = listPeerLags(replica.core, [], replica).find(({ name }) => name === 'A');
     expect(lag).toMatchObject({ behind: 0, asOf: { by: 'announcement' } });
-  });
-
-  test('is not a write that a session could wait for', () => {
-    const { replica } = announceOmitted();
-    const inspector = new ReplicaInspector({ incarnation: { replica } } as never, () => EPOCH);
-    const vectors = [...replica.core.buckets.values()].flatMap((bucket) =>
-      inspector.listRemoteVectors(bucket),
-    );
-    expect(vectors.filter(({ size }) => size > 0)).toHaveLength(0);
   });
 });
 

@@ -19,35 +19,6 @@ const frameSpec = fc.record({
 const location = ({ first, length, segment }: FrameSpec): FrameLocation =>
   ({ frame: { first, last: first + length, stamp: () => 0n }, segment }) as unknown as FrameLocation;
 
-/** Builds a stub in which the timestamp of each write is its sequence number. */
-function locateSeqs(unsorted: number[]): FrameLocation {
-  const seqs = unsorted.toSorted((a, b) => a - b);
-  const frame = {
-    first: seqs[0],
-    last: seqs.at(-1),
-    count: seqs.length,
-    seq: (i: number) => seqs[i],
-    stamp: (i: number) => BigInt(seqs[i] as number),
-    findIndex: (wanted: number) => seqs.filter((seq) => seq < wanted).length,
-  };
-  return { frame } as unknown as FrameLocation;
-}
-
-test('finds the last write up to a sequence number, even in overlapping frames with gaps', () => {
-  const anySeq = fc.integer({ min: 1, max: 40 });
-  const anyFrames = fc.array(fc.uniqueArray(anySeq, { minLength: 1, maxLength: 4 }), { minLength: 1 });
-  fc.assert(
-    fc.property(anyFrames, anySeq, (lists, hi) => {
-      const all = lists.map(locateSeqs);
-      const frames = new WriterFrames(all[0] as FrameLocation);
-      for (const located of all.slice(1)) frames.add(located);
-      const seq = Math.max(0, ...lists.flat().filter((stored) => stored <= hi));
-      expect(frames.findLastWrite(hi)).toEqual(seq === 0 ? undefined : { seq, stamp: BigInt(seq) });
-    }),
-    { numRuns: scaleRuns(500) },
-  );
-});
-
 test('yields the entries of a range in order, even from overlapping frames', () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 75 }), fc.integer({ min: 0, max: 30 }));
   fc.assert(
