@@ -53,7 +53,11 @@ export class CallRows {
    * Adds the writes of a call that names keys, and the entries that it has read, including tombstones.
    * @param withCauses false for a plain client, which depends only on writes that this peer has
    */
-  addKeys({ operation, args, written }: CompletedCall, readCell: (key: string) => Cell, withCauses: boolean) {
+  addKeys(
+    { operation, args, written }: CompletedCall,
+    readCell: (key: string) => Cell,
+    withCauses: boolean,
+  ): void {
     const [subject] = args;
     const items = (Array.isArray(subject) ? subject : [subject]) as (string | { readonly key: string })[];
     for (const [i, item] of items.entries()) {

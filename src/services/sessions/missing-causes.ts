@@ -68,6 +68,9 @@ export class MissingCauses {
     const { view } = this.#engine.state;
     let visited = 0;
     for (const [writerId, seqs] of vector.entries()) {
+      // This saves a disk read for each of the many writer ids that have no recent write.
+      const stamps = view.getStampRange?.(name, writerId);
+      if (stamps && !isRecent(stampMillis(stamps.newest), now)) continue;
       for (const { stamp, meta } of view.dots(name, writerId, 1, highest(seqs), 'falling')) {
         if (!isRecent(stampMillis(stamp), now)) break;
         visited++;

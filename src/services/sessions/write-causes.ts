@@ -1,6 +1,6 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { BucketName } from '../../model/base/ids.js';
-import { intersect, pairs } from '../../model/base/intervals.js';
+import { atMost, highest, pairs } from '../../model/base/intervals.js';
 import { isRecent, type Session } from '../../model/base/session-token.js';
 import { mergeCauses } from '../../model/causal-dependencies.js';
 import type { Cause } from '../../model/entry-metadata.js';
@@ -50,13 +50,16 @@ export class WriteCauses {
   }
 }
 
-/** A token is untrusted. A cause that this peer lacks, or whose time lies ahead, would delay other sessions. */
+/**
+ * A token is untrusted, so the intervals come from this peer's vector, and no time lies ahead. A forged cause could
+ * otherwise delay other sessions, or enlarge each write.
+ */
 function listCauses({ rows }: Session, { name, vector }: BucketState, now: number): Cause[] {
   const causes: Cause[] = [];
   for (const row of rows.values()) {
     if (row.bucket !== name || !isRecent(row.time, now)) continue;
     const time = Math.floor(Math.min(row.time, now));
-    const held = intersect(row.seqs, vector.get(row.writerId));
+    const held = atMost(vector.get(row.writerId), highest(row.seqs));
     for (const [lo, hi] of pairs(held)) causes.push([row.writerId, lo, hi, time]);
   }
   return causes;

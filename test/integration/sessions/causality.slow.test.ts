@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import { type Database, Peer } from '../../../src/index.js';
 import { has } from '../../../src/model/base/intervals.js';
-import { parseSession } from '../../../src/model/base/session-token.js';
+import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { dotFromText } from '../../../src/model/vector/dot.js';
 import { record, retryWhileBehind } from './peer-pair.js';
 
@@ -77,6 +77,17 @@ describe('a session that reads a write of another session', () => {
     const token = await record(b, (db) => get(db, 'unrelated'));
     expect(dependsOn(token, 'default', cause)).toBe(false);
   });
+});
+
+test('a forged token cannot multiply the causes of a write', async () => {
+  await Promise.all(Array.from({ length: 40 }, (_, i) => a.set(`filler-${i}`, 1)));
+  const session = parseSession(await record(a, (db) => db.get('filler-39')));
+  const scattered = Array.from({ length: 16 }, (_, i) => [2 * i + 1, 2 * i + 1]).flat();
+  const rows = Array.from(session.rows.values(), (row) => ({ ...row, seqs: scattered }));
+  await retryWhileBehind(() => b.session(formatSession(session, rows)).set('forged', 1));
+  const token = await record(b, (db) => db.get('forged'));
+  const intervalCounts = Array.from(parseSession(token).rows.values(), ({ seqs }) => seqs.length / 2);
+  expect(intervalCounts).toEqual([1, 1]);
 });
 
 test('a plain client does not depend on the causes of what it reads', async () => {
