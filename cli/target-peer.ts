@@ -66,8 +66,8 @@ function shortenPath(path: string, cwd: string): string {
   return below || '.';
 }
 
-const MAX_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 8_388_608, valueDepth: 1024 };
-const DEFAULT_LIMITS: ValueLimits = { keyBytes: 1024, valueBytes: 1_048_576, valueDepth: 256 };
+const MAX_LIMITS: ValueLimits = { valueBytes: 8_388_608, valueDepth: 1024 };
+const DEFAULT_LIMITS: ValueLimits = { valueBytes: 1_048_576, valueDepth: 256 };
 
 /** Resolves a peer given as a URL, `host:port` or port. @throws RumeurError `ARGUMENT_INVALID` */
 export function resolveUrlTarget(url: string): TargetPeer {

@@ -63,7 +63,7 @@ export const command: CommandModule = {
     const mode = getValueMode(context);
     const value = typeof input === 'string' ? toJsonText(input, mode) : input;
     const { limits } = await cliSession.target();
-    checkKey(key, limits);
+    checkKey(key);
     // Throws if the value is invalid or exceeds the limits.
     encodeRaw(value, limits);
     const tags = getTextOption(context, 'tags')?.split(',');

@@ -53,7 +53,7 @@ export function parseLine(number: number, text: string, limits: ValueLimits): Pa
 /** Checks a record against the limits. A string `value` must already be valid JSON. */
 export function validateRecord(record: ImportRecord, limits: ValueLimits): ParsedRecord {
   try {
-    checkKey(record.key, limits);
+    checkKey(record.key);
     if (mayExceedValueLimits(record.value, limits)) encodeRaw(record.value, limits);
     return record;
   } catch (thrown) {

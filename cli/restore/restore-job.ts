@@ -10,6 +10,7 @@ import type { BackupBucket } from '../../src/backup/format/header.js';
 import { compareUtf8 } from '../../src/model/base/bytes.js';
 import { getOrCreate } from '../../src/model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
+import { MAX_KEY_BYTES } from '../../src/model/base/ids.js';
 import { type Cell, getCellKey } from '../../src/model/cell.js';
 import { isInternalRecordKey } from '../../src/model/idempotency-record-keys.js';
 import type { Policy } from '../../src/model/policies/policy.js';
@@ -94,7 +95,7 @@ export class RestoreJob {
     const { limits } = this.#plan.peer;
     const firstValue = entries[0]?.value ?? '';
     const isPlainValue = entries.length === 1 && !policy.aggregate;
-    const isShort = !mayExceedBytes(key, limits.keyBytes) && !mayExceedValueLimits(firstValue, limits);
+    const isShort = !mayExceedBytes(key, MAX_KEY_BYTES) && !mayExceedValueLimits(firstValue, limits);
     // The reader has already validated the syntax.
     if (isPlainValue && isShort) return;
     try {

@@ -18,7 +18,7 @@ const db = await Peer.open({
   peers: CHAT_PEERS.split(',').map(Number),
   cluster: 'chat',
   // Most data is in the bucket `default`. The rate limit and the job need the single order of a leader.
-  buckets: { exact: { policy: 'leader', forward: true } },
+  buckets: { exact: { policy: 'leader' } },
   log: { level: 'error' },
 });
 await db.whenSynced();

@@ -3,6 +3,7 @@ import type { LibraryLimits } from '../contract/client-handshake.js';
 import { describeType, getTypeTag } from '../contract/json-validation.js';
 import { measureUtf8 } from '../contract/key-value-validation.js';
 import { RumeurError } from '../model/base/errors.js';
+import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { PACKET_OVERHEAD, MAX_INPUT_DEPTH } from './client-limits.js';
 
 /**
@@ -16,7 +17,7 @@ export function checkRequestSize(limits: LibraryLimits, text: string, args: read
   if (bytes > maxBytes) {
     const message = `the request is ${bytes} bytes; the limit is ${maxBytes}`;
     const [key] = args;
-    if (typeof key === 'string' && key.length > limits.keyBytes) {
+    if (typeof key === 'string' && key.length > MAX_KEY_BYTES) {
       throw new RumeurError('KEY_INVALID', message, { hint: 'use a shorter key' });
     }
     if (!args.some(Array.isArray)) throw new RumeurError('TOO_LARGE', message);

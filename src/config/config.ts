@@ -77,12 +77,9 @@ export function parseConfig(
     ? [...findLeaderProblems(checked.data), ...findSecurityProblems(checked.data)]
     : toProblems(checked.error.issues, configSchema);
   problems.push(...findCrossFieldProblems(input));
-  if (!checked.success || problems.length > 0) {
-    throw configError(
-      source,
-      problems.map((problem) => environment.attributeToVariable(problem)),
-    );
-  }
+  const attributed = problems.map((problem) => environment.attributeToVariable(problem));
+  attributed.push(...environment.problems);
+  if (!checked.success || attributed.length > 0) throw configError(source, attributed);
   const fields = checked.data;
   const nameFromPort = fields.port === 0 ? 'peer' : `peer-${fields.port}`;
   const name = fields.name ?? defaultName ?? nameFromPort;
@@ -214,6 +211,13 @@ function checkAtLeast(
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
+
+const MIN_DIAL_TIMEOUT_MS = 5000;
+const DIALS_PER_PING_TIMEOUT = 3;
+
+/** The time limit for connecting to a peer and completing the handshake. A slow link needs a longer one. */
+export const getDialTimeoutMs = ({ pingTimeoutMs }: Config['gossip']): number =>
+  Math.max(MIN_DIAL_TIMEOUT_MS, Math.floor(pingTimeoutMs / DIALS_PER_PING_TIMEOUT));
 
 /** The JSON schema of config files, as in `docs/config.schema.json`. */
 export function configJsonSchema(): Record<string, unknown> {

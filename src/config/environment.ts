@@ -21,6 +21,8 @@ const GENERIC_VARIABLES: Readonly<Record<string, string>> = {
   ELECTION_TIMEOUT_MS: 'RUMEUR_LEADER_ELECTION_TIMEOUT_MS',
 };
 const PREFIX = 'RUMEUR_';
+/** Such a name can only be meant as a setting. Scripts may define other `RUMEUR_` variables for their own use. */
+const STRICT_SECTIONS = /^RUMEUR_(GOSSIP|LEADER|LIMITS)_/;
 /**
  * The environment variables that the CLI reads. They are not config fields, but they are listed here so that
  * a misspelled one causes a warning.
@@ -55,7 +57,9 @@ function toVariableName(path: Path): string {
 export class EnvironmentOverrides {
   readonly #isOnlySource: boolean;
   readonly #overrides: { readonly path: Path; readonly variable: string; readonly value: unknown }[] = [];
-  /** One message for each unknown variable that looks like a typo. Other unknown variables are ignored. */
+  /** The unknown variables in `STRICT_SECTIONS`. */
+  readonly problems: ConfigProblem[] = [];
+  /** One message for each other unknown variable that looks like a typo. The rest are ignored. */
   readonly warnings: string[] = [];
 
   /** Set `isOnlySource` if there is no config file. */
@@ -85,7 +89,12 @@ export class EnvironmentOverrides {
         continue;
       }
       const intended = findIntendedVariable(name, [...fields.keys(), ...CLI_VARIABLES]);
-      if (intended) this.warnings.push(`ignoring the unknown variable ${name}; did you mean ${intended}?`);
+      const suggestion = intended ? `; did you mean ${intended}?` : '';
+      if (STRICT_SECTIONS.test(name)) {
+        this.problems.push({ path: [name], text: `unknown variable${suggestion}` });
+      } else if (intended) {
+        this.warnings.push(`ignoring the unknown variable ${name}${suggestion}`);
+      }
     }
   }
 

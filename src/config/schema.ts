@@ -106,7 +106,7 @@ const bucket = section(
         'Leader buckets only. The peers that bootstrap the bucket and elect its leader: a list of addresses, or a number. With a number, the first that many permanent peers by name bootstrap the bucket, and the leader fills vacant places. To change them later, use the `voters` command. Default: this peer and its configured peers, provided that there are three or five in total.',
       ),
     forward: booleanField(
-      'Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. By default, a follower rejects writes with NOT_LEADER.',
+      'Leader buckets only. Whether this peer forwards writes to the leader while it is a follower. If false, it rejects them with NOT_LEADER. Default: true.',
     ).optional(),
   },
   'One bucket.',
@@ -170,7 +170,7 @@ const gossip = section(
     pingTimeoutMs: integerField(
       10,
       HOUR_MS,
-      'How long a link may be silent before the peer closes it, in milliseconds. Must be at least pingMs.',
+      'How long a link may be silent before the peer closes it, in milliseconds. A dial may take a third of this, and at least 5 seconds. Must be at least pingMs.',
     ).default(15_000),
     dialBackoffMs: rangeField(
       1,
@@ -178,11 +178,6 @@ const gossip = section(
       'milliseconds',
       'The initial and maximum delay before redialling an address, in milliseconds. The delay doubles after each failure, with jitter.',
     ).default([200, 15_000]),
-    dialTimeoutMs: integerField(
-      10,
-      HOUR_MS,
-      'The time limit for connecting to a peer and completing the handshake, in milliseconds.',
-    ).default(5000),
     durableWatermarkIntervalMs: integerField(
       10,
       HOUR_MS,
@@ -215,7 +210,6 @@ const leader = section(
 
 const limits = section(
   {
-    keyBytes: integerField(1, 1024, 'Maximum key size, in bytes of UTF-8.').default(1024),
     valueBytes: integerField(
       1,
       8_388_608,
@@ -241,7 +235,6 @@ const limits = section(
       'Secure peers only: failed authentications per second per IP address, with bursts of 20 times as many. An address that exceeds the limit is throttled.',
     ).default(5),
     ...callerLimits,
-    addresses: integerField(1, 1024, 'Maximum number of remembered peer addresses.').default(512),
     pendingWrites: integerField(
       1,
       10_000_000,
@@ -267,11 +260,6 @@ const limits = section(
       2 ** 34,
       'Maximum total size of idempotency records, in bytes. One caller may use up to half of it. When a caller exceeds its share, its writes with new idempotency keys fail with RATE_LIMITED.',
     ).default(134_217_728),
-    deltaChunkBytes: integerField(
-      1024,
-      1_048_576,
-      'The size of the chunks that are sent to a peer that is catching up, in bytes. A chunk exceeds this size if a single entry is larger, and ends earlier at about 1,024 writes.',
-    ).default(131_072),
   },
   'Resource limits. At a limit, the peer returns an error or applies back-pressure.',
 );

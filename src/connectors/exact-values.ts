@@ -11,7 +11,7 @@ import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';
 import type { ExactJson, ExactNumber, SinkRecord } from '../contract/connectors/sink.js';
 
 /** The limits on the result of a transform, which do not depend on the config of the peer. */
-const RESULT_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 23, valueDepth: 1024 };
+const RESULT_LIMITS = { valueBytes: 2 ** 23, valueDepth: 1024 };
 /** Matches 16 digits, or an exponent of three. A JavaScript number preserves anything shorter. */
 const LONG_NUMBER = /[\d.]{16}|\d[eE][+-]?\d{3}/;
 

@@ -3,8 +3,6 @@ import { PATH_HEAD_LENGTH, PATH_TAIL_LENGTH, MAX_PATH_LENGTH } from './limits.js
 
 /** The size limits of one write. */
 export interface ValueLimits {
-  /** The maximum size of a key, in UTF-8 bytes. */
-  readonly keyBytes: number;
   /** The maximum size of a value's JSON text, in UTF-8 bytes. */
   readonly valueBytes: number;
   /** The maximum nesting depth. A plain number has depth 0, `[]` has depth 1, and `[[]]` has depth 2. */

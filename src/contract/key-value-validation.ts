@@ -14,13 +14,6 @@ import {
 
 export type { ValueLimits } from './json-validation.js';
 
-export type KeyLimits = Pick<ValueLimits, 'keyBytes'>;
-
-/**
- * The hard upper limit on key size. A lower configured limit applies only to new keys, so that existing keys
- * stay accessible.
- */
-const ANY_KEY = { keyBytes: MAX_KEY_BYTES };
 const MAX_UTF8_BYTES_PER_CODE_UNIT = 3;
 
 // The character codes that the scans of JSON text look for.
@@ -37,10 +30,9 @@ const CLOSE_BRACE = 125;
 
 /**
  * Validates a key.
- * @param limits the configured limits, for a key that will be written. Default: the absolute limit.
  * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID` if it is empty, too long or malformed
  */
-export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key is string {
+export function checkKey(key: unknown): asserts key is string {
   checkString(key, 'a key');
   if (key === '') throw new RumeurError('KEY_INVALID', 'key must not be empty');
   if (isInternalRecordKey(key)) {
@@ -48,26 +40,22 @@ export function checkKey(key: unknown, limits: KeyLimits = ANY_KEY): asserts key
       hint: 'that prefix is reserved for idempotency records; choose another key',
     });
   }
-  checkKeyPart(key, 'the key', limits);
+  checkKeyPart(key, 'the key');
 }
 
 /** Validates a part of a key, such as a prefix. Unlike a key, it may be empty. */
-export function checkKeyPart(
-  text: unknown,
-  what: string,
-  limits: KeyLimits = ANY_KEY,
-): asserts text is string {
+export function checkKeyPart(text: unknown, what: string): asserts text is string {
   checkString(text, what);
   if (!text.isWellFormed()) {
     throw new RumeurError('KEY_INVALID', `${what} contains an unpaired surrogate`, {
       hint: 'check for a string that was split inside a character',
     });
   }
-  const bytes = measureUtf8(text, limits.keyBytes);
-  if (bytes > limits.keyBytes) {
-    const message = `${what} is ${bytes} bytes of UTF-8; the limit is ${limits.keyBytes}`;
+  const bytes = measureUtf8(text, MAX_KEY_BYTES);
+  if (bytes > MAX_KEY_BYTES) {
+    const message = `${what} is ${bytes} bytes of UTF-8; the limit is ${MAX_KEY_BYTES}`;
     throw new RumeurError('KEY_INVALID', message, {
-      hint: limits.keyBytes < MAX_KEY_BYTES ? 'shorten it, or raise limits.keyBytes' : 'shorten it',
+      hint: 'shorten it',
     });
   }
 }

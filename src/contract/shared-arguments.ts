@@ -16,10 +16,10 @@ import {
   type ParseContext,
 } from './parameter-builders.js';
 import { quote } from './did-you-mean.js';
-import { checkKey, checkKeyPart, type KeyLimits, checkItem, parseList } from './key-value-validation.js';
+import { checkKey, checkKeyPart, checkItem, parseList } from './key-value-validation.js';
 
 /**
- * A key argument for reads and deletes. Keys and values are validated by hand instead of by their schemas,
+ * A key argument. Keys and values are validated by hand instead of by their schemas,
  * because they have their own error codes.
  */
 export const KEY: Argument<string> = {
@@ -29,15 +29,6 @@ export const KEY: Argument<string> = {
   schema: () => z.string().min(1).max(MAX_KEY_BYTES),
   parse: (key) => {
     checkKey(key);
-    return key;
-  },
-};
-
-/** A key argument for writes that may create the key. Unlike `KEY`, it enforces `limits.keyBytes`. */
-export const NEW_KEY: Argument<string> = {
-  ...KEY,
-  parse: (key, { limits }) => {
-    checkKey(key, limits);
     return key;
   },
 };
@@ -53,7 +44,7 @@ export const VALUE: Argument<string> = {
 };
 
 const toPut = (key: unknown, value: unknown, context: ParseContext, options: RawOption): PutOp => ({
-  key: NEW_KEY.parse(key, context, options),
+  key: KEY.parse(key, context, options),
   value: VALUE.parse(value, context, options),
 });
 
@@ -105,12 +96,7 @@ export const SET_MEMBERS: Argument<string[]> = {
   example: ['travel', 'history'],
   schema: () =>
     z.union([z.string().max(MAX_KEY_BYTES), z.array(z.string().max(MAX_KEY_BYTES)).max(MAX_LIST)]),
-  parse: (input) => parseSetMembers(input),
-};
-
-export const NEW_SET_MEMBERS: Argument<string[]> = {
-  ...SET_MEMBERS,
-  parse: (input, { limits }) => parseSetMembers(input, limits),
+  parse: parseSetMembers,
 };
 
 export const AMOUNT = defineArgument({
@@ -156,21 +142,20 @@ export function parseRange({ prefix, from, to, after, reverse }: OptionalFields<
 
 /**
  * Validates a set member.
- * @param limits see `checkKey`
  * @throws `ARGUMENT_INVALID` if it is not a string, `KEY_INVALID`
  */
-export function checkSetMember(member: unknown, limits?: KeyLimits): asserts member is string {
+export function checkSetMember(member: unknown): asserts member is string {
   if (typeof member !== 'string') {
     throw new RumeurError('ARGUMENT_INVALID', `a set member must be a string, not ${describeType(member)}`);
   }
-  checkKeyPart(member, 'the member', limits);
+  checkKeyPart(member, 'the member');
 }
 
 /** Parses one member, or a list of up to 1,000, into a list. @throws the errors of `checkSetMember` */
-function parseSetMembers(input: unknown, limits?: KeyLimits): string[] {
+function parseSetMembers(input: unknown): string[] {
   const list = typeof input === 'object' ? parseList(input, 'members') : [input];
   return list.map((member) => {
-    checkSetMember(member, limits);
+    checkSetMember(member);
     return member;
   });
 }

@@ -282,7 +282,7 @@ function buildConsensusOptions(
   bucket: BucketName,
 ): ConsensusOptions {
   if (!Object.hasOwn(buckets, bucket)) return followDefinition(leader, () => catalog.findOwner(bucket));
-  const { voters, forward = false } = buckets[bucket] ?? {};
+  const { voters, forward = true } = buckets[bucket] ?? {};
   if (typeof voters === 'number') {
     return { ...leader, forward, initialVoters: [], hasExplicitVoters: true, voterCount: voters };
   }

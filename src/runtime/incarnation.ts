@@ -12,6 +12,11 @@ import { VERSION } from '../model/base/package-version.js';
 import type { TrustStore } from '../model/security/trust-store.js';
 import type { MemoryStatus } from '../model/memory-state.js';
 
+/** The maximum number of peer addresses that a peer remembers. */
+const MAX_KNOWN_ADDRESSES = 512;
+/** The size of the chunks that are sent to a peer that is catching up. */
+const DELTA_CHUNK_BYTES = 2 ** 17;
+
 /** One open handle to the store. */
 export interface StoreHandle {
   /** Why the handle must no longer be read; `undefined` while it is open. */
@@ -60,6 +65,8 @@ export function createReplica(
     ...config,
     ...config.gossip,
     ...config.limits,
+    addresses: MAX_KNOWN_ADDRESSES,
+    deltaChunkBytes: DELTA_CHUNK_BYTES,
     buckets: {
       ...config.buckets,
       [WRITERS_BUCKET]: { policy: 'lww' as const },

@@ -1,4 +1,5 @@
 import { type RumeurError, toRumeurError } from '../model/base/errors.js';
+import { getDialTimeoutMs } from '../config/config.js';
 import { MAX_MESSAGE_BYTES } from '../protocol/limits.js';
 import { splitBundle } from '../protocol/push-bundles.js';
 import type { Replica } from '../replica/replica.js';
@@ -129,7 +130,7 @@ function openTransport(
     // Allow twice the configured number of links, because two peers that dial each other at the same time
     // briefly have two links.
     maxLinks: 2 * config.limits.links,
-    dialTimeoutMs: config.gossip.dialTimeoutMs,
+    dialTimeoutMs: getDialTimeoutMs(config.gossip),
   };
   const open: TransportFactory = (wrappedEvents) => {
     const transport = new SocketIoTransport(options, wrappedEvents);

@@ -1,3 +1,4 @@
+import { getDialTimeoutMs } from '../config/config.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerProfile } from '../protocol/peer-authentication.js';
 import { parseInvitation } from '../protocol/invitation.js';
@@ -28,7 +29,7 @@ export async function join(
     });
   }
   try {
-    const signal = AbortSignal.timeout(gossip.dialTimeoutMs);
+    const signal = AbortSignal.timeout(getDialTimeoutMs(gossip));
     const { socket, profile } = await dialMember(keyring, {
       url,
       invited,

@@ -19,7 +19,7 @@ export interface EventsFixture {
   stop(): Promise<void>;
 }
 
-const TEST_LIMITS = { keyBytes: 1024, valueBytes: 2 ** 20, valueDepth: 128, clients: 50 };
+const TEST_LIMITS = { valueBytes: 2 ** 20, valueDepth: 128, clients: 50 };
 
 /** Starts the Socket.IO API on a real HTTP server, backed by an in-memory fake service. */
 export async function startEvents(

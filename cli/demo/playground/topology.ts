@@ -79,7 +79,7 @@ export function buildPlan(ports: readonly number[], folder: string): PlaygroundP
         tags: { policy: 'set' },
         orders: { policy: 'fww' },
         // Discovery is off, so a peer without a link to the leader would reject writes and be unhealthy.
-        ...(reachesVoters && { [LEADER_BUCKET]: { policy: 'leader', voters, forward: true } }),
+        ...(reachesVoters && { [LEADER_BUCKET]: { policy: 'leader', voters } }),
       },
       gossip: { discovery: false, dialBackoffMs: DIAL_BACKOFF_MS },
       log: { level: 'warn', format: 'json' },

@@ -12,7 +12,7 @@ image:
 # The number of peers. Changing it restarts no pod. Before you lower it, decommission the last peers.
 replicaCount: 3
 
-# The buckets by name, as in a config file. A leader bucket defaults to `voters: 3` and `forward: true`.
+# The buckets by name, as in a config file. A leader bucket defaults to `voters: 3`.
 buckets:
   default: { policy: lww }
 

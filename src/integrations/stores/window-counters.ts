@@ -10,10 +10,7 @@ const HINTS = new Map<ErrorCode, string>([
     'UNSUPPORTED_BY_POLICY',
     'pass db.bucket(name) for a bucket with the policy "counter" (approximate) or "leader" (exact)',
   ],
-  [
-    'NOT_LEADER',
-    'set "forward": true for the bucket at every peer, and keep a majority of its voters running',
-  ],
+  ['NOT_LEADER', 'do not set "forward": false for the bucket, and keep a majority of its voters running'],
 ]);
 
 /** The options of a rate limit store. */

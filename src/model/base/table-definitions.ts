@@ -21,7 +21,7 @@ const EVICT_LOST_MEMBERS = 'evict the members that will not return, with `remove
 export const CAPACITIES = {
   addresses: {
     subject: 'peer addresses',
-    remedy: 'remove the peers that are gone with `removePeer --evict`, or raise `limits.addresses`',
+    remedy: 'remove the peers that are gone with `removePeer --evict`',
   },
   clients: {
     subject: 'connected clients',

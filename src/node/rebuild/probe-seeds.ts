@@ -1,4 +1,4 @@
-import type { Config } from '../../config/config.js';
+import { type Config, getDialTimeoutMs } from '../../config/config.js';
 import { parseDnsEntry } from '../../config/dns-peers.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { type DialOptions, dialPeer } from '../../net/dial-peer.js';
@@ -15,7 +15,7 @@ export async function probeSeeds(
   { peers, buckets, cluster, gossip }: Config,
   secureChannels: SecureChannelProvider | undefined,
 ): Promise<Generation[]> {
-  const options = { timeoutMs: gossip.dialTimeoutMs, maxMessageBytes: MAX_MESSAGE_BYTES, secureChannels };
+  const options = { timeoutMs: getDialTimeoutMs(gossip), maxMessageBytes: MAX_MESSAGE_BYTES, secureChannels };
   const seedUrls = await Promise.all(peers.map(resolveSeed));
   const urls = seedUrls.flat();
   for (const { voters } of Object.values(buckets)) {

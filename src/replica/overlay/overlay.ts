@@ -471,7 +471,7 @@ const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? g
 /** @throws RumeurError `LIMIT_REACHED` if the address book is full */
 function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
   if (addresses.isFull && !addresses.get(url)) {
-    const hint = 'evict peers that are gone, or raise limits.addresses';
+    const hint = 'evict peers that are gone';
     throw new RumeurError('LIMIT_REACHED', 'the address book is full', { hint });
   }
   addresses.add(url);

@@ -125,12 +125,11 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const { keyBytes, valueBytes, valueDepth } = this.limits;
+    const { valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
       LIMITS_EVENT,
       {
-        keyBytes,
         valueBytes,
         valueDepth,
         messageBytes,

@@ -8,8 +8,6 @@ import {
   checkSetMember,
   KEY,
   SET_MEMBERS,
-  NEW_KEY,
-  NEW_SET_MEMBERS,
   PAIRS,
   parseRange,
   parseWriteOptions,
@@ -57,7 +55,7 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
   defineOperation({
     name,
     summary,
-    args: [NEW_KEY, AMOUNT],
+    args: [KEY, AMOUNT],
     options: pickOptions('bucket', 'ttlMs', 'expiresAt', 'min', ...COMMIT),
     output: ({ reply, written, ackedBy }) => reply(z.strictObject({ value: z.int(), ...written, ackedBy })),
     access: 'write',
@@ -91,7 +89,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'set',
     summary: 'writes a value',
-    args: [NEW_KEY, VALUE],
+    args: [KEY, VALUE],
     options: {
       ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', 'lease', ...COMMIT),
       ...EPHEMERAL_OPTIONS,
@@ -152,7 +150,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'lease',
     summary: 'starts the load of a missing value; pass the lease and the same tags to `set`',
-    args: [NEW_KEY],
+    args: [KEY],
     options: pickOptions('bucket', 'tags'),
     output: ({ reply }) => reply(z.strictObject({ lease: z.string() })),
     access: 'write',
@@ -299,7 +297,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'sadd',
     summary: 'adds members to a set',
-    args: [NEW_KEY, NEW_SET_MEMBERS],
+    args: [KEY, SET_MEMBERS],
     options: pickOptions('bucket', 'idempotencyKey'),
     output: ({ reply, count }) => reply(z.strictObject({ added: count })),
     access: 'write',

@@ -1,12 +1,12 @@
 import * as z from 'zod';
 import { RumeurError } from '../../model/base/errors.js';
-import { KEY, NEW_KEY, VALUE } from '../../contract/shared-arguments.js';
+import { KEY, VALUE } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
 import type { Argument } from '../../contract/parameter-builders.js';
 import { defineOperation, type Operation } from '../define-operation.js';
 import { defineStopOperation, getSubscriptions } from '../watch/operations.js';
 
-const TOPIC: Argument<string> = { ...NEW_KEY, name: 'topic', example: 'orders.new' };
+const TOPIC: Argument<string> = { ...KEY, name: 'topic', example: 'orders.new' };
 
 const PATTERN: Argument<string> = {
   ...KEY,

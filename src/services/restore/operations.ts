@@ -74,7 +74,7 @@ export const RESTORE_OPERATIONS: readonly Operation[] = [
         z.strictObject({
           cluster: z.string(),
           policy,
-          limits: z.strictObject({ keyBytes: count, valueBytes: count, valueDepth: count, siblings: count }),
+          limits: z.strictObject({ valueBytes: count, valueDepth: count, siblings: count }),
           now: z.number().describe('the time of the cluster, in milliseconds since 1970'),
           isCaughtUp: z.boolean().describe('whether this peer has all writes of its neighbours'),
           unreachable: count.describe('the number of known holders that this peer cannot reach'),

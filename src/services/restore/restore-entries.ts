@@ -50,7 +50,7 @@ export function parseKeyEntries(
     );
   }
   return entries.map(({ key, value, expiresAt, tags, totals }) => {
-    checkKey(key, limits);
+    checkKey(key);
     const hasUnsupportedTtl = expiresAt !== undefined && !policy.canExpire;
     const hasUnsupportedTags = tags !== undefined && !policy.features.has('metadata');
     if (hasUnsupportedTtl || hasUnsupportedTags) {

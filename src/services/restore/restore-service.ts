@@ -78,13 +78,13 @@ export class RestoreService {
   /** @throws RumeurError `BUCKET_UNKNOWN`; `ARGUMENT_INVALID` for the state of connectors */
   async check(name: string): Promise<RestoreCheck> {
     const { engine, config } = this.#peer;
-    const { keyBytes, valueBytes, valueDepth, siblings } = config.limits;
+    const { valueBytes, valueDepth, siblings } = config.limits;
     const { policy, name: stored } = this.#getTarget(name);
     const { inSync } = await compareWithNeighbours(engine, 'incoming');
     return {
       cluster: config.cluster.name,
       policy: policy.name,
-      limits: { keyBytes, valueBytes, valueDepth, siblings },
+      limits: { valueBytes, valueDepth, siblings },
       now: engine.now(),
       isCaughtUp: inSync,
       unreachable: this.#countUnreachableHolders(stored),

@@ -13,7 +13,7 @@ import {
   type ParseContext,
   textOption,
 } from '../../contract/parameter-builders.js';
-import { isDot, KEY, NEW_KEY, parseWriteOptions, VALUE } from '../../contract/shared-arguments.js';
+import { isDot, KEY, parseWriteOptions, VALUE } from '../../contract/shared-arguments.js';
 import { pickOptions } from '../../contract/shared-options.js';
 import type { RawOption } from '../../contract/value-codec.js';
 import type { TransactionOp, VersionCheck } from '../../model/transactions/transaction-types.js';
@@ -86,10 +86,10 @@ function parseItem(input: unknown, context: ParseContext, options: RawOption): P
       'use the version that entry() returns',
     );
   }
-  if (version !== undefined) return { bucket, key: KEY.parse(key, context, options), version };
-  if (kind === 'deleted') return { bucket, key: KEY.parse(key, context, options), value: null };
-  const newKey = NEW_KEY.parse(key, context, options);
+  const checkedKey = KEY.parse(key, context, options);
+  if (version !== undefined) return { bucket, key: checkedKey, version };
+  if (kind === 'deleted') return { bucket, key: checkedKey, value: null };
   const change =
     incr === undefined ? { value: VALUE.parse(fields['value'], context, options) } : { increment: incr };
-  return { bucket, key: newKey, ...change, ...parseWriteOptions({ ttlMs, expiresAt, tags }) };
+  return { bucket, key: checkedKey, ...change, ...parseWriteOptions({ ttlMs, expiresAt, tags }) };
 }

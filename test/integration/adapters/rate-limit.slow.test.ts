@@ -153,9 +153,9 @@ test('in a leader bucket, the limit is exact at the leader, the followers and a 
   }
 });
 
-test('a follower that does not forward writes names the missing setting', async () => {
+test('a follower that does not forward writes names the setting', async () => {
   const [port = 0] = await findFreePorts(1);
-  const buckets = { default: { policy: 'leader', voters: [port] as number[] } } as const;
+  const buckets = { default: { policy: 'leader', voters: [port] as number[], forward: false } } as const;
   const config = { storage: 'memory', log: { level: 'silent' }, buckets } as const;
   const peers = [
     await Peer.open({ ...config, port }),
@@ -166,7 +166,7 @@ test('a follower that does not forward writes names the missing setting', async 
     const atFollower = new RateLimiter(peers[1] as Peer, LIMIT);
     await expect(atFollower.consume('ada')).rejects.toMatchObject({
       code: 'NOT_LEADER',
-      hint: expect.stringContaining('"forward": true'),
+      hint: expect.stringContaining('"forward": false'),
     });
   } finally {
     await Promise.all(peers.map((peer) => peer.close()));

@@ -1,6 +1,6 @@
 import type { Database, ErrorCode } from '../../../src/index.js';
 
-export const LIMITS = { keyBytes: 100, valueBytes: 4096, valueDepth: 8 };
+export const LIMITS = { valueBytes: 4096, valueDepth: 8 };
 
 /** An untyped `Database` method, as a JavaScript caller sees it. It accepts any arguments. */
 type Method = (...args: unknown[]) => MethodResult;
@@ -25,7 +25,7 @@ export const BAD_INPUT: [input: string, code: ErrorCode, call: (db: Untyped) => 
   ['bytes as key', 'ARGUMENT_INVALID', (db) => db.get(new Uint8Array(1))],
   ['an empty key', 'KEY_INVALID', (db) => db.set('', 1)],
   ['half a surrogate pair as key', 'KEY_INVALID', (db) => db.set('\ud83d', 1)],
-  ['a key above the limit of the peer', 'KEY_INVALID', (db) => db.set('k'.repeat(101), 1)],
+  ['a key above the limit', 'KEY_INVALID', (db) => db.set('k'.repeat(1025), 1)],
   ['a huge key', 'KEY_INVALID', (db) => db.get(HUGE)],
   ['a value as loader', 'ARGUMENT_INVALID', (db) => db.getOrSet('k', 1)],
   ['an unknown option of getOrSet', 'ARGUMENT_INVALID', (db) => db.getOrSet('k', work, { ttl: 1 })],

@@ -21,14 +21,13 @@ const open = (name: string, config: Partial<ConfigInput> = {}): Promise<Peer> =>
 const probe = async (peer: Peer): Promise<string> => (await fetch(`${peer.url}/readyz`)).text();
 
 test('a peer that is fetching writes stays unready beyond the bounded wait', async () => {
-  const limits = { deltaChunkBytes: 1024 };
-  const source = await open('source', { limits });
-  const rows = Array.from({ length: 500 }, (_, i) => [`k${i}`, 'x'.repeat(200)] as const);
-  await source.setMany(rows);
+  const source = await open('source');
+  const rows = Array.from({ length: 500 }, (_, i) => [`k${i}`, 'x'.repeat(25_000)] as const);
+  await Promise.all(rows.map(([key, value]) => source.set(key, value)));
   const proxy = await Proxy.to(source.port);
   proxy.delayMs = 100;
   try {
-    const joiner = await open('joiner', { limits, peers: [proxy.port], gossip: { discovery: false } });
+    const joiner = await open('joiner', { peers: [proxy.port], gossip: { discovery: false } });
     await eventually('the peer is fetching', async () => (await probe(joiner)).includes('up with source'));
     skippedMs = LONG_MS;
     const synced = joiner.whenSynced();

@@ -125,7 +125,7 @@ test.each(['off', 'required'])(
       peers: [linked.url, silent.url],
       advertise: `http://${silent.url.replace('127.0.0.1', 'localhost')}`,
       buckets: { locks: { policy: 'leader' } },
-      gossip: { dialTimeoutMs: 60_000 },
+      gossip: { pingTimeoutMs: 180_000 },
       log: { level: 'silent' },
     };
     const app = await startApp({ config });

@@ -21,7 +21,7 @@ beforeAll(async () => {
     carts: { policy: 'siblings' },
     hits: { policy: 'counter' },
     sets: { policy: 'set' },
-    exact: { policy: 'leader', voters: ports.slice(0, 1) },
+    exact: { policy: 'leader', voters: ports.slice(0, 1), forward: false },
   } as const;
   const open = (port: number) =>
     peers.open(`p${port}`, { port, peers: ports, buckets, security: { mode: 'off' } });

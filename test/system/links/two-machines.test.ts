@@ -176,7 +176,7 @@ describeAsRoot('two machines (root only)', () => {
 
   test('a peer whose packets are dropped is unreachable until they pass', async () => {
     await network.breakLink(1, 0, 'one-way');
-    await Promise.all([here.start({ ...INSECURE, gossip: { dialTimeoutMs: 2000 } }), there.start(INSECURE)]);
+    await Promise.all([here.start(INSECURE), there.start(INSECURE)]);
     expect(await expectCause('PEER_UNREACHABLE', 0)).toContain('open its port');
     await network.heal(0, 1);
     await expectLinked();

@@ -25,7 +25,6 @@ const GOSSIP: ConfigInput['gossip'] = {
   pingMs: 400,
   pingTimeoutMs: 2000,
   dialBackoffMs: [50, 1000],
-  dialTimeoutMs: 1500,
   durableWatermarkIntervalMs: 300,
 };
 const STATUS_MS = 5000;

@@ -16,7 +16,6 @@ const GOSSIP: ConfigInput['gossip'] = {
   pingMs: 1000,
   pingTimeoutMs: 3000,
   dialBackoffMs: [50, MAX_BACKOFF_MS],
-  dialTimeoutMs: 1500,
 };
 
 export interface VoterProcess {

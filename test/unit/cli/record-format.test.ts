@@ -2,7 +2,7 @@ import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../tools/properties.js';
 import { isInvalidRecord, parseLine, parseObject } from '../../../cli/import-export/record-format.js';
 
-const LIMITS = { keyBytes: 10, valueBytes: 100, valueDepth: 3 };
+const LIMITS = { valueBytes: 100, valueDepth: 3 };
 
 const line = (text: string) => parseLine(7, text, LIMITS);
 
@@ -35,7 +35,7 @@ describe('parseLine', () => {
     ['{"key":"a","value":1,"ttl":5}', /unknown field "ttl"/],
     ['{"key":"a","value":1,"value":2}', /"value" occurs twice/],
     ['{"key":"","value":1}', /must not be empty/],
-    ['{"key":"aaaaaaaaaaa","value":1}', /11 bytes/],
+    [`{"key":"${'a'.repeat(1025)}","value":1}`, /1025 bytes/],
     ['{"key":"\\ud800","value":1}', /surrogate/],
     [`{"key":"a","value":"${'x'.repeat(99)}"}`, /101 bytes/],
     [`{"key":"a","value":"${'é'.repeat(50)}"}`, /102 bytes/],
@@ -57,7 +57,7 @@ describe('parseLine', () => {
   });
 
   test('round-trips any key and value', () => {
-    const limits = { keyBytes: 1024, valueBytes: 1e6, valueDepth: 256 };
+    const limits = { valueBytes: 1e6, valueDepth: 256 };
     fc.assert(
       fc.property(
         fc.string({ unit: anyCharacter, minLength: 1 }),

@@ -82,7 +82,6 @@ describe('resolveConfigTarget', () => {
   test('reads the limits from the config', async () => {
     const target = await resolveTarget({ port: 1, limits: { valueBytes: 10 } });
     expect(target.limits).toMatchObject({
-      keyBytes: 1024,
       valueBytes: 10,
       valueDepth: 256,
     });
@@ -94,7 +93,7 @@ describe('resolveConfigTarget', () => {
     [{ prot: 1 }, /did you mean port\?/],
     ['{', /line 1, column 2/],
     ['[]', /expected an object/],
-    [{ port: 1, limits: { keyBytes: 'x' } }, /limits\.keyBytes/],
+    [{ port: 1, limits: { valueBytes: 'x' } }, /limits\.valueBytes/],
   ])('rejects %j', async (content, message) => {
     await expect(resolveTarget(content)).rejects.toMatchObject({
       code: 'CONFIG_INVALID',

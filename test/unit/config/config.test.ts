@@ -2,9 +2,9 @@ import { describe, expect, test } from '@jest/globals';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { BUCKET_POLICIES } from '../../../src/config/schema.js';
 import { parseConfig } from '../../../src/config/config.js';
-import { isBucketName, MAX_KEY_BYTES } from '../../../src/model/base/ids.js';
+import { isBucketName } from '../../../src/model/base/ids.js';
 import { POLICIES } from '../../../src/model/policies/policy.js';
-import { MAX_ADDRESSES, MAX_VALUE_BYTES } from '../../../src/protocol/limits.js';
+import { MAX_VALUE_BYTES } from '../../../src/protocol/limits.js';
 
 function getConfigError(input: unknown): RumeurError {
   try {
@@ -47,13 +47,11 @@ describe('defaults', () => {
         pingTimeoutMs: 15000,
         lazyPushIntervalMs: 100,
         dialBackoffMs: [200, 15000],
-        dialTimeoutMs: 5000,
         durableWatermarkIntervalMs: 5000,
         evictAfterMs: 604_800_000,
       },
       leader: { heartbeatMs: 100, electionTimeoutMs: 500 },
       limits: {
-        keyBytes: 1024,
         valueBytes: 1048576,
         valueDepth: 256,
         links: 64,
@@ -83,13 +81,11 @@ describe('defaults', () => {
           pendingRequests: 100,
         },
         watchesPerClient: 1000,
-        addresses: 512,
-        pendingWrites: 10000,
         valueCacheBytes: 2 ** 24,
+        pendingWrites: 10000,
         heapPercent: 65,
         siblings: 64,
         idempotencyBytes: 134217728,
-        deltaChunkBytes: 131072,
       },
       log: { level: 'info', format: undefined },
     });
@@ -206,7 +202,7 @@ const INVALID_FIELDS: readonly [string, unknown, string, RegExp][] = [
   ['gossip', { pingTimeoutMs: 4000 }, 'gossip.pingTimeoutMs', /at least pingMs, which is 5000/],
   ['gossip', { pingTimeoutMs: '1' }, 'gossip.pingTimeoutMs', /an integer/],
   ['gossip', { dialBackoffMs: [0, 1] }, 'gossip.dialBackoffMs[0]', /an integer from 1 to/],
-  ['gossip', { dialTimeoutMs: 1e12 }, 'gossip.dialTimeoutMs', /found 1000000000000/],
+  ['gossip', { dialTimeoutMs: 1024 }, 'gossip.dialTimeoutMs', /unknown field/],
   ['gossip', { durableWatermarkIntervalMs: 0 }, 'gossip.durableWatermarkIntervalMs', /an integer from 10 to/],
   [
     'gossip',
@@ -216,16 +212,16 @@ const INVALID_FIELDS: readonly [string, unknown, string, RegExp][] = [
   ],
   ['gossip', { evictAfterMs: 32e9 }, 'gossip.evictAfterMs', /from 1,000 to 31,536,000,000/],
   ['gossip', { discover: true }, 'gossip.discover', /did you mean discovery\?/],
-  ['limits', { keyBytes: 2000 }, 'limits.keyBytes', /from 1 to 1,024/],
+  ['limits', { keyBytes: 1024 }, 'limits.keyBytes', /unknown field/],
   ['limits', { valueBytes: 9e6 }, 'limits.valueBytes', /from 1 to 8,388,608/],
   ['limits', { valueDepth: 0 }, 'limits.valueDepth', /an integer/],
   ['limits', { links: 0 }, 'limits.links', /an integer/],
   ['limits', { clients: '1' }, 'limits.clients', /an integer/],
   ['limits', { watchesPerClient: null }, 'limits.watchesPerClient', /an integer/],
-  ['limits', { addresses: 5000 }, 'limits.addresses', /from 1 to 1,024/],
+  ['limits', { addresses: 1024 }, 'limits.addresses', /unknown field/],
   ['limits', { pendingWrites: -5 }, 'limits.pendingWrites', /an integer/],
   ['limits', { siblings: 0 }, 'limits.siblings', /from 1 to 1,000/],
-  ['limits', { deltaChunkBytes: 1 }, 'limits.deltaChunkBytes', /from 1,024 to/],
+  ['limits', { deltaChunkBytes: 1024 }, 'limits.deltaChunkBytes', /unknown field/],
   ['log', { level: 'loud' }, 'log.level', /one of "silent"/],
   ['log', { format: 'xml' }, 'log.format', /one of "pretty", "json"/],
   ['gosip', {}, 'gosip', /unknown field; did you mean gossip\?/],
@@ -299,7 +295,7 @@ describe('consistency with the model and the protocol', () => {
   test('lists the same policies as the model', () => expect(BUCKET_POLICIES).toEqual(POLICIES));
 
   test('allows limits up to those of the protocol', () => {
-    const maxLimits = { keyBytes: MAX_KEY_BYTES, valueBytes: MAX_VALUE_BYTES, addresses: MAX_ADDRESSES };
+    const maxLimits = { valueBytes: MAX_VALUE_BYTES };
     expect(parseConfig({ port: 1, limits: maxLimits }).limits).toMatchObject(maxLimits);
     for (const [name, value] of Object.entries(maxLimits)) {
       expect(getConfigError({ port: 1, limits: { [name]: value + 1 } }).message).toContain(`limits.${name}`);

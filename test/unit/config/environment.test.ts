@@ -53,6 +53,14 @@ describe('configFromEnv', () => {
     });
   });
 
+  test.each(['RUMEUR_GOSSIP_DIAL_TIMEOUT_MS', 'RUMEUR_LIMITS_KEY_BYTES', 'RUMEUR_LEADER_HEARTBEAT'])(
+    'refuses the unknown setting %s',
+    (variable) => {
+      const message = describeThrown(() => configFromEnv({ PORT: '1', [variable]: '100' }));
+      expect(message).toContain(`CONFIG_INVALID the environment: ${variable}: unknown variable`);
+    },
+  );
+
   test('names all invalid or missing variables in one error', () => {
     const message = describeThrown(() =>
       configFromEnv({
@@ -92,7 +100,7 @@ describe('configFromEnv', () => {
     ['DATADIR', 'DATA_DIR'],
     ['SECURITY_MOD', 'SECURITY_MODE'],
     ['log_level', 'LOG_LEVEL'],
-    ['GOSSIP_LAZY_PUSH_INTERVAL', 'GOSSIP_LAZY_PUSH_INTERVAL_MS'],
+    ['HANDOVER_TIMEOUT', 'HANDOVER_TIMEOUT_MS'],
     ['CLUSTER_SECRET', 'CLUSTER_SECRET_FILE'],
     ['TOKENFILE', 'TOKEN_FILE'],
   ])('warns that RUMEUR_%s is probably RUMEUR_%s', (typo, intended) => {

@@ -10,7 +10,7 @@ import {
   checkStoredText,
 } from '../../../src/contract/key-value-validation.js';
 
-const limits = { keyBytes: 1024, valueBytes: 100_000, valueDepth: 100 };
+const limits = { valueBytes: 100_000, valueDepth: 100 };
 
 function catchError(action: () => unknown): RumeurError {
   try {
@@ -32,7 +32,7 @@ describe('checkKey', () => {
   test.each(['a', ' ', '\u0000', '__proto__', '𝄞', '\uffff', 'k'.repeat(1024), 'é'.repeat(512)])(
     'accepts %.20j',
     (key) => {
-      expect(() => checkKey(key, limits)).not.toThrow();
+      expect(() => checkKey(key)).not.toThrow();
     },
   );
 
@@ -46,7 +46,7 @@ describe('checkKey', () => {
     ['a\udd1eb', 'KEY_INVALID', /surrogate/],
     ['é'.repeat(513), 'KEY_INVALID', /1026 bytes.*1024/],
   ])('rejects %.20p with %s', (key, code, message) => {
-    const error = catchError(() => checkKey(key, limits));
+    const error = catchError(() => checkKey(key));
     expect(error.code).toBe(code);
     expect(error.message).toMatch(message);
   });

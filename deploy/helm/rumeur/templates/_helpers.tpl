@@ -34,7 +34,7 @@ environment variables. It must not depend on replicaCount, or scaling would rest
 {{- range $bucketName, $given := .Values.buckets -}}
   {{- $bucket := deepCopy $given -}}
   {{- if eq $bucket.policy "leader" -}}
-    {{- $bucket = mergeOverwrite (dict "voters" 3 "forward" true) $bucket -}}
+    {{- $bucket = mergeOverwrite (dict "voters" 3) $bucket -}}
     {{- if gt (int $bucket.voters) (int $.Values.replicaCount) -}}
       {{- fail (printf "buckets.%s needs %v voters, but replicaCount is %v: raise replicaCount or lower voters" $bucketName $bucket.voters $.Values.replicaCount) -}}
     {{- end -}}

@@ -51,11 +51,9 @@ export class SetEngine implements BucketEngine {
     { key: setKey, members, areIn: isAdding }: SetMembersOp,
     idempotencyKey?: string,
   ): Promise<number> {
-    // The configured limit applies only to additions, so that a longer element can still be removed.
-    const limits = isAdding ? this.#dependencies.limits : undefined;
     const ops = members.map((member) => {
       const key = toSetMemberKey(setKey, member);
-      checkKeyPart(key, 'the key together with the member', limits);
+      checkKeyPart(key, 'the key together with the member');
       return { key, value: isAdding ? PRESENT : null };
     });
     const results = await this.#afterDeletes(() => {

@@ -43,7 +43,7 @@ function openClient() {
       return source;
     },
   };
-  const limits = { keyBytes: 1e3, valueBytes: 1e3, valueDepth: 8, messageBytes: 1e6 };
+  const limits = { valueBytes: 1e3, valueDepth: 8, messageBytes: 1e6 };
   const pool = { limits, pinnedListeners: new Set(), select: () => endpoint, close: () => undefined };
   const invoker = new EphemeralKeys(new ClusterInvoker(pool as unknown as EndpointPool, 60_000));
   const db = createDatabase(new CallGuard(invoker, new Lifetime()), features);
