@@ -2,7 +2,7 @@
  * `rumeur/rate-limit`: fixed-window rate limits that all processes share. The first request of a key starts
  * its window.
  *
- * In a `leader` bucket the limit is exact, and each peer needs `"forward": true`. In a `counter` bucket a
+ * In a `leader` bucket the limit is exact. In a `counter` bucket a
  * peer counts only the requests that have reached it, so each side of a partition admits the whole limit.
  * See docs/guides/without-redis.md.
  *

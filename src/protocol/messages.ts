@@ -203,7 +203,7 @@ export const protocolRange = inList(pair(uint, uint));
 
 /**
  * The type number and the ordered fields of every message except `push`. docs/internals/protocol.md describes
- * the messages. Never reuse a type number. Number 3 was used by a removed message.
+ * the messages. Never reuse a type number.
  */
 export const MESSAGE_TABLE = {
   hello: [

@@ -48,7 +48,6 @@ import { ScatterGather } from './messaging/scatter-gather.js';
 import { HostHeartbeats } from './messaging/host-heartbeats.js';
 import { PubSub } from './messaging/pubsub.js';
 import { TransientBroadcast } from './messaging/transient-broadcast.js';
-import { mayResumeWriterId } from './core/own-writer-id.js';
 import { WriterHistory } from './state/writer-history.js';
 import { WriterReuse } from './writer-ids/writer-reuse.js';
 import { WritePath } from './writes/write-path.js';
@@ -301,7 +300,8 @@ function openCore(
     typeof voters === 'object' ? voters : [],
   );
   const inviters = settings.trustStore?.inviters ?? [];
-  const writerId = mayResumeWriterId(settings, stored) ? stored.writerId : (random.id() as WriterId);
+  // The disk of a temporary peer may be an image from before the peer handed its id in.
+  const writerId = settings.temporary ? (random.id() as WriterId) : stored.writerId;
   return {
     options: settings,
     self: {

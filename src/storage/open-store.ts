@@ -52,9 +52,6 @@ export interface StoreOptions {
   readonly checkMemory?: (indexBytes: number) => Promise<void>;
 }
 
-/** File names that identify a store written by Rumeur 0.1 or earlier. */
-const LEGACY_FILES: ReadonlySet<string> = new Set(['data.mdb', 'level']);
-
 /**
  * Opens or creates the store in a directory. Nothing is written to the log before `begin`.
  * @throws RumeurError `IN_USE` if any process has the store open; `CONFIG_INVALID` if the path is not a
@@ -71,7 +68,6 @@ export async function openStore(options: StoreOptions): Promise<ReadableStore> {
       await lock.release();
     };
     try {
-      rejectLegacyStore(fs, directory);
       rejectPartialRestore(fs, directory);
       const found = await replay(fs, options);
       if (options.manifest) checkManifest(found, options.manifest, directory);
@@ -100,16 +96,20 @@ export async function openMemory(
   return new ReadableLog(fs, found, await loadIfPresent(found), setup);
 }
 
-function rejectLegacyStore(fs: FileSystem, directory: string): void {
-  const found = fs.list().find((name) => LEGACY_FILES.has(name));
-  if (found === undefined) return;
-  throw new RumeurError(
-    'CONFIG_INVALID',
-    `${directory} contains a store from an earlier version of Rumeur (${found}), which this version cannot read`,
-    {
-      hint: 'nothing was changed: set dataDir to another directory, then either sync from other peers or import an export made with the earlier version',
-    },
-  );
+/**
+ * Call it before writing other files to a data directory. It takes no lock and writes nothing.
+ * @throws RumeurError `CONFIG_INVALID` if the directory has a store of another format
+ */
+export async function checkStoreFormat(directory: string): Promise<void> {
+  const fs = new DiskFileSystem(resolve(directory));
+  try {
+    new Replay(fs).checkFormat();
+  } catch (error) {
+    // The directory may not exist yet. `openStore` reports one that is unreadable.
+    if (error instanceof RumeurError && error.code === 'CONFIG_INVALID') throw error;
+  } finally {
+    await fs.close();
+  }
 }
 
 async function replay(

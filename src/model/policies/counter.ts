@@ -70,22 +70,18 @@ function readState(visible: Cell, cell: Cell): CounterState {
   let offsets: TotalsByWriter | undefined;
   for (const { entry, stored } of omitOriginals(writes)) {
     const content = subtractDeleted(entry, stored, deleted);
-    keepLatest(totals, listRunningTotals(entry, content), isLater);
+    keepLatest(totals, listRunningTotals(entry, content));
     if (!content.offsets) continue;
     offsets ??= new Map();
-    keepLatest(offsets, content.offsets, isLaterOffset);
+    keepLatest(offsets, content.offsets);
   }
   return { totals, offsets };
 }
 
-function keepLatest(
-  latest: TotalsByWriter,
-  candidates: Iterable<WriterTotal>,
-  replaces: typeof isLater,
-): void {
+function keepLatest(latest: TotalsByWriter, candidates: Iterable<WriterTotal>): void {
   for (const candidate of candidates) {
     const current = latest.get(candidate.writerId);
-    if (!current || replaces(candidate, current)) latest.set(candidate.writerId, candidate);
+    if (!current || isLater(candidate, current)) latest.set(candidate.writerId, candidate);
   }
 }
 
@@ -117,17 +113,10 @@ export function listTotals(visible: Cell): WriterTotal[] {
 
 const toWriterTotal = ({ writerId, seq, total }: WriterTotal): WriterTotal => ({ writerId, seq, total });
 
-/** With equal sequence numbers, the offset 0 wins. Older stores use it instead of `start`. */
-function isLaterOffset(a: WriterTotal, b: WriterTotal): boolean {
-  if (a.seq !== b.seq) return a.seq > b.seq;
-  return a.total === 0;
-}
-
 /**
  * Whether total `a` replaces total `b`. Both totals belong to the same writer id. They can have the same
  * sequence number, because two copies of a store may both list the same total in `takenOver`. If the sequence
- * numbers are equal but the amounts differ, they come from concurrent restores or one is forged, and the
- * greater amount wins.
+ * numbers are equal but the amounts differ, they come from concurrent restores, and the greater amount wins.
  */
 function isLater(a: WriterTotal, b: WriterTotal): boolean {
   if (a.seq !== b.seq) return a.seq > b.seq;
@@ -265,8 +254,8 @@ function reset(
   const { totals: replaced, offsets: earlier } = readState(visible, cell);
   // A received total is either current or deleted. After a delete, its writer starts again from zero.
   const inTransit = resets.filter((total) => !writer.vector.covers(total));
-  keepLatest(replaced, inTransit, isLaterOffset);
-  if (earlier) keepLatest(replaced, earlier.values(), isLaterOffset);
+  keepLatest(replaced, inTransit);
+  if (earlier) keepLatest(replaced, earlier.values());
   const lastRound = replaced.get(RESTORE_WRITER)?.seq ?? 0;
   replaced.delete(RESTORE_WRITER);
   replaced.delete(writer.writerId);

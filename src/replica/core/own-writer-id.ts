@@ -3,19 +3,11 @@ import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { highest, prefix } from '../../model/base/intervals.js';
 import { parseStoredName } from '../../model/placement/stored-names.js';
 import type { IdleWriter } from '../../protocol/messages.js';
-import type { LastSeqs, StoredState } from '../state/store-interface.js';
-import { buildsOnOwnWrites, hasUnrecordedDrop } from '../state/writer-history.js';
+import type { LastSeqs } from '../state/store-interface.js';
+import { buildsOnOwnWrites } from '../state/writer-history.js';
 import type { BucketState } from './bucket-state.js';
 import type { LocalWrite } from './inputs-and-effects.js';
-import type { ReplicaCore, ReplicaOptions } from './replica-core.js';
-
-/** Whether a starting peer may continue with the writer id of its store. */
-export function mayResumeWriterId(options: ReplicaOptions, stored: StoredState): boolean {
-  // This disk may be an image from before the peer handed the id in.
-  if (options.temporary) return false;
-  // The id would repeat its versions if the bucket returned.
-  return !hasUnrecordedDrop(stored);
-}
+import type { ReplicaCore } from './replica-core.js';
 
 /** Makes the next local write in a bucket follow all earlier writes of the writer id. */
 export function resumeSeq({ writerId, writerHistory }: ReplicaCore, bucket: BucketState): void {

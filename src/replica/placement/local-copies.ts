@@ -110,7 +110,6 @@ export class LocalCopies {
     if (current?.state === record.state && current.epoch === record.epoch) return;
     this.#records.set(name, record);
     turn.putCopy({ bucket: name, ...record });
-    // Store the history even if it is empty. `mayResumeWriterId` refuses a marker without one.
     if (record.state === 'dropped') this.#core.writerHistory.recordAbsentCopy(name, 0);
   }
 

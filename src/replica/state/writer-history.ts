@@ -11,12 +11,6 @@ import type { LastSeqs, StoredState, StoredWriterHistory } from './store-interfa
 export const buildsOnOwnWrites = ({ name, policy }: BucketState): boolean =>
   !policy.hasBlindWrites && !isSystemBucket(name);
 
-/** Whether the store has dropped a copy without recording its last sequence number, as older builds did. */
-export function hasUnrecordedDrop({ writerHistory, buckets }: StoredState): boolean {
-  if (writerHistory) return false;
-  return [...buckets.values()].some(({ copy }) => copy?.state === 'dropped');
-}
-
 /**
  * The writes of the current writer id that the open buckets may lack: those of the peers that had the id
  * before, and those in copies that this peer has dropped or closed.
@@ -26,12 +20,10 @@ export class WriterHistory {
   #lastSeqs = new Map<BucketName, number>();
   /** Set if this store has borrowed a writer id. Other peers made its writes up to this timestamp. */
   borrowedUpTo: Stamp | undefined;
-  #hasChanged: boolean;
+  #hasChanged = false;
 
   constructor(stored: StoredState, writerId: WriterId) {
     const { writerHistory, buckets } = stored;
-    // Without a stored history, such a store would take a new writer id at every start.
-    this.#hasChanged = hasUnrecordedDrop(stored);
     if (writerHistory?.borrowedUpTo) this.borrowedUpTo = stampFromText(writerHistory.borrowedUpTo);
     if (writerHistory?.writerId === writerId) this.#lastSeqs = new Map(writerHistory.lastSeqs);
     // A stored bucket stays closed if it was removed from the config.

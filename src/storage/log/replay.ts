@@ -75,7 +75,7 @@ export class Replay {
   *run({ startsOver = false } = {}): Generator<undefined, ReplayResult, undefined> {
     const numbers = this.#listFileNumbers();
     const next = (numbers.at(-1) ?? 0) + 1;
-    const segments = numbers.filter((n) => this.#fs.list().includes(segmentFileName(n)));
+    const segments = this.#listSegments();
     const newest = this.#findNewestCheckpoint(segments, startsOver);
     if (newest) checkFormat(newest.checkpoint);
     if (!startsOver) this.#checkClosed(numbers, newest?.segment ?? 0);
@@ -107,6 +107,20 @@ export class Replay {
     const isUntouched = this.#wasClosed(segment, end) && segment === numbers.at(-1);
     const ids = { peer: checkpoint.peer, writerId: this.#state.writerId ?? checkpoint.writerId };
     return { ...found, segments: liveSegments, quarantined: this.#quarantined, ids, isUntouched, isCopy };
+  }
+
+  /**
+   * Reads only the newest checkpoint.
+   * @throws RumeurError `CONFIG_INVALID` if another version of Rumeur wrote the log
+   */
+  checkFormat(): void {
+    const newest = this.#findNewestCheckpoint(this.#listSegments(), true);
+    if (newest) checkFormat(newest.checkpoint);
+  }
+
+  #listSegments(): number[] {
+    const names = this.#fs.list();
+    return this.#listFileNumbers().filter((n) => names.includes(segmentFileName(n)));
   }
 
   /** Returns the distinct numbers of the segments and close markers, in ascending order. */

@@ -122,7 +122,7 @@ export interface EncodedMember extends Pick<MemberRecord, 'copies' | 'labels' | 
   readonly borrowedUpTo?: string;
   readonly vectors: readonly (readonly [BucketName, EncodedVector])[];
   /** The timestamps of the cluster member's status changes. An omitted timestamp means 0. */
-  readonly status?: EncodedStatus;
+  readonly status: EncodedStatus;
 }
 
 export interface EncodedBucket {
@@ -273,7 +273,7 @@ function decodeStatus(status: EncodedStatus): StatusStamps {
  * that a neighbour's copy of the record replaces it the next time the peers exchange member lists.
  */
 export function decodeMember(
-  { vectors, number, status = {}, borrowedUpTo, ...rest }: EncodedMember,
+  { vectors, number, status, borrowedUpTo, ...rest }: EncodedMember,
   getBase: BaseVectors,
 ): MemberRecord {
   const loan = borrowedUpTo === undefined ? {} : { borrowedUpTo: parseStamp(borrowedUpTo) };

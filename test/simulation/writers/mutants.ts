@@ -68,9 +68,9 @@ export const MUTANTS: readonly WriterMutant[] = [
     '',
   ]),
   mutant('one holder: a temporary peer resumes its stored id', /reused/, [
-    OWN,
-    'if (options.temporary) return false;',
-    '',
+    'replica/replica',
+    'settings.temporary ? (random.id() as WriterId) : stored.writerId',
+    'stored.writerId',
   ]),
   mutant('last seqs: a borrower relies on its vector', /reused/, [
     BORROWER,
