@@ -35,7 +35,7 @@ const INTERVAL_BYTES = 8;
  */
 const CLUSTER_BYTES_PER_SECOND = 16 * 2 ** 10;
 /**
- * Limits how often this peer sends an immediate announcement to refute false information, such as a forged
+ * Limits how often this peer sends an immediate announcement to refute false information, such as a newer
  * record or a report that this peer is down. Further refutations wait for the regular interval, so that false
  * reports cannot make this peer flood the cluster.
  */

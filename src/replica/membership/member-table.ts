@@ -1,7 +1,6 @@
 import {
   isEvicted,
   type MemberRecord,
-  formatAnnouncement,
   isBanned,
   isDown,
   getLatestStamp,
@@ -68,16 +67,10 @@ function compareByStaleness(a: MemberRecord, b: MemberRecord): number {
 /** A member announces itself at least this many times per `evictAfterMs`. */
 export const ANNOUNCEMENTS_BEFORE_EVICTION = 8;
 
-/**
- * The violation weight charged to a link that delivers a forged copy of this peer's own member record. With
- * this weight, the link is closed after three forgeries in a row.
- */
-const FORGERY_WEIGHT = 34;
-
 export interface MembersObserver {
   /** Called when this peer has marked a member as down. */
   markedDown(turn: Turn, record: MemberRecord): void;
-  /** Called when a received copy of this peer's own member record is wrong or reports this peer as down. */
+  /** Called when a received copy of this peer's own member record is newer, or reports this peer as down. */
   contradicted(turn: Turn): void;
 }
 
@@ -264,13 +257,6 @@ export class MemberTable {
   mergeRecord(turn: Turn, link: Link, received: MemberRecord): void {
     const record = this.#core.options.internRecord?.(received) ?? received;
     const previous = this.#records.get(record.peer);
-    // A third peer may change a neighbour's status, but not its announcement. A ban is stored whole if the
-    // neighbour has no record yet, because there is nothing to merge the ban into.
-    const bansNonMember = !previous && isBanned(record);
-    if (this.#isSecondHand(link, record.peer) && !bansNonMember) {
-      this.mergeVersion(turn, link, record);
-      return;
-    }
     // Timestamps from the future are left as they are, so that `#accept` refuses them.
     const isFromFuture = this.isBeyondHorizon(record, turn.wall);
     const incoming = isFromFuture ? record : clampDownStamp(record, record.number);
@@ -300,33 +286,14 @@ export class MemberTable {
   }
 
   /**
-   * Returns whether a record describes one of this peer's neighbours but was sent by a different peer.
-   * Records are not signed, so a neighbour's announcement is trusted only when it comes directly from that
-   * neighbour.
-   */
-  #isSecondHand(link: Link, peer: PeerId): boolean {
-    if (peer === link.hello?.peer || peer === this.#core.self.peer) return false;
-    return findLink(this.#core, peer) !== undefined;
-  }
-
-  /**
-   * Checks a received copy of this peer's own record, and schedules a refutation if the copy is forged or
-   * newer than the local record. A genuine copy can be newer if it was announced before the local clock fell
-   * behind.
+   * Schedules a refutation if a received copy of this peer's own record is newer than the local record. That
+   * happens after the local clock has fallen behind, or the store was restored from an older copy.
    */
   #checkOwnRecord(turn: Turn, link: Link, incoming: MemberRecord, own: MemberRecord | undefined): void {
     const hasUnusedNumber = incoming.number > this.#maxOwnNumber;
-    const isAltered =
-      incoming.number === own?.number && formatAnnouncement(incoming) !== formatAnnouncement(own);
-    // Other peers drop the vectors of an announcement that an eviction has cancelled.
-    const isCancelled = incoming.number <= incoming.evictedUpTo;
-    const isForged = hasUnusedNumber || (isAltered && !isCancelled);
-    if (isForged) {
-      this.#log.forged(turn, link, incoming);
-      turn.reportViolation(link, 'an announcement that this peer never made', FORGERY_WEIGHT);
-    }
+    if (hasUnusedNumber) this.#log.unknownOwnRecord(turn, link, incoming);
     const isNewer = !own || incoming.number > own.number;
-    if (isForged || isNewer) this.#observer.contradicted(turn);
+    if (hasUnusedNumber || isNewer) this.#observer.contradicted(turn);
   }
 
   /**

@@ -30,9 +30,9 @@ export class MembershipLog {
    * Logs that a neighbour has sent an announcement under this peer's identity, although this peer has no
    * record of making that announcement.
    */
-  forged(turn: Turn, link: Link, record: MemberRecord): void {
+  unknownOwnRecord(turn: Turn, link: Link, record: MemberRecord): void {
     const from = link.hello?.peer ?? link.remote;
-    const message = `${describeRemote(link)} sent an announcement under this peer's identity, but this peer never made it: either this store was restored from an older copy, or the announcement is forged`;
+    const message = `${describeRemote(link)} sent an announcement under this peer's identity, but this peer never made it: this store was probably restored from an older copy`;
     const fields = { from, number: stampMillis(record.number) };
     turn.log(
       this.#logThrottle.level(from, 'own record', turn.now),

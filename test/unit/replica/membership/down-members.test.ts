@@ -4,7 +4,7 @@ import { type Stamp, createStamp } from '../../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../../src/protocol/member-records.js';
 import type { PeerMessage } from '../../../../src/protocol/messages.js';
 import { Turn } from '../../../../src/replica/core/turn.js';
-import { BUCKET, EPOCH, peerId, formatVector, TestReplica, vector } from '../builders.js';
+import { BUCKET, EPOCH, peerId, formatVector, TestReplica } from '../builders.js';
 import { down, formatMembers, member, buildRoster, receiveMembers } from './builders.js';
 import { TestStore } from '../store.js';
 
@@ -188,33 +188,25 @@ describe('floods of down and eviction marks', () => {
   });
 });
 
-describe('a forged member record', () => {
-  test('is ignored if it describes a neighbour, except for its down and eviction marks', () => {
+describe('a member record from a third peer', () => {
+  test('counts also if it describes a neighbour', () => {
     const subject = new TestReplica(SLOW_TIMERS);
-    const liar = subject.connect('L');
-    const victim = subject.connect('V');
-    receiveMembers(subject, victim, member('V', 5000, 'a:1-3'));
-    receiveMembers(subject, liar, { ...member('V', 9000, 'a:1-9'), downUpTo: createStamp(EPOCH + 1) });
-    expect(formatMembers(subject)).toBe('V@5');
-    expect(subject.replica.members.get(peerId('V'))?.downUpTo).toBe(createStamp(EPOCH + 1));
-    // A forged record about neighbour W is also ignored if W has not announced itself yet.
-    receiveMembers(subject, liar, member('W', 1000));
-    subject.connect('W');
-    receiveMembers(subject, liar, member('W', 2000));
-    expect(formatMembers(subject)).toBe('V@5 W@1');
-    receiveMembers(subject, victim, member('V', 6000));
-    expect(formatMembers(subject)).toBe('V@6 W@1');
+    const relay = subject.connect('R');
+    const neighbour = subject.connect('N');
+    receiveMembers(subject, neighbour, member('N', 5000));
+    receiveMembers(subject, relay, member('N', 9000));
+    expect(formatMembers(subject)).toBe('N@9');
   });
 
-  test('that describes this peer is logged and refuted, and repeated forgery closes the link', () => {
+  test('that describes this peer is logged and refuted, and the link stays open', () => {
     const subject = new TestReplica({ ...SLOW_TIMERS, durable: true });
-    const liar = subject.connect('L');
+    const relay = subject.connect('L');
     const friend = subject.connect('F');
     subject.advance(3000);
-    for (const letter of ['p', 'q']) {
+    for (const letter of ['p', 'q', 'r']) {
       const received = subject.logEvents.length;
       const raised = { ...own(subject), number: createStamp(EPOCH + subject.now + 500), name: letter };
-      receiveMembers(subject, liar, raised);
+      receiveMembers(subject, relay, raised);
       if (letter === 'p') expect(subject.logEvents.slice(received)).toContain('unknown-own-announcement');
       subject.clear();
       subject.advance(1000);
@@ -222,15 +214,10 @@ describe('a forged member record', () => {
         { name: 'subject', vectors: own(subject).vectors },
       ]);
       expect(own(subject).number).toBeGreaterThan(raised.number);
-      // The honest neighbour has also received the forged record, and relays it.
+      // The other neighbour has also received the record, and relays it.
       receiveMembers(subject, friend, raised);
       expect(subject.closes).toEqual([]);
     }
-    // The replica also treats a record as forged if the record has the current announcement number but
-    // different content.
-    receiveMembers(subject, liar, { ...own(subject), vectors: [[BUCKET, vector('z:1-9')]] });
-    subject.advance(0);
-    expect(subject.closes).toEqual([liar]);
   });
 
   test('that describes this peer is harmless if this peer has no durable store and never announces itself', () => {

@@ -120,7 +120,7 @@ describe('announcements', () => {
     expect(announced(subject, link)).toEqual([]);
   });
 
-  test('does not treat its own announcement from before a clock rollback as forged', () => {
+  test('does not treat its own announcement from before a clock rollback as unknown', () => {
     const subject = new TestReplica({ durable: true, pingTimeoutMs: 1e9 });
     const link = subject.connect('A');
     subject.skew = 20_000;

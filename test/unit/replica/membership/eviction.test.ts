@@ -1,6 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { createStamp, stampMillis } from '../../../../src/model/timestamp.js';
 import type { MemberRecord } from '../../../../src/protocol/member-records.js';
+import { createTrustStore } from '../../../simulation/security/handshake.js';
 import { EPOCH, peerId, TestReplica } from '../builders.js';
 import { evicted, formatMembers, member, receiveMembers } from './builders.js';
 
@@ -48,4 +49,18 @@ test('readmits an evicted member that has a later announcement', () => {
   expect(subject.replica.members.get(peerId('B'))).toEqual(evicted(member('B', 5000)));
   receiveMembers(subject, link, member('B', 60_000));
   expect(formatMembers(subject)).toBe('B@60');
+});
+
+test('the eviction of a key evicts its peer without a ban', () => {
+  const trustStore = createTrustStore('subject');
+  const other = createTrustStore('B');
+  trustStore.declare({ kind: 'admit', subject: other.self, name: 'B' });
+  other.declare({ kind: 'peer', subject: peerId('B') });
+  for (const { json } of other.records) trustStore.add(json);
+  const subject = new TestReplica({ trustStore });
+  receiveMembers(subject, subject.connect('A'), member('B', 5));
+  expect(formatMembers(subject)).toBe('B@0');
+  trustStore.declare(trustStore.state.buildEviction(other.self));
+  subject.handle({ kind: 'wake' });
+  expect(formatMembers(subject)).toBe('B@0!');
 });
