@@ -110,7 +110,6 @@ export class LocalCopies {
     if (current?.state === record.state && current.epoch === record.epoch) return;
     this.#records.set(name, record);
     turn.putCopy({ bucket: name, ...record });
-    if (record.state === 'dropped') this.#core.writerHistory.recordAbsentCopy(name, 0);
   }
 
   #report(turn: Turn, bucket: BucketName, before: CopyState | undefined, after: CopyState | undefined): void {
