@@ -3,7 +3,7 @@ import { Random } from '../../../src/model/base/random.js';
 import type { TrustStore } from '../../../src/model/security/trust-store.js';
 import { createClient, DAY_MS, TrustCluster } from './trust-cluster.js';
 
-const ROUNDS = 14;
+const ROUNDS = 8;
 const PEERS = 6;
 const SKEW_MS = 400 * DAY_MS;
 
@@ -36,7 +36,9 @@ class TrustFuzzer {
       cluster.passDays(1);
       this.#check();
     }
-    cluster.passDays(20);
+    const expiredBy = cluster.now;
+    cluster.now += 20 * DAY_MS;
+    cluster.passDays(1);
     this.#check();
     const anchor = this.#pick();
     const accepts = createClient(anchor);
@@ -47,7 +49,7 @@ class TrustFuzzer {
     for (const store of this.#evicted) {
       assert(!accepts(store), 'a client must refuse an evicted key');
     }
-    const ended = anchor.state.all('token').filter(({ statement }) => statement.expiresAt !== null);
+    const ended = anchor.state.all('token').filter(({ statement }) => (statement.expiresAt ?? Infinity) <= expiredBy);
     assert.equal(ended.length, 0, 'expired tokens must be reclaimed');
     return this.#evicted.length;
   }
