@@ -38,6 +38,7 @@ const BY_HTTP_STATUS: ReadonlyMap<unknown, DialCode> = new Map([
 const BY_REFUSAL: ReadonlyMap<unknown, DialCode> = new Map([
   ['stranger', 'notMembers'],
   ['cluster', 'otherClusterName'],
+  ['full', 'clusterFull'],
 ]);
 /** The code that the Engine.IO client gives to an unreadable packet. */
 export const BAD_PACKET_CODE = 'parser error';

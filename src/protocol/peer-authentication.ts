@@ -4,8 +4,16 @@ import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { findPeerPath } from '../model/security/admission-paths.js';
 import type { Labels } from '../model/placement/selectors.js';
 import { computeFingerprint } from '../model/security/key-fingerprint.js';
+import { findOldestRoot } from '../model/security/seniority.js';
 import { MAX_PERMANENT_PEERS, type TrustStore } from '../model/security/trust-store.js';
-import { label, failFastList, parseAs, type StatementOf } from '../model/security/trust-statement-schemas.js';
+import {
+  type ClusterRoot,
+  clusterRoot,
+  label,
+  failFastList,
+  parseAs,
+  type StatementOf,
+} from '../model/security/trust-statement-schemas.js';
 import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 
 /** The maximum number of cluster secrets that a peer has at once. */
@@ -16,6 +24,8 @@ export const MAX_HANDSHAKE_BYTES = 2 ** 18;
 const MAX_PATH_ADMISSIONS = 32;
 /** Peers whose trust records have different formats refuse each other before either signs an admission. */
 const TRUST_FORMAT = 2;
+/** For this long after its first admission, a cluster can still adopt an older root. */
+const MAX_FORMATION_MS = 600_000;
 
 const proof = z.object({
   format: z.literal(TRUST_FORMAT),
@@ -37,6 +47,8 @@ const profile = z.object({
   cluster: label.nullable(),
   /** Set if the peer listens on all interfaces and advertises no address. */
   port: z.int().min(1).max(65_535).optional(),
+  /** Absent at a temporary peer that has not joined yet. */
+  root: clusterRoot.optional(),
   /** For an invited peer: the names of the other members, the buckets in config format, and its admission. */
   welcome: z
     .object({
@@ -75,7 +87,7 @@ const REJECTIONS = {
   ],
   full: [
     'LIMIT_REACHED',
-    `the cluster has reached the limit of ${MAX_PERMANENT_PEERS} permanent peers, which includes the evicted ones`,
+    `${DIAL_FAILURES.clusterFull} (${MAX_PERMANENT_PEERS}, including the evicted ones)`,
     'start the new peer as a temporary peer with the cluster secret. To start the count again, rebuild the cluster with new keys: take a backup without --with-keys, and start the peers in empty directories with --restore-from (docs/guides/security.md)',
   ],
   impostor: [
@@ -132,6 +144,8 @@ export interface HandshakeResult {
    * trust store.
    */
   readonly isGuest?: true | undefined;
+  /** Whether the peer has shown the secret, or a key or certificate that the config trusts. */
+  readonly hasCredential?: boolean;
 }
 
 /** The remote peer after its claim was accepted, and before it has sent its profile. */
@@ -183,12 +197,13 @@ export function* dial(context: HandshakeContext, invited?: HeldInvitation): Hand
     ? { key, by: 'invitation' }
     : yield* authorize(context, 'listener', key, claimed);
   if (!authorization.isGuest) yield* checkCapacity(context, key);
-  yield JSON.stringify(context.profile);
+  yield JSON.stringify(buildProfile(context));
   const result = { ...authorization, profile: yield* receive(profile) };
   // The inviter's admission has the labels of this peer.
   const admission = invited && result.profile.welcome?.admission;
   if (admission) trustStore.add(admission, (by, { subject }) => by === key && subject === trustStore.self);
-  yield* admit(context, result, { url: invited?.url });
+  const invitationFields = invited && { url: invited.url, root: result.profile.root };
+  yield* admit(context, result, invitationFields);
   return result;
 }
 
@@ -205,7 +220,7 @@ export function* listen(context: HandshakeContext, redeemer: InvitationRedeemer)
   yield JSON.stringify(buildClaim(context, 'listener', key));
   const result = { ...authorization, profile: yield* receive(profile) };
   yield* admit(context, result);
-  yield JSON.stringify(context.profile);
+  yield JSON.stringify(buildProfile(context));
   return result;
 }
 
@@ -225,9 +240,9 @@ function* welcome(
   const result: HandshakeResult = { key, by: 'invitation', profile: yield* receive(profile) };
   // The new labels must replace the old ones, even if the clock is behind.
   const at = Math.max(context.clock, context.trustStore.state.getInvitationTime(key) + 1);
-  const admission = yield* admit(context, result, { labels, at });
+  const admission = yield* admit(context, result, { labels, at, root: proposeRoot(context) });
   const greeting = { members: listOtherMembers(context, key), buckets: redeemer.buckets, admission };
-  yield JSON.stringify({ ...context.profile, welcome: greeting } satisfies PeerProfile);
+  yield JSON.stringify({ ...buildProfile(context), welcome: greeting } satisfies PeerProfile);
   return result;
 }
 
@@ -279,13 +294,24 @@ function* authorize(
 ): HandshakeSteps<Authorization> {
   const { trustStore } = context;
   if (!trustStore.state.isMember(key)) addAdmissionsByMembers(trustStore, path);
-  if (trustStore.state.isMember(key)) return { key, by: 'record' };
-  if (context.trusts(key)) return { key, by: 'config', isGuest: temporary };
+  const credential = findCredential(context, role, key, macs);
+  const hasCredential = credential !== undefined;
+  if (trustStore.state.isMember(key)) return { key, by: 'record', hasCredential };
+  if (!credential) return yield* refuse('stranger');
+  return { key, by: credential, hasCredential, isGuest: temporary };
+}
+
+function findCredential(
+  context: HandshakeContext,
+  role: HandshakeRole,
+  key: string,
+  macs: readonly string[],
+): 'config' | 'secret' | undefined {
+  if (context.trusts(key)) return 'config';
   // No constant-time comparison is needed. The MACs differ on every connection, and an attacker gets only one
   // attempt per connection.
   const expectedMacs = context.macs(buildSignedText(context, role));
-  if (expectedMacs.some((mac) => macs.includes(mac))) return { key, by: 'secret', isGuest: temporary };
-  return yield* refuse('stranger');
+  return expectedMacs.some((mac) => macs.includes(mac)) ? 'secret' : undefined;
 }
 
 /** The sender may be a stranger, so only the signature of a current member lets a record into the store. */
@@ -300,30 +326,74 @@ function* checkCapacity({ trustStore: { state } }: HandshakeContext, key: string
   if (state.admittedCount >= MAX_PERMANENT_PEERS) yield* refuse('full');
 }
 
+const buildProfile = (context: HandshakeContext): PeerProfile => ({
+  ...context.profile,
+  root: proposeRoot(context),
+});
+
+/** Before its first admission, a peer proposes its own key. No chain leads to a temporary peer, so it does not. */
+function proposeRoot({
+  trustStore: { state, self },
+  clock,
+  isTemporary,
+}: HandshakeContext): ClusterRoot | undefined {
+  if (state.root || isTemporary) return state.root;
+  return { key: self, at: clock };
+}
+
+/** Peers that start together with a credential agree on the oldest root. An established cluster keeps its root. */
+function chooseRoot(
+  context: HandshakeContext,
+  { hasCredential, profile: theirs }: HandshakeResult,
+): ClusterRoot | undefined {
+  const own = proposeRoot(context);
+  const isForming = !own || context.clock - own.at < MAX_FORMATION_MS;
+  return isForming && hasCredential ? findOldestRoot([own, theirs.root]) : own;
+}
+
 /**
  * Signs the admission of the remote peer, if it needs one.
  * @param invitationFields the fields that an invitation adds to the admission
  * @returns the new record, if any
  */
 function* admit(
-  { trustStore, profile: ours }: HandshakeContext,
-  { key, by, isGuest, profile: theirs }: HandshakeResult,
-  invitationFields: Pick<StatementOf<'admit'>, 'url' | 'labels' | 'at'> = {},
+  context: HandshakeContext,
+  result: HandshakeResult,
+  invitationFields: Pick<StatementOf<'admit'>, 'url' | 'labels' | 'at' | 'root'> = {},
 ): HandshakeSteps<string | undefined> {
+  const { trustStore, clock, profile: ours } = context;
+  const { key, isGuest, profile: theirs } = result;
   const areBothNamed = ours.cluster !== null && theirs.cluster !== null;
   if (areBothNamed && theirs.cluster !== ours.cluster) return yield* refuse('cluster');
   // An eviction may have arrived during the handshake.
   if (trustStore.state.isEvicted(key)) return yield* refuse('evicted');
   if (isGuest) return undefined;
-  // An invitation admits a member again. This changes its labels, or reconnects two groups of members that an
-  // eviction has separated.
-  const isNewcomer = by !== 'record' && !trustStore.state.isMember(key);
-  const needsAdmission = by === 'invitation' || isNewcomer;
-  const admission = { kind: 'admit', subject: key, name: theirs.name, ...invitationFields } as const;
-  const record = needsAdmission ? trustStore.declare(admission) : undefined;
+  const root = chooseRoot(context, result);
+  const admission = {
+    kind: 'admit',
+    subject: key,
+    name: theirs.name,
+    at: clock,
+    root,
+    ...invitationFields,
+  } as const;
+  const record = needsAdmission(trustStore, result, root) ? trustStore.declare(admission) : undefined;
   // An eviction of another key, or of the local key, may have voided the admission.
   if (!trustStore.state.isMember(key)) return yield* refuse('evicted');
   return record;
+}
+
+function needsAdmission(
+  { state }: TrustStore,
+  { key, by }: HandshakeResult,
+  root: ClusterRoot | undefined,
+): boolean {
+  // An invitation admits a member again. This changes its labels, or reconnects two groups of members that an
+  // eviction has separated.
+  if (by === 'invitation') return true;
+  if (!state.isMember(key)) return by !== 'record';
+  // A peer records an older root by admitting a member again.
+  return state.root !== undefined && root?.key !== state.root.key;
 }
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>

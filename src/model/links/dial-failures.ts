@@ -12,6 +12,7 @@ export const DIAL_FAILURES = {
   notMembers: 'the two peers are not members of the same cluster',
   otherClusterName: 'the two peers are configured with different cluster names',
   handshakeRefused: 'refused in the secure handshake',
+  clusterFull: 'the cluster has reached the limit on permanent peers',
   notReady: 'not ready: the peer is starting, stopping or waiting for its disk (503)',
   notAPeer: 'not a Rumeur peer',
   tooManyLinks: 'too many links',

@@ -7,7 +7,13 @@
 import { isLoopbackUrl } from '../base/address-checks.js';
 import { DIAL_FAILURES, type DialFailure } from './dial-failures.js';
 
-const REFUSALS = ['INVITATION_NEEDED', 'CLUSTER_MISMATCH', 'GENERATION_MISMATCH', 'PEER_REFUSED'] as const;
+const REFUSALS = [
+  'INVITATION_NEEDED',
+  'CLUSTER_MISMATCH',
+  'GENERATION_MISMATCH',
+  'LIMIT_REACHED',
+  'PEER_REFUSED',
+] as const;
 export const LINK_FAILURE_CAUSES = ['PEER_UNREACHABLE', 'LOOPBACK_ONLY', 'DNS_FAILED', ...REFUSALS] as const;
 
 export const DNS_FIX = 'correct the name in the config, add its DNS record, or check /etc/resolv.conf';
@@ -56,6 +62,7 @@ function explainFailedDial({ dialCode, reason }: DialFailure, ends: LinkEnds): L
   if (dialCode === 'notSecure') return explainSecurityOffThere(ends);
   if (dialCode === 'notMembers') return explainNotMembers(ends);
   if (dialCode === 'otherClusterName') return explainOtherCluster(DIAL_FAILURES.otherClusterName, ends);
+  if (dialCode === 'clusterFull') return { ...explainRefusal(reason), cause: 'LIMIT_REACHED' };
   if (dialCode === 'handshakeRefused' || dialCode === 'forbidden') return explainRefusal(reason);
   return explainUnreachable(reason, ends);
 }

@@ -1,33 +1,36 @@
 import { getOrCreate } from '../base/collections.js';
 import type { Labels } from '../placement/selectors.js';
 import { computeDigest } from './key-fingerprint.js';
+import { findOldestRoot, groupBySeniority } from './seniority.js';
 import { hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
 import { TokenTable } from './token-table.js';
-import type { StatementOf, TrustStatement } from './trust-statement-schemas.js';
+import type { ClusterRoot, StatementOf, TrustStatement } from './trust-statement-schemas.js';
 
 type Admission = RecordOf<'admit'>;
+type Eviction = RecordOf<'evict'>;
 export type TokenStatement = StatementOf<'token'>;
 
 /** What stays valid of all that an evicted key has signed. */
 interface Kept {
   /** The subjects of its admissions. */
   readonly keys: ReadonlySet<string>;
-  /** The ids of its tokens and invitations. */
+  /** The ids of its tokens, evictions and invitations. */
   readonly records: ReadonlySet<string>;
 }
 
 const NO_LABELS: Labels = {};
 
 /**
- * The members and tokens that follow from a set of signed records. Three rules decide them,
- * which docs/internals/security.md explains:
+ * The members and tokens that follow from a set of signed records. Four rules decide them, which
+ * docs/internals/security.md explains:
  *
  * - **Admission.** A key is a member if a chain of valid admissions leads to it from the local key, and it is
  *   not evicted.
- * - **Removals are final.** An eviction, a revocation or a purge counts if its signer was ever admitted.
- * - **Kept records.** Any other record of an evicted key is valid only if each eviction of that key lists it.
+ * - **Kept records.** A record of an evicted key is valid only if each valid eviction of that key lists it.
+ * - **Seniority.** Evictions apply from the most senior signer to the most junior.
+ * - **Ended tokens.** A revocation or a purge counts if its signer was ever admitted.
  *
- * No rule uses a clock or the order of arrival, so peers with the same records agree.
+ * No rule uses the local clock or the order of arrival, so peers with the same records agree.
  */
 export class TrustState {
   /** The name of each other member, by fingerprint. */
@@ -35,15 +38,17 @@ export class TrustState {
   /** The unrevoked tokens by digest, including expired tokens. */
   readonly tokens: ReadonlyMap<string, TokenStatement>;
   readonly tokenTable: TokenTable;
-  /** The evictions that count. */
-  readonly evictionRecords: readonly RecordOf<'evict'>[];
+  /** The valid evictions. */
+  readonly evictionRecords: Eviction[] = [];
+  /** The key from which this peer counts seniority. It is undefined until the first admission. */
+  readonly root: ClusterRoot | undefined;
   readonly #self: string;
   readonly #byKind = new Map<string, SignedRecord[]>();
   readonly #admissionsBy = new Map<string, Admission[]>();
   /** The keys to which any admissions lead, even void ones. */
   readonly #everAdmitted: ReadonlyMap<string, string>;
   /** The keys to which valid admissions lead: the members and the evicted members. */
-  readonly #admitted: ReadonlyMap<string, string>;
+  #admitted: ReadonlyMap<string, string>;
   /** Has an entry for each evicted key. */
   readonly #kept = new Map<string, Kept>();
   /** The latest valid invitation of each key. */
@@ -56,10 +61,16 @@ export class TrustState {
     this.#self = self;
     for (const record of records) this.#index(record);
 
-    this.#everAdmitted = this.#followAdmissions(() => true);
-    this.evictionRecords = this.all('evict').filter(({ by }) => this.wasAdmitted(by));
-    for (const { statement } of this.evictionRecords) this.#evict(statement);
-    this.#admitted = this.#followAdmissions((admission) => this.#isAdmissionKept(admission));
+    // No eviction has applied yet, so this search follows all admissions.
+    this.#everAdmitted = this.#followAdmissions();
+    this.#admitted = this.#everAdmitted;
+    // Only the local key can choose the root, so a thief cannot make itself senior.
+    this.root = findOldestRoot(this.listAdmissionsBy(self).map(({ statement }) => statement.root));
+    for (const evictions of groupBySeniority(this.all('evict'), this.root, this.#admissionsBy)) {
+      // A key that has evicted itself cannot evict another key later, however senior it is.
+      this.#applyTogether(evictions.filter(({ by, statement }) => by === statement.subject));
+      this.#applyTogether(evictions.filter(({ by, statement }) => by !== statement.subject));
+    }
     for (const [key, name] of this.#admitted) {
       if (key !== self && !this.isEvicted(key)) this.members.set(key, name);
     }
@@ -138,7 +149,7 @@ export class TrustState {
     const admitted = this.listAdmissionsBy(subject).map(({ statement }) => statement.subject);
     // Admissions are mutual, so `subject` has admitted its admitters, even if those records have not arrived yet.
     const kept = new Set([...admitted, ...this.listAdmitters(subject)]);
-    const keepable = [...this.#listInvitations(), ...this.all('token')];
+    const keepable = [...this.#listInvitations(), ...this.all('token'), ...this.evictionRecords];
     const records = keepable.filter((record) => record.by === subject && this.#isValid(record));
     return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id) };
   }
@@ -159,16 +170,28 @@ export class TrustState {
   }
 
   /** Searches breadth-first from the local key, and returns the name of each key that it reaches. */
-  #followAdmissions(mayFollow: (admission: Admission) => boolean): Map<string, string> {
+  #followAdmissions(): Map<string, string> {
     const reached = new Map([[this.#self, '']]);
     // The iteration also visits the keys that it adds.
     for (const key of reached.keys()) {
-      for (const admission of this.#admissionsBy.get(key) ?? []) {
-        const { subject, name } = admission.statement;
-        if (!reached.has(subject) && mayFollow(admission)) reached.set(subject, name);
+      for (const { statement } of this.listAdmissionsBy(key)) {
+        if (!reached.has(statement.subject)) reached.set(statement.subject, statement.name);
       }
     }
     return reached;
+  }
+
+  /** Judges all evictions before it applies any, so their order has no effect. */
+  #applyTogether(evictions: readonly Eviction[]): void {
+    const valid = evictions.filter((record) => this.#isValid(record));
+    for (const record of valid) {
+      this.evictionRecords.push(record);
+      this.#evict(record.statement);
+    }
+    // Most evictions void no admission. A search after each of them would take quadratic time.
+    const admissions = valid.flatMap(({ statement }) => this.#admissionsBy.get(statement.subject) ?? []);
+    const hasVoided = admissions.some((admission) => !this.#isAdmissionKept(admission));
+    if (hasVoided) this.#admitted = this.#followAdmissions();
   }
 
   /** A second eviction of a key cannot keep what the first has voided. A thief could sign one. */
@@ -184,7 +207,7 @@ export class TrustState {
     return this.#kept.get(by)?.keys.has(statement.subject) ?? true;
   }
 
-  /** Whether a token or the labels of an invitation count. */
+  /** Whether a token, an eviction or the labels of an invitation count. */
   #isValid({ by, id }: SignedRecord): boolean {
     if (!this.#admitted.has(by)) return false;
     return this.#kept.get(by)?.records.has(id) ?? true;

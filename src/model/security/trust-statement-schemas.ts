@@ -13,6 +13,9 @@ const labelWord = z.string().regex(LABEL_WORD);
 export const signedLabels = z
   .record(labelWord, labelWord)
   .refine((labels) => Object.keys(labels).length <= MAX_SIGNED_LABELS);
+/** The most senior key of a cluster, and the time of its first admission. */
+export const clusterRoot = z.object({ key: digest, at: epochMs });
+export type ClusterRoot = z.output<typeof clusterRoot>;
 
 /**
  * A list schema that stops at the first invalid item. `z.array` would build an error for every invalid item,
@@ -39,11 +42,13 @@ const statement = z.discriminatedUnion('kind', [
     url: z.string().refine(isCanonicalUrl).optional(),
     /** Present if `subject` was invited. The labels of its latest invitation count. */
     labels: signedLabels.optional(),
-    /** Orders the invitations of `subject`. */
+    /** The signer's clock. It gives `subject` its rank, and orders its invitations. */
     at: epochMs.optional(),
+    /** The key from which the signer counts seniority. */
+    root: clusterRoot.optional(),
   }),
   /**
-   * Permanently evicts the public key `subject` from the cluster. What that key has granted becomes void, except
+   * Permanently evicts the public key `subject` from the cluster. What that key has signed becomes void, except
    * its admissions of the keys in `kept`, and the records whose ids are in `records`.
    */
   z.object({ kind: z.literal('evict'), subject: digest, kept: digests, records: digests }),

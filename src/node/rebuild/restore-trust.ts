@@ -4,6 +4,7 @@ import type { BackupHeader } from '../../backup/format/header.js';
 import { PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { failFastList, hasUnreleasedFormat, parseAs } from '../../model/security/trust-statement-schemas.js';
+import { TrustState } from '../../model/security/trust-state.js';
 import { TrustStore } from '../../model/security/trust-store.js';
 import type { Keyring } from '../../security/keyring.js';
 import { KeyPair } from '../../security/key-pair.js';
@@ -40,14 +41,16 @@ export async function restoreTrust(keyring: Keyring, header: BackupHeader): Prom
   const { trustStore } = keyring;
   for (const record of trust.records) trustStore.add(record);
   if (trust.self !== trustStore.self) {
-    trustStore.declare({ kind: 'admit', subject: trust.self, name: header.peer.name });
+    const { root } = new TrustState(trust.self, trustStore.records);
+    const at = Math.floor(keyring.hooks.clock());
+    trustStore.declare({ kind: 'admit', subject: trust.self, name: header.peer.name, root, at });
     const pem = header.sections[PRIVATE_KEY_SECTION];
-    if (pem !== undefined) admitWithOldKey(keyring, pem);
+    if (pem !== undefined) admitWithOldKey(keyring, pem, at);
   }
   await keyring.save();
 }
 
-function admitWithOldKey({ trustStore, config }: Keyring, pem: string): void {
+function admitWithOldKey({ trustStore, config }: Keyring, pem: string, at: number): void {
   const oldSigner = new TrustStore(new KeyPair(pem));
-  trustStore.add(oldSigner.declare({ kind: 'admit', subject: trustStore.self, name: config.name }));
+  trustStore.add(oldSigner.declare({ kind: 'admit', subject: trustStore.self, name: config.name, at }));
 }

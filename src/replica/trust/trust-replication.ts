@@ -49,7 +49,10 @@ export class TrustReplication implements Component {
     },
   };
 
-  readonly on: EventListeners = { linked: (turn, { link }) => this.#sendUnwritten(turn, [link]) };
+  readonly on: EventListeners = {
+    linked: (turn, { link }) => this.#sendUnwritten(turn, [link]),
+    banned: (turn) => this.#liftVoidBans(turn),
+  };
 
   constructor(core: ReplicaCore, trustStore: TrustStore, bucket: BucketState) {
     this.#core = core;
@@ -88,6 +91,20 @@ export class TrustReplication implements Component {
     this.#appliedVersion = this.#trustStore.version;
     turn.emit({ kind: 'trustChanged' });
     this.#sendUnwritten(turn, activeLinks(this.#core));
+    this.#liftVoidBans(turn);
+  }
+
+  /** An eviction comes with an unsigned ban of the peer id. If the eviction is void, so is the ban. */
+  #liftVoidBans(turn: Turn): void {
+    const { state } = this.#trustStore;
+    const evictions = state.all('evict').filter(({ by }) => state.wasAdmitted(by));
+    const reinstated = new Set(
+      evictions.map(({ statement }) => statement.subject).filter((key) => state.isMember(key)),
+    );
+    for (const { by, statement } of state.all('peer')) {
+      const peer = statement.subject as PeerId;
+      if (reinstated.has(by) && state.findKey(peer) === by) turn.emit({ kind: 'readmitted', peer });
+    }
   }
 
   /** A peer without a writer id cannot write to the bucket, so its neighbours write its records for it. */

@@ -158,7 +158,7 @@ export class PeerRemoval {
     if (unsynced.length === 0) return undefined;
     return (
       `this peer is not in sync with ${formatPeerNames(unsynced)}. ` +
-      `Any tokens, admissions and bucket changes by ${target.name} that this peer has not received are now void`
+      `Any tokens, admissions and evictions by ${target.name} that this peer has not received are now void`
     );
   }
 

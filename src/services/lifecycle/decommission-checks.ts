@@ -31,7 +31,7 @@ export function checkRecordsKnown(survey: Survey, target: NamedPeer, unsynced: r
   const code = isInTransit ? 'CATCHING_UP' : 'INVALID_STATE';
   throw new RumeurError(
     code,
-    `${target.name} may have signed tokens, admissions or bucket changes that reached only ${formatPeerNames(unsynced)}`,
+    `${target.name} may have signed tokens, admissions or evictions that reached only ${formatPeerNames(unsynced)}`,
     { hint: SILENT_HINT },
   );
 }

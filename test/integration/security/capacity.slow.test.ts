@@ -92,6 +92,12 @@ test(
     expect(peers.read(a, 'trustStore')).toBe(recordsBefore);
     expect(await refused.getPeers()).toEqual([]);
 
+    const withSecret = await peers.open('with-secret', { cluster, peers: [a.url] });
+    const hasNamedFailure = async (): Promise<boolean> =>
+      (await withSecret.getPeers()).some(({ failure }) => failure?.cause === 'LIMIT_REACHED');
+    await eventually('the peer with the secret is refused', hasNamedFailure);
+    await withSecret.close();
+
     const guest = await peers.open('guest', { cluster, temporary: true, peers: [a.url] });
     await eventually('the guest has the value', async () => (await guest.get('city')) === 'Lyon', SLOWLY);
     await guest.close();

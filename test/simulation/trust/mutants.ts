@@ -36,11 +36,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'admission: a stranger evicts',
     scenario: 'records of a stranger',
-    patch: [
-      'model/security/trust-state',
-      "this.all('evict').filter(({ by }) => this.wasAdmitted(by))",
-      "this.all('evict')",
-    ],
+    patch: ['model/security/trust-state', 'evictions.filter((record) => this.#isValid(record))', 'evictions'],
   },
   {
     name: 'admission: a stranger revokes',
@@ -92,12 +88,55 @@ export const MUTANTS: readonly TrustMutant[] = [
     patch: ['model/security/trust-state', ', ...this.listAdmitters(subject)', ''],
   },
   {
-    name: 'final: an eviction voids a revocation',
-    scenario: 'evicting the evictor revives',
+    name: 'kept: lacks the evictions',
+    scenario: 'revives no key',
+    patch: [
+      'model/security/trust-state',
+      "...this.all('token'), ...this.evictionRecords]",
+      "...this.all('token')]",
+    ],
+  },
+  {
+    name: 'seniority: the junior wins',
+    scenario: 'backdated keys',
+    patch: ['model/security/seniority', 'rankA - rankB', 'rankB - rankA'],
+  },
+  {
+    name: 'seniority: a backdated key is senior',
+    scenario: 'backdated keys',
+    patch: ['model/security/seniority', 'Math.max(at, signerRank + 1)', 'at'],
+  },
+  {
+    name: 'seniority: any key chooses the root',
+    scenario: 'backdated keys',
+    patch: [
+      'model/security/trust-state',
+      'findOldestRoot(this.listAdmissionsBy(self)',
+      "findOldestRoot(this.all('admit')",
+    ],
+  },
+  {
+    name: 'seniority: a retired key evicts',
+    scenario: 'retired root',
+    patch: ['model/security/trust-state', '({ by, statement }) => by === statement.subject', '() => true'],
+  },
+  {
+    name: 'root: never changes',
+    scenario: 'agree on a root',
+    patch: ['protocol/peer-authentication', 'root?.key !== state.root.key', 'false'],
+  },
+  {
+    name: 'root: always changes',
+    scenario: 'agree on a root',
+    patch: ['protocol/peer-authentication', 'context.clock - own.at < MAX_FORMATION_MS', 'true'],
+  },
+  {
+    name: 'ended tokens: an eviction voids a revocation',
+    scenario: 'revives no key',
     patch: ['model/security/trust-state', 'this.wasAdmitted(record.by)', 'this.#isValid(record)'],
   },
   {
-    name: 'final: an eviction voids a purge',
+    name: 'ended tokens: an eviction voids a purge',
     scenario: 'purged token',
     patch: [
       'model/security/trust-state',

@@ -8,10 +8,11 @@ const YEAR_MS = 365 * DAY_MS;
 /** More than the admissions that a handshake carries. */
 const LONG_CHAIN = 40;
 
-/** Three members in sync. Each has invited the next. */
+/** Three members in sync, from the most senior to the most junior. Each has invited the next. */
 function setUp(): { cluster: TrustCluster; a: TrustStore; b: TrustStore; c: TrustStore } {
   const cluster = new TrustCluster();
   const b = cluster.join();
+  cluster.now += 1000;
   const c = cluster.join(b);
   cluster.sync();
   return { cluster, a: cluster.root, b, c };
@@ -97,26 +98,24 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
   },
 
   'a second eviction keeps nothing that the first has voided'() {
-    const { cluster, a, c: thief } = setUp();
+    const { cluster, a, b, c: thief } = setUp();
     cluster.evict(a, thief);
-    // Evictions apply in the order of their ids, so try several.
-    for (let i = 0; i < 10; i++) {
-      cluster.issue(thief);
-      const kept = cluster.admitVanishing(thief, 1);
-      const records = thief.state.all('token').map(({ id }) => id);
-      thief.declare({ kind: 'evict', subject: thief.self, kept, records });
-      cluster.copy(thief, a);
-      assert.equal(a.state.members.size, 1);
-      assert.equal(a.state.tokens.size, 0);
-    }
+    cluster.issue(thief);
+    cluster.admitVanishing(thief, 1);
+    cluster.copy(thief, b);
+    cluster.evict(b, thief);
+    cluster.copy(b, a);
+    assert.equal(a.state.members.size, 1);
+    assert.equal(a.state.listAdmissionsBy(thief.self).length, 1);
+    assert.equal(a.state.tokens.size, 0);
   },
 
-  'evicting the evictor revives no key and no token'() {
+  'evicting a peer revives no key that it was known to have evicted, and no token'() {
     const { cluster, a, b, c } = setUp();
     const victim = cluster.join();
     const token = cluster.issue(a);
-    cluster.sync();
     cluster.evict(c, victim);
+    cluster.sync();
     cluster.revoke(c, token);
     cluster.evict(b, c);
     cluster.sync([a, b, c]);
@@ -124,12 +123,46 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     assert(!a.state.tokens.has(token));
   },
 
-  'a thief cannot undo its eviction by evicting the evictor'() {
-    const { cluster, a: thief, b, c } = setUp();
-    cluster.evict(c, thief);
-    cluster.evict(thief, c);
-    cluster.sync([b, thief, c]);
-    assert.equal(cluster.meet(thief, b), 'evicted');
+  'neither a thief nor its backdated keys can evict the members'() {
+    const { cluster, a, b, c: thief } = setUp();
+    cluster.evict(b, thief);
+    const second = cluster.createStore();
+    const root = { key: thief.self, at: 0 };
+    thief.declare({ kind: 'admit', subject: second.self, name: 'second', at: 0, root });
+    second.declare({ kind: 'admit', subject: thief.self, name: 'thief', at: 0, root });
+    for (const attacker of [thief, second]) {
+      for (const target of [a, b]) cluster.evict(attacker, target);
+    }
+    cluster.sync([a, b, thief, second]);
+    assert.deepEqual([...a.state.members.keys()], [b.self]);
+    assert.deepEqual([...b.state.members.keys()], [a.self]);
+  },
+
+  'the key of a retired root cannot evict'() {
+    const { cluster, a, b, c } = setUp();
+    cluster.evict(a, a);
+    cluster.evict(a, c);
+    cluster.copy(a, b);
+    assert(b.state.isMember(c.self));
+  },
+
+  'peers with the secret agree on a root while the cluster forms, and keep it afterwards'() {
+    const cluster = new TrustCluster();
+    const a = cluster.root;
+    const b = cluster.join(a, 'secret');
+    cluster.now += 1000;
+    const c = cluster.createStore();
+    const d = cluster.join(c, 'secret');
+    cluster.meet(c, b, 'secret');
+    cluster.sync([a, b, c, d]);
+    cluster.meet(d, c, 'secret');
+    for (const { state } of [b, c, d]) assert.deepEqual(state.root, a.state.root);
+    const { root } = a.state;
+    cluster.now += DAY_MS;
+    const backdated = cluster.createStore();
+    cluster.skews.set(backdated, -YEAR_MS);
+    cluster.meet(backdated, a, 'secret');
+    assert.deepEqual(a.state.root, root);
   },
 
   'an eviction keeps the admission of an inviter that has not arrived yet'() {

@@ -55,7 +55,7 @@ test('an attacker cannot keep an added key or token by evicting the stolen key t
   expect([...c.state.tokens.keys()]).toEqual([computeDigest('known')]);
 });
 
-test('two members that evict each other are both evicted', () => {
+test('two members of equal seniority that evict each other are both evicted', () => {
   evict(a, b);
   evict(b, a);
   receiveRecords(c, a, b);

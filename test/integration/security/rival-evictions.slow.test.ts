@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import type { Peer } from '../../../../src/index.js';
-import { eventually } from '../../../tools/eventually.js';
-import { findFreePorts } from '../../../tools/ports.js';
-import { isLinked, SecurePeers, waitUntilLinked } from '../../../tools/secure-peers.js';
+import type { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { isLinked, SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 
 jest.setTimeout(120_000);
 let peers: SecurePeers;
@@ -14,20 +14,23 @@ afterEach(() => peers.close());
 const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
 
 test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
-  const ports = await findFreePorts(4);
+  const ports = await findFreePorts(5);
   const withPort = (i: number): { port: number } => ({ port: ports[i] as number });
   let a = await peers.open('a', withPort(0));
   let b = await peers.openInvited('b', a, withPort(1));
   let offline = await peers.openInvited('off', a, withPort(2));
   let thief = await peers.openInvited('thief', a, withPort(3));
-  await waitUntilLinked(a, b, offline, thief);
+  // The thief does not evict this peer, so it can bring the real eviction to `offline`.
+  let spared = await peers.openInvited('spared', a, withPort(4));
+  await waitUntilLinked(a, b, offline, thief, spared);
   const keyA = await getKey(a);
   const keyB = await getKey(b);
   const keyOfThief = await getKey(thief);
   await Promise.all([offline.close(), thief.close()]);
   await a.removePeer(keyOfThief, { evict: true });
-  await eventually('b has the eviction', () => peers.read(b, 'trustStore').includes('evict'));
-  await Promise.all([a.close(), b.close()]);
+  const hasEviction = (peer: Peer): boolean => peers.read(peer, 'trustStore').includes('evict');
+  await eventually('the running peers have the eviction', () => [b, spared].every(hasEviction));
+  await Promise.all([a.close(), b.close(), spared.close()]);
 
   thief = await peers.open('thief', withPort(3));
   for (const key of [keyA, keyB]) await thief.removePeer(key, { evict: true });
@@ -38,8 +41,9 @@ test('an evicted key cannot evict the honest peers through a peer that was offli
   });
   a = await peers.open('a', withPort(0));
   b = await peers.open('b', withPort(1));
-  await waitUntilLinked(a, b, offline);
+  spared = await peers.open('spared', withPort(4));
+  await waitUntilLinked(a, b, offline, spared);
   await eventually('the thief has no link', async () => !(await isLinked(offline, thief)));
-  await a.set('after', 1, { acks: 3, timeoutMs: 20_000 });
+  await a.set('after', 1, { acks: 4, timeoutMs: 20_000 });
   expect(await thief.get('after')).toBeUndefined();
 });
