@@ -64,7 +64,7 @@ interface RolledBackCluster {
  * Rolls a peer back to before `writeLost`, and starts it with an outdated neighbour. `reveal` starts the only peer
  * that has the lost writes.
  */
-export function rollBackWithOutdatedNeighbour(writeLost: (victim: SimPeer) => void): RolledBackCluster {
+function rollBackWithOutdatedNeighbour(writeLost: (victim: SimPeer) => void): RolledBackCluster {
   const world = createWorld();
   const victim = world.add([]);
   const outdated = world.add([victim]);
@@ -131,6 +131,23 @@ export const ROLLBACK_SCENARIOS: Readonly<Record<string, () => void>> = {
     world.observer = { handled: () => expectTotal(outdated, COUNTS, 1) };
     reveal();
     for (const peer of world.peers) expectTotal(peer, COUNTS, 1);
+  },
+
+  'peers agree on a counter that was deleted while its increment was reissued'() {
+    const { world, victim, outdated, reveal } = rollBackWithOutdatedNeighbour((peer) =>
+      peer.write(VALUES, PUT),
+    );
+    victim.write(COUNTS, INCREMENT);
+    world.advance(SYNC_MS);
+    world.network.split(new Set([outdated]));
+    outdated.write(COUNTS, { key: 'key', value: null });
+    reveal();
+    world.network.heal();
+    world.advance(SYNC_MS);
+    // The reissued copy may outlive the delete, which is a limit of the supported range.
+    const total = counterValue(victim.view.get(COUNTS, 'key'));
+    if (total > 1) throw new Violation('total', 'the increment counts twice');
+    for (const peer of world.peers) expectTotal(peer, COUNTS, total);
   },
 
   'a rollback loses no new write in a bucket that shows no evidence'() {
