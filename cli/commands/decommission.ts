@@ -29,7 +29,10 @@ export const command: CommandModule = {
     peer ??= (await connection.call('status')).value.id;
     const isDryRun = options['dryRun'] === true;
     const result = await retire(connection, peer, isDryRun).catch(async (error: unknown) => {
-      const { url } = toRumeurError(error).details ?? {};
+      const { url: listedUrl, authenticatedUrl } = toRumeurError(error).details ?? {};
+      // A stranger may have supplied the listed address, so it must not receive a token.
+      const { tokenFile = process.env['RUMEUR_TOKEN_FILE'] } = cliSession.options;
+      const url = tokenFile ? authenticatedUrl : listedUrl;
       if (typeof url !== 'string') throw error;
       // A running peer must retire itself, and the error contains its URL. Connect without the config,
       // because the config's admin token is valid only at the config's own peer.

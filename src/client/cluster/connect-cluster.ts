@@ -20,6 +20,7 @@ export async function connectCluster(allOptions: EndpointOptions & ConnectOption
     timeoutMs,
     session,
     needsTls: options.token !== undefined || options.tls !== undefined,
+    hasToken: options.token !== undefined,
     createConnection: await prepareConnections({ ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
   });
   await pool.open(options.waitForReady);

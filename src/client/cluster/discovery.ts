@@ -12,18 +12,25 @@ export interface PeerListing {
   readonly report: Pick<PeerReport, 'peers'>;
 }
 
+export interface ClientSecurity {
+  /** Whether the client has a token or TLS settings. It then dials only with TLS. */
+  readonly needsTls: boolean;
+  /** A client with a token dials only authenticated addresses, because anyone can get a certificate from a CA. */
+  readonly hasToken?: boolean;
+}
+
 /**
  * Returns the listed peers that the client may dial. It skips a loopback address that a peer on another
  * machine reports, because that address would lead to the client's own machine.
- * @param needsTls true if the client has a token or TLS settings. It then dials only with TLS.
  */
 export function listDialablePeers(
   { url: source, report }: PeerListing,
-  needsTls: boolean,
+  { needsTls, hasToken }: ClientSecurity,
 ): (ReportedPeer & { url: string })[] {
   const usesTls = needsTls || source.startsWith('https:');
-  return (report.peers ?? []).flatMap(({ url, ...peer }) => {
-    if (url === null || !isCanonicalUrl(url)) return [];
+  return (report.peers ?? []).flatMap((peer) => {
+    const url = hasToken ? peer.authenticatedUrl : peer.url;
+    if (typeof url !== 'string' || !isCanonicalUrl(url)) return [];
     if (isLoopbackUrl(url) && !isLoopbackUrl(source)) return [];
     return { ...peer, url: usesTls ? url.replace('http:', 'https:') : url };
   });

@@ -18,7 +18,12 @@ import { isPeerNotReady } from '../connection-errors.js';
 import { Balancer } from './balancer.js';
 import { createLatch, type Latch } from './latch.js';
 import type { CallRoute } from './call-route.js';
-import { DEPARTED_AFTER_MS, listDialablePeers, MAX_DISCOVERED_ENDPOINTS } from './discovery.js';
+import {
+  type ClientSecurity,
+  DEPARTED_AFTER_MS,
+  listDialablePeers,
+  MAX_DISCOVERED_ENDPOINTS,
+} from './discovery.js';
 import { ClusterEndpoint, type EndpointHost } from './cluster-endpoint.js';
 import {
   acceptsCalls,
@@ -40,9 +45,7 @@ const OUTAGE_HINT =
   'nothing was executed. Check that the peers are running; endpoints() returns the state of each';
 
 export interface PoolOptions
-  extends ClusterSettings, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
-  /** Whether the client has a token or TLS settings. */
-  readonly needsTls: boolean;
+  extends ClusterSettings, ClientSecurity, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {
   /** Replaces the hint for a call that finds no endpoint. */
   readonly outageHint?: string;
 }
@@ -290,7 +293,7 @@ export class EndpointPool {
 
   #discover(source: string, report: PeerReport): void {
     const now = performance.now();
-    const peers = listDialablePeers({ url: source, report }, this.#options.needsTls);
+    const peers = listDialablePeers({ url: source, report }, this.#options);
     // Start at a random peer, so that the clients of a large cluster use different peers.
     const start = Math.floor(Math.random() * peers.length);
     const candidates = [...peers.slice(start), ...peers.slice(0, start)];

@@ -11,6 +11,8 @@ export interface ReportedPeer {
   readonly id: string;
   /** The peer's address. `null` if the address is unknown, or if the reporting peer cannot reach it. */
   readonly url: string | null;
+  /** Present if the peer has proven its membership on a direct link. No stranger has supplied this address. */
+  readonly authenticatedUrl?: string | undefined;
   readonly zone?: string | undefined;
 }
 

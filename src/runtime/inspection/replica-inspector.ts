@@ -267,6 +267,18 @@ export class ReplicaInspector {
     return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
   }
 
+  /**
+   * Returns an address of a neighbour to which a client may send its token. Other addresses come from gossip or
+   * `addPeer`, where a stranger could have planted them before the cluster required authentication.
+   */
+  findAuthenticatedUrl({ id, url, discoveredVia }: PeerInfo): string | undefined {
+    const link = this.#links.find(({ hello }) => hello?.peer === id);
+    if (!link?.identity) return undefined;
+    const isConfigured = discoveredVia === 'config' || discoveredVia === 'dns';
+    if (isConfigured && url !== null) return url;
+    return link.hello?.url ?? link.identity.url ?? undefined;
+  }
+
   linkOutcome(url: string): LinkOutcome | undefined {
     return findLinkOutcome(this.#replica.core, this.#links, url);
   }

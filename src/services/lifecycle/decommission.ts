@@ -151,7 +151,10 @@ async function planRemoval(
   if (isRunning) {
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
       hint: `run \`rumeur <config> decommission\` with the config of ${name}`,
-      details: { url: row?.url ?? null },
+      details: {
+        url: row?.url ?? null,
+        authenticatedUrl: (row && engine.inspector.findAuthenticatedUrl(row)) ?? null,
+      },
     });
   }
   checkMajority(survey, target);

@@ -89,9 +89,11 @@ export class PeerReporter {
       .map((row) => ({ ...row, isReachable: row.state === 'connected' || row.state === 'alive' }));
     const reachable = rows.filter(({ isReachable }) => isReachable);
     const unreachable = rows.filter(({ isReachable }) => !isReachable);
-    const peers = [...reachable, ...unreachable].flatMap(({ id, url, isReachable }) => {
+    const peers = [...reachable, ...unreachable].flatMap((row) => {
+      const { id, url, isReachable } = row;
       if (id === null) return [];
-      return { id, url: isReachable ? url : null, zone: placement.getLabels(id)['zone'] };
+      const authenticatedUrl = isReachable ? inspector.findAuthenticatedUrl(row) : undefined;
+      return { id, url: isReachable ? url : null, authenticatedUrl, zone: placement.getLabels(id)['zone'] };
     });
     return {
       zone: placement.getLabels(peerId)['zone'],

@@ -118,12 +118,24 @@ describe('discovery', () => {
   const dial = (url: string, { needsTls }: { needsTls: boolean }): string[] => {
     const urls = ['http://10.0.0.2:1', 'http://127.0.0.1:2', 'http://[::1]:3', 'ftp://x:4', null];
     const peers = urls.map((candidate) => ({ id: 'b', url: candidate }));
-    return listDialablePeers({ url, report: { peers } }, needsTls).map((peer) => peer.url);
+    return listDialablePeers({ url, report: { peers } }, { needsTls }).map((peer) => peer.url);
   };
 
   test('dials a loopback address only if a local peer reports it', () => {
     expect(dial('http://db:1', { needsTls: false })).toEqual(['http://10.0.0.2:1']);
     expect(dial('http://localhost:1', { needsTls: false })).toHaveLength(3);
+  });
+
+  test('dials only authenticated addresses if there is a token', () => {
+    const peers = [
+      { id: 'stranger', url: 'http://evil:1' },
+      { id: 'b', url: 'http://planted:1', authenticatedUrl: 'http://b:1' },
+    ];
+    const dialable = listDialablePeers(
+      { url: 'https://a:1', report: { peers } },
+      { needsTls: true, hasToken: true },
+    );
+    expect(dialable.map(({ url }) => url)).toEqual(['https://b:1']);
   });
 
   test('dials only with TLS if there is a token, even on this machine', () => {
