@@ -85,6 +85,7 @@ export type * from './contract/types/transaction-builders.js';
 export type * from './contract/types/transactions.js';
 export { VERSION } from './model/base/package-version.js';
 export { type ErrorBody, type ErrorCode, RumeurError } from './model/base/errors.js';
+export { escapeSubject } from './model/security/escape-subject.js';
 export type { PeerId } from './model/base/ids.js';
 export type { LinkDirection } from './net/transport.js';
 export type { AddressSource } from './model/base/addresses.js';

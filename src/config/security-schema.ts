@@ -53,8 +53,13 @@ const jwtSection = section(
       .array(grantTemplate, { error: 'a list of grants' })
       .min(1, { error: 'at least one grant' })
       .describe(
-        'The grants of every JWT, such as `read,write carts:{sub}/*`. `{sub}` stands for its subject.',
+        'The grants of every JWT, such as `read,write carts:{sub}/*`. `{sub}` stands for its escaped subject.',
       ),
+    tokenBytes: integerField(
+      1024,
+      2 ** 16,
+      'Maximum size of a JWT. A peer with its own port accepts HTTP headers that are larger by this much.',
+    ).default(8192),
   },
   'Accepts JSON Web Tokens that the application signs. The cluster stores nothing for them.',
 );
@@ -88,37 +93,36 @@ type QuotaDefaults = Record<
 const MAX_QUOTA = 1e9;
 const MAX_BYTE_QUOTA = 2 ** 40;
 
+const quotaFields = (defaults: QuotaDefaults) => ({
+  operationsPerSecond: integerField(
+    1,
+    MAX_QUOTA,
+    'Socket.IO events and HTTP requests per second, with bursts of twice as many. With a JWT, each item of a list counts.',
+  ).default(defaults.operationsPerSecond),
+  bytesPerSecond: integerField(
+    1024,
+    MAX_BYTE_QUOTA,
+    'Bytes received and sent per second, with bursts of twice as many.',
+  ).default(defaults.bytesPerSecond),
+  watches: integerField(
+    1,
+    MAX_QUOTA,
+    'Maximum number of open watches, subscriptions and change feeds.',
+  ).default(defaults.watches),
+  connections: integerField(
+    1,
+    MAX_QUOTA,
+    'Maximum number of concurrent Socket.IO clients and HTTP requests.',
+  ).default(defaults.connections),
+  pendingRequests: integerField(
+    1,
+    MAX_QUOTA,
+    'Maximum number of operations waiting for the disk, a quorum, a leader or a lock.',
+  ).default(defaults.pendingRequests),
+});
+
 const quotaSection = (defaults: QuotaDefaults, description: string) =>
-  section(
-    {
-      operationsPerSecond: integerField(
-        1,
-        MAX_QUOTA,
-        'Socket.IO events and HTTP requests per second, with bursts of twice as many.',
-      ).default(defaults.operationsPerSecond),
-      bytesPerSecond: integerField(
-        1024,
-        MAX_BYTE_QUOTA,
-        'Bytes received and sent per second, with bursts of twice as many.',
-      ).default(defaults.bytesPerSecond),
-      watches: integerField(
-        1,
-        MAX_QUOTA,
-        'Maximum number of open watches, subscriptions and change feeds.',
-      ).default(defaults.watches),
-      connections: integerField(
-        1,
-        MAX_QUOTA,
-        'Maximum number of concurrent Socket.IO clients and HTTP requests.',
-      ).default(defaults.connections),
-      pendingRequests: integerField(
-        1,
-        MAX_QUOTA,
-        'Maximum number of operations waiting for the disk, a quorum, a leader or a lock.',
-      ).default(defaults.pendingRequests),
-    },
-    description,
-  ).prefault({});
+  section(quotaFields(defaults), description).prefault({});
 
 /** The per-caller quotas in the `limits` section. */
 export const callerLimits = {
@@ -132,16 +136,26 @@ export const callerLimits = {
     },
     'Secure peers only: the quota shared by all clients that use the same token.',
   ),
-  subject: quotaSection(
+  subject: section(
     {
-      operationsPerSecond: 1000,
-      bytesPerSecond: 2 ** 22,
-      watches: 256,
-      connections: 32,
-      pendingRequests: 250,
+      ...quotaFields({
+        operationsPerSecond: 1000,
+        bytesPerSecond: 2 ** 22,
+        watches: 256,
+        connections: 32,
+        pendingRequests: 250,
+      }),
+      storedKeys: integerField(
+        1,
+        1_000_000,
+        'Maximum number of keys and set members under each write grant of a subject. Each peer counts its own copies.',
+      ).default(10_000),
+      storedBytes: integerField(1024, MAX_BYTE_QUOTA, 'Maximum size of those keys and their values.').default(
+        2 ** 24,
+      ),
     },
-    'With security.jwt only: the quota shared by all clients whose JWTs have the same subject.',
-  ),
+    'The quota shared by all clients whose JWTs have the same subject.',
+  ).prefault({}),
   anonymous: quotaSection(
     { operationsPerSecond: 100, bytesPerSecond: 2 ** 20, watches: 32, connections: 32, pendingRequests: 100 },
     'Secure peers only: the quota per IP address for clients without a token.',
@@ -277,6 +291,13 @@ function findJwtProblems({ security }: SecurityFields): ConfigProblem[] {
   if (hasFile === hasUrl) {
     const text = `found ${hasFile ? 'both' : 'neither'} of keyFile and jwksUrl, expected one`;
     problems.push({ path: ['security', 'jwt'], text });
+  }
+  if (security.mode === 'permissive') {
+    problems.push({
+      path: ['security', 'mode'],
+      text: 'found "permissive", expected "required" with security.jwt',
+      hint: 'in permissive mode, any client may read and write the keys of all users: add security.jwt afterwards',
+    });
   }
   const allGrants = [...grants, ...security.anonymousGrants];
   for (const [index, template] of grants.entries()) {

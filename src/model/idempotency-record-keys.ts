@@ -7,6 +7,7 @@
  * docs/guides/idempotency.md.
  */
 import { compareUtf8, digest128, utf8 } from './base/bytes.js';
+import { findCallerGroup, toGroupedCaller } from './base/fair-share.js';
 import { isInternalRecordKey, RECORD_PREFIX } from './base/idempotency-key-prefix.js';
 
 export { isInternalRecordKey, RECORD_PREFIX };
@@ -46,7 +47,10 @@ export const scopeToCaller = (caller: string, key: string): string =>
 export function toRecordId(idempotencyKey: string): string {
   const separatorAt = idempotencyKey.indexOf(CALLER_SEPARATOR);
   const caller = separatorAt < 0 ? '' : idempotencyKey.slice(0, separatorAt);
-  const callerHash = hashText(caller).slice(0, CALLER_LENGTH);
+  const group = findCallerGroup(caller);
+  // Every peer that receives the record must charge it to the caller's group too.
+  const hashed = group === undefined ? hashText(caller) : toGroupedCaller(group, hashText(caller));
+  const callerHash = hashed.slice(0, CALLER_LENGTH);
   // Hash the idempotency key in its JSON form, because JSON escapes lone surrogates. Plain UTF-8 encoding
   // would turn every lone surrogate into the same character.
   return RECORD_PREFIX + callerHash + hashText(JSON.stringify(idempotencyKey));

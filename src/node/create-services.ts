@@ -4,6 +4,9 @@ import type { TableRegistry } from '../model/base/table-registry.js';
 import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Engine } from '../runtime/engine.js';
+import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
+import { RewriteLimiter } from '../services/auth/rewrite-limiter.js';
+import { SubjectStorage } from '../services/auth/subject-storage.js';
 import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
 import {
@@ -119,12 +122,23 @@ export function createServices(environment: ServiceEnvironment): Services {
     status,
     diagnostics,
     backupStreams,
+    ...createWriteLimits(environment, reads, ephemeral),
     faultInjector: environment.faultInjector,
     decommission,
     tokens,
     restore,
     readConnectors: () => readConnectors(placement, getDispatcher()),
   };
+}
+
+/** Every peer has these, because it may hold a bucket for the clients of other peers. */
+function createWriteLimits(
+  { engine, config }: ServiceEnvironment,
+  reads: ReaderProvider,
+  { clock }: EphemeralService,
+): Pick<Services, 'subjectStorage' | 'rewrites'> {
+  const subjectStorage = new SubjectStorage(engine, reads, clock, config, MAX_WRITE_BYTES);
+  return { subjectStorage, rewrites: new RewriteLimiter(engine, reads, config, subjectStorage.pendingBytes) };
 }
 
 const createClusterService = (

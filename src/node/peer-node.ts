@@ -158,6 +158,7 @@ export class PeerNode {
       report,
       tables,
       httpAuth: security?.httpAuth,
+      refusalCounts: security?.refusalCounts,
       demoPeerUrls: faultInjector?.urls,
       diskSpace: () => measureDiskSpace(config),
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
@@ -353,6 +354,7 @@ function buildHttpOptions(
     allowsUnauthenticated: allowsUnauthenticated(config),
     connectionFilter: security?.secureListener,
     maxConnections: config.limits.links * 2 + config.limits.clients + SPARE_CONNECTIONS,
+    tokenBytes: config.security.jwt?.tokenBytes,
     onError: (error) => logger.error({ err: error }, error.message),
     onRefused: (from, { message, hint }) => {
       const level = logThrottle.level(from, message, performance.now());

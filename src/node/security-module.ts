@@ -26,6 +26,7 @@ export interface SecurityModule {
   readonly tokens: Tokens;
   /** Present if the config has `security.jwt`. */
   readonly jwtKeys: JwtModule['keys'] | undefined;
+  readonly refusalCounts: ReadonlyMap<string, number>;
   readonly httpAuth: HttpAuthPlugin;
   readonly socketAuth: SocketAuthMiddleware;
   readonly serveMembershipProof: RequestListener;
@@ -69,6 +70,10 @@ export async function openSecurityModule(
   };
   const peerAuthenticator = new PeerAuthenticator(keyring, secureListener, getUnadvertisedPort);
   const authenticator = new Authenticator(keyring, secureListener, audit, jwt?.principals);
+  const admissionLimits = {
+    clients: config.limits.clients,
+    tokenBytes: config.security.jwt?.tokenBytes ?? 0,
+  };
   return {
     keyring,
     secureListener,
@@ -76,8 +81,9 @@ export async function openSecurityModule(
     admissions: new Admissions(keyring, ownAddress),
     tokens: new Tokens(keyring),
     jwtKeys: jwt?.keys,
+    refusalCounts: audit.refusalCounts,
     httpAuth: new HttpAuthPlugin(authenticator),
-    socketAuth: new SocketAuthMiddleware(authenticator, config.limits.clients, jwt?.refreshers),
+    socketAuth: new SocketAuthMiddleware(authenticator, admissionLimits, jwt?.refreshers),
     serveMembershipProof: createMembershipHandler(keyring, secureListener),
     registerTables: (tables) => {
       jwt?.registerTables(tables);

@@ -7,7 +7,7 @@ import type { RumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
-import type { Access, Keys } from '../model/security/grant.js';
+import type { Access, Grant, Keys } from '../model/security/grant.js';
 import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
 import {
   accessesKeys,
@@ -42,6 +42,8 @@ export interface AuthContext {
    * subject, or one common id for all anonymous clients. Absent if the caller has no limits.
    */
   readonly callerId?: string | undefined;
+  /** Present only for a JWT: its write grants, under each of which it may store a limited amount. */
+  readonly subjectGrants?: readonly Grant[] | undefined;
   /** Returns whether the caller has this access. All permission checks go through this method. */
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
   /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
@@ -371,17 +373,24 @@ export function buildOperation<
 >({ handler, httpHandler, streamsPages, route, ...definition }: Definition<A, O, R, S>): Operation<R> {
   const spec: OperationSpec = { args: [], options: {}, ...definition };
   const needsLeader = accessesLeader(spec);
-  const hasBucket = needsLeader || accessesKeys(spec) || spec.resource === 'rangeContent';
+  const usesKeys = accessesKeys(spec);
+  const hasBucket = needsLeader || usesKeys || spec.resource === 'rangeContent';
   const isRouted = hasBucket && !spec.isLocal;
   const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
     // The values that `execute` passes have the types that the definition declares.
     const handleParsed = handle as unknown as Operation<R>['run'];
+    const handleForSubject: Operation<R>['run'] = (caller, args, options) => {
+      const { auth, services } = widen(caller);
+      const call = { auth, operation: spec, args, options };
+      return services.subjectStorage.run(call, () => handleParsed(caller, args, options));
+    };
     const execute: Operation<R>['run'] = (caller, rawArgs, options) => {
       const args = parseArguments(spec, rawArgs, caller, options);
+      const runHandler = caller.auth.subjectGrants && usesKeys ? handleForSubject : handleParsed;
       const usesSession = options.session !== undefined && accessesKeys(spec);
-      if (!usesSession) return handleParsed(caller, args, options);
+      if (!usesSession) return runHandler(caller, args, options);
       const { sessions } = widen(caller).services;
-      return sessions.run(spec, caller, args, options, handleParsed);
+      return sessions.run(spec, caller, args, options, runHandler);
     };
     const run: Operation<R>['run'] = (narrowCaller, rawArgs, options) => {
       const caller = widen(narrowCaller);

@@ -74,11 +74,13 @@ export class FairShare {
       this.#charged += amount;
       return;
     }
-    const before = this.getUsage(caller);
-    const after = before + amount;
-    this.#setUsage(caller, after);
     const group = findCallerGroup(caller);
-    if (group) this.#setUsage(group, this.getUsage(group) + amount);
+    if (group) this.#setUsage(caller, this.getUsage(caller) + amount);
+    // `maxCharge` applies to a group as a whole.
+    const account = group ?? caller;
+    const before = this.getUsage(account);
+    const after = before + amount;
+    this.#setUsage(account, after);
     const chargedBefore = Math.min(before, this.#maxCharge);
     const chargedAfter = Math.min(after, this.#maxCharge);
     this.#charged += chargedAfter - chargedBefore;

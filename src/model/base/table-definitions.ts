@@ -51,6 +51,14 @@ export const CAPACITIES = {
     subject: 'the invalidations of one minute',
     remedy: 'invalidate fewer different tags, prefixes and patterns',
   },
+  jwt_connections: {
+    subject: 'the connections of all clients with a JWT',
+    remedy: 'spread the clients over more peers, or raise `limits.clients`',
+  },
+  jwt_watches: {
+    subject: 'the watches of all clients with a JWT',
+    remedy: 'spread the clients over more peers, or raise `limits.token.watches`',
+  },
   locks: {
     subject: 'the held locks of one bucket',
     remedy: 'release locks sooner, or spread them over more leader buckets',
@@ -111,6 +119,7 @@ const QUEUES = [
   'http_body_bytes',
   'jwt_checks',
   'jwt_held_bytes',
+  'jwt_requests',
   'leader_reads',
   'leader_request_bytes',
   'leader_requests',

@@ -2,28 +2,28 @@
  * The grants of `security.jwt`, in which `{sub}` stands for the subject of a token. The rules in this file
  * ensure that no subject gets the keys of another, whatever names the users of the application choose.
  */
+import { escapeSubject, PLAIN_CHARACTERS } from './escape-subject.js';
 import { EVERYWHERE, parseGrant } from './grant.js';
 
 const PLACEHOLDER = '{sub}';
-/** Enough for UUIDs, e-mail addresses, base64url, and ids such as `auth0|42`. */
-const SUBJECT_CHARACTER = '[A-Za-z0-9_.@|+=-]';
-const MAX_SUBJECT_LENGTH = 128;
-const SUBJECT = new RegExp(`^${SUBJECT_CHARACTER}{1,${MAX_SUBJECT_LENGTH}}$`);
+/** A character of an escaped subject. */
+const SUBJECT_CHARACTER = `[${PLAIN_CHARACTERS}%]`;
+/** An escaped subject never starts with a dot. */
+const SUBJECT_START = new RegExp(`^(?!\\.)${SUBJECT_CHARACTER}`);
+/** The limit of OpenID Connect. */
+const MAX_SUBJECT_LENGTH = 255;
+const SUBJECT = new RegExp(`^[^\\p{Cc}\\p{Cs}]{1,${MAX_SUBJECT_LENGTH}}$`, 'u');
 /** Matches a placeholder whose end is ambiguous: with `{sub}-*`, `ann` would get the keys of `ann-marie`. */
 const UNTERMINATED_PLACEHOLDER = new RegExp(`\\{sub\\}(${SUBJECT_CHARACTER}|\\*|\\{sub\\})`);
 
-export const SUBJECT_RULE = `1 to ${MAX_SUBJECT_LENGTH} ASCII letters, digits and _ . @ | + = -, and no dot first`;
+export const SUBJECT_RULE = `a text of 1 to ${MAX_SUBJECT_LENGTH} characters, none of them a control character`;
 
-export function isValidSubject(subject: unknown): subject is string {
-  if (typeof subject !== 'string') return false;
-  // `.` and `..` have a special meaning in the path of a URL.
-  if (subject.startsWith('.')) return false;
-  return SUBJECT.test(subject);
-}
+export const isValidSubject = (subject: unknown): subject is string =>
+  typeof subject === 'string' && SUBJECT.test(subject);
 
 /** @param subject must pass `isValidSubject` */
 export const fillTemplate = (template: string, subject: string): string =>
-  template.replaceAll(PLACEHOLDER, subject);
+  template.replaceAll(PLACEHOLDER, escapeSubject(subject));
 
 /** Whether each placeholder is followed by a separator, or ends the key. */
 export const isTerminated = (template: string): boolean => !UNTERMINATED_PLACEHOLDER.test(template);
@@ -43,5 +43,5 @@ export function canCapture(template: string, other: string): boolean {
   const prefix = getFixedPrefix(grant.key);
   const otherPrefix = getFixedPrefix(otherGrant.key);
   if (!otherPrefix.startsWith(prefix)) return false;
-  return isValidSubject(otherPrefix[prefix.length]);
+  return SUBJECT_START.test(otherPrefix.slice(prefix.length));
 }

@@ -1,12 +1,9 @@
 import { RumeurError } from '../base/errors.js';
 import { SUBJECT_RULE } from './grant-template.js';
 
-/** In characters. A token must fit into the bytes that a connection may send before it authenticates. */
-export const MAX_JWT_LENGTH = 3072;
-
 /** The message and the hint for each `details.reason`. They never quote the token. */
 const REFUSALS = {
-  'too-large': [`the token is longer than ${MAX_JWT_LENGTH} characters`, 'remove claims from the token'],
+  'too-large': ['the token is too long', 'remove claims from the token, or raise security.jwt.tokenBytes'],
   malformed: ['the token is not a well-formed JWT', 'send a signed JWT in its compact form'],
   algorithm: [
     'the "alg" of the token does not match a key of this peer',

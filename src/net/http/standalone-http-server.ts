@@ -20,6 +20,8 @@ export interface StandaloneHttpServerOptions
    * no connection qualifies, it closes the new one.
    */
   maxConnections?: number;
+  /** The room for a JWT, which is added to the limit on the headers of a request. Default 0. */
+  tokenBytes?: number | undefined;
   /** How long `close` waits for open connections to finish, in milliseconds. Default 300. */
   closeGraceMs?: number;
 }
@@ -61,7 +63,7 @@ export class StandaloneHttpServer extends HttpMux {
       headersTimeout: HEADERS_TIMEOUT_MS,
       requestTimeout: REQUEST_TIMEOUT_MS,
       keepAliveTimeout: KEEP_ALIVE_MS,
-      maxHeaderSize: MAX_HEADER_BYTES,
+      maxHeaderSize: MAX_HEADER_BYTES + (options.tokenBytes ?? 0),
     });
     // Node.js silently drops headers beyond this count. Allow one more than the limit, so that the origin
     // check can detect and reject a request with too many.

@@ -8,8 +8,8 @@ const MAX_WAITING_TOKENS = 1024;
 const MAX_ERROR_LENGTH = 200;
 
 /**
- * The keys that verify JWTs, kept up to date with their source. If a load fails, the known keys stay in use for
- * as long as the failure lasts. The remote key set of `jose` would reject every token once its cache is stale.
+ * The keys that verify JWTs, kept up to date with their source. If a key server fails, the known keys stay in
+ * use meanwhile. The remote key set of `jose` would reject every token once its cache is stale.
  */
 export class JwtKeys {
   readonly #source: KeySource;
@@ -66,7 +66,7 @@ export class JwtKeys {
     const error = await this.#replaceKeys();
     if (this.#closed.signal.aborted) return;
     if (error !== undefined && error !== this.#error) {
-      const message = `${error}; ${this.#keys.length} known keys stay in use`;
+      const message = `${error}; the peer verifies JWTs with ${this.#keys.length} keys`;
       this.#onLog({ level: 'warn', event: 'jwt-keys-failed', message });
     }
     this.#error = error;

@@ -36,7 +36,15 @@ export function createFileSource(path: string): KeySource {
     reloadMs: FILE_RELOAD_MS,
     cooldownMs: FILE_RELOAD_MS,
     loadInitial: read,
-    load: async (use) => use(await read()),
+    async load(use) {
+      let keys: PublicKey[] = [];
+      try {
+        keys = await read();
+      } finally {
+        // An operator may remove a leaked key by deleting or overwriting the file, so a failure leaves no key.
+        use(keys);
+      }
+    },
   };
 }
 

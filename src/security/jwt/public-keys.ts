@@ -45,6 +45,8 @@ const createKeyFileError = (problem: string, cause?: unknown): RumeurError =>
 
 /** @throws RumeurError `CONFIG_INVALID` */
 export function parsePemKeys(text: string): PublicKey[] {
+  // A peer must be able to start after the only key was removed.
+  if (text.trim() === '') return [];
   // Node.js would derive the public key, but a thief of any peer's files could then sign tokens.
   if (text.includes('PRIVATE KEY')) throw createKeyFileError('found a private key, expected a public key');
   const blocks = text.match(PEM_BLOCK) ?? [];

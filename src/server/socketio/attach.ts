@@ -59,10 +59,11 @@ export function attachSocketIo(
 ): SocketIoServer {
   const limits = { ...DEFAULT_EVENT_LIMITS, ...options.limits };
   const { report, socketAuth } = options;
-  const outboxes = new Outboxes(limits.unreadBytes, (bytes) => {
+  const reportBacklog = (bytes: number): void => {
     const message = `disconnected a client that had ${bytes} unread bytes`;
     report(overloaded(message, 'clients must read their responses'), 'responses');
-  });
+  };
+  const outboxes = new Outboxes(limits.unreadBytes, reportBacklog);
   const connectionLimiter = new ConnectionLimiter(limits.clients);
   const shared: ServerState = {
     dispatcher,
@@ -70,6 +71,7 @@ export function attachSocketIo(
     report,
     connectionLimiter,
     outboxes,
+    subjectOutboxes: new Outboxes(limits.unreadBytes / 2, reportBacklog),
     clusterClients: new ClusterClients(),
     requests: 0,
     bytes: 0,
@@ -149,7 +151,8 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     const auth = socket.data as AuthContext;
     // A client with a token is never disconnected for being idle.
     if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
-    new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
+    const connection = new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
+    socketAuth?.onEnd(socket, (error) => connection.failStreams(error));
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());

@@ -19,8 +19,6 @@ const MAX_UNAUTHENTICATED = 4096;
 const UPGRADE_TIMEOUT_MS = 500;
 /** A caller whose quota demands a longer pause may not open another connection. */
 const MAX_PAUSE_TO_CONNECT_MS = 1000;
-/** Any visitor may be able to get a JWT. The remaining client slots are kept for services and administrators. */
-const PUBLIC_SLOT_SHARE = 0.9;
 
 /**
  * Whether a URL query must be rejected because it could let the client bypass the throttling:
@@ -33,6 +31,12 @@ const isAmbiguous = (query: URLSearchParams, transport: string): boolean =>
   query.has('j') ||
   query.getAll('transport').some((value) => value !== transport);
 
+interface AdmissionLimits {
+  readonly clients: number;
+  /** The size of the largest JWT, or 0 if the peer accepts none. */
+  readonly tokenBytes: number;
+}
+
 /**
  * Authenticates and throttles the Socket.IO clients of a secure peer. A client sends its token only after its
  * session is open. Until then, its traffic is charged to the quota of its address.
@@ -43,19 +47,15 @@ export class SocketAuthMiddleware {
   readonly #byFirstRequest = new WeakMap<IncomingMessage, ThrottledSocketSession>();
   readonly #pendingUpgrades = new WeakMap<IncomingMessage, (websocket: WebSocket) => void>();
   readonly #unauthenticated = new Set<ThrottledSocketSession>();
-  /**
-   * The number of free slots for anonymous clients. All anonymous clients together may use at most half of
-   * the client slots.
-   */
-  #anonymousSlots: number;
-  /** The number of free slots for clients that have a JWT or no token. */
+  /** The free slots for clients that have a JWT or no token. Together, they get half of the client slots. */
   #publicSlots: number;
+  readonly #tokenBytes: number;
   readonly #refreshers: TokenRefreshers | undefined;
 
-  constructor(authenticator: Authenticator, maxClients: number, refreshers?: TokenRefreshers) {
+  constructor(authenticator: Authenticator, limits: AdmissionLimits, refreshers?: TokenRefreshers) {
     this.#authenticator = authenticator;
-    this.#anonymousSlots = Math.ceil(maxClients / 2);
-    this.#publicSlots = Math.ceil(maxClients * PUBLIC_SLOT_SHARE);
+    this.#publicSlots = Math.ceil(limits.clients / 2);
+    this.#tokenBytes = limits.tokenBytes;
     this.#refreshers = refreshers;
   }
 
@@ -125,7 +125,7 @@ export class SocketAuthMiddleware {
     }
     runAfter(waitMs, request.socket, () => {
       const isOpen = existing !== undefined;
-      const socketSession = existing ?? new ThrottledSocketSession(auth);
+      const socketSession = existing ?? new ThrottledSocketSession(auth, this.#tokenBytes);
       if (!isOpen) this.#byFirstRequest.set(request, socketSession);
       this.#authenticator.secureListener.setUser(request.socket, socketSession);
       next(socketSession, isOpen);
@@ -186,6 +186,11 @@ export class SocketAuthMiddleware {
     return this.#refreshers?.start(client, this.#getSocketSession(client.conn));
   }
 
+  /** Calls `listener` before the peer disconnects a client whose token has ended, or that floods the peer. */
+  onEnd(client: Socket, listener: (error: RumeurError) => void): void {
+    this.#getSocketSession(client.conn).onEnd = listener;
+  }
+
   #checkAdmission({ auth }: AuthResult, client: Socket): void {
     const { grants, quota } = auth.principal;
     if (!quota) return;
@@ -195,20 +200,10 @@ export class SocketAuthMiddleware {
         hint: 'connect again in ten seconds',
       });
     }
-    if (auth.principal.jwt) this.#takePublicSlot(client);
-    if (!auth.isAnonymous) return;
-    if (grants.length === 0) {
+    if (auth.isAnonymous && grants.length === 0) {
       throw auth.reject({ act: 'connect' }, unauthenticatedError('this peer requires a token'));
     }
-    if (this.#anonymousSlots === 0) {
-      throw overloaded(
-        'this peer has reached its limit of clients without a token',
-        'use a token, or another peer',
-      );
-    }
-    this.#takePublicSlot(client);
-    this.#anonymousSlots--;
-    client.conn.once('close', () => this.#anonymousSlots++);
+    if (auth.isAnonymous || auth.principal.jwt) this.#takePublicSlot(client);
   }
 
   #takePublicSlot(client: Socket): void {

@@ -42,6 +42,8 @@ export interface ServerState {
   report(error: RumeurError, event: string): void;
   readonly connectionLimiter: ConnectionLimiter;
   readonly outboxes: Outboxes;
+  /** The clients with a JWT. They are also in `outboxes`, and may fill half of it. */
+  readonly subjectOutboxes: Outboxes;
   readonly clusterClients: ClusterClients;
   /** The number of pending requests of all connections. */
   requests: number;
@@ -99,7 +101,8 @@ export class ClientConnection implements FullCaller {
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     this.isClusterClient = socket.handshake.auth['failover'] === CLUSTER_HANDSHAKE.failover;
     if (this.isClusterClient) shared.clusterClients.add(socket);
-    const outbox = new Outbox(socket.conn, shared.outboxes);
+    const groups = auth.subjectGrants ? [shared.subjectOutboxes, shared.outboxes] : [shared.outboxes];
+    const outbox = new Outbox(socket.conn, groups);
     this.#outbox = outbox;
     this.watches = new ConnectionWatches(this, {
       get backlog() {
@@ -111,8 +114,6 @@ export class ClientConnection implements FullCaller {
       internalError: (thrown, event, id) =>
         this.#emitStreamEvent('failed', { event, id, error: this.#errorBody(thrown, event) }),
     });
-    // A cluster client resumes its streams at another peer, which may accept its token.
-    if (refresher && !this.isClusterClient) refresher.onEnd = (error) => this.#failStreams(error);
     socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
       this.watches.stopAll();
@@ -192,7 +193,10 @@ export class ClientConnection implements FullCaller {
     else this.#socket.emit(event, body);
   }
 
-  #failStreams(error: RumeurError): void {
+  /** Tells each stream why the connection is about to end, if the reason is the client's token. */
+  failStreams(error: RumeurError): void {
+    // A cluster client resumes its streams at another peer, which may accept its token.
+    if (this.isClusterClient || error.code !== 'UNAUTHENTICATED') return;
     for (const id of this.watches.listIds()) {
       this.#socket.emit('failed', { event: 'watch', id, error: error.toBody() });
     }

@@ -17,19 +17,22 @@ export class Outbox {
   #buffered = 0;
   #sending = 0;
 
-  constructor(connection: Socket['conn'], outboxes: Outboxes) {
+  /** @param groups each limits the total backlog of a set of clients that includes this one */
+  constructor(connection: Socket['conn'], groups: readonly Outboxes[]) {
     this.#connection = connection;
     connection.on('packetCreate', (packet: OutgoingPacket) => {
       const bytes = packet.data?.length ?? 0;
       this.#buffered += bytes;
-      outboxes.recordWrite(bytes);
+      for (const outboxes of groups) outboxes.recordWrite(bytes);
     });
     connection.on('flush', () => {
       this.#sending = this.#buffered;
       this.#buffered = 0;
     });
-    outboxes.add(this);
-    connection.once('close', () => outboxes.remove(this));
+    for (const outboxes of groups) outboxes.add(this);
+    connection.once('close', () => {
+      for (const outboxes of groups) outboxes.remove(this);
+    });
   }
 
   /** The size in characters, which approximates bytes. */

@@ -39,16 +39,20 @@ export class ThrottledSocketSession {
    * request.
    */
   auth: Authorizer;
+  /** Called before the peer disconnects an authenticated client with an error. */
+  onEnd: ((error: RumeurError) => void) | undefined;
   readonly #websockets = new Set<WebSocket>();
   readonly #deadline = setTimeout(() => this.terminate(), HANDSHAKE_TIMEOUT_MS).unref();
   #connection: Socket['conn'] | undefined;
   #client: Socket | undefined;
-  #bytesLeft = MAX_HANDSHAKE_BYTES;
+  #bytesLeft: number;
   #hasAttempted = false;
   #isEnded = false;
 
-  constructor(auth: Authorizer) {
+  /** @param tokenBytes the room for a JWT in the handshake */
+  constructor(auth: Authorizer, tokenBytes: number) {
     this.auth = auth;
+    this.#bytesLeft = MAX_HANDSHAKE_BYTES + tokenBytes;
   }
 
   /** Whether the session has been neither admitted nor rejected. */
@@ -177,6 +181,7 @@ export class ThrottledSocketSession {
     if (closesSoon) setTimeout(() => this.terminate(), CLOSE_GRACE_MS).unref();
     if (!error) return;
     for (const websocket of this.#websockets) websocket.pause();
+    this.onEnd?.(error);
     this.#client?.emit('failed', { event: 'connect', error: error.toBody() });
     this.#client?.disconnect();
   }

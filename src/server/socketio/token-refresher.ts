@@ -70,8 +70,6 @@ export class TokenRefreshers {
 export class TokenRefresher {
   /** The size of the held stream events. They are part of the backlog, which pauses feeds. */
   backlog = 0;
-  /** Called before the peer closes the connection for lack of a valid token. */
-  onEnd: ((error: RumeurError) => void) | undefined;
   readonly #shared: TokenRefreshers;
   readonly #socket: Socket;
   readonly #session: ThrottledSocketSession;
@@ -194,7 +192,6 @@ export class TokenRefresher {
     const refusal = this.#shared.verifier.findRefusal(this.#login.token) ?? 'expired';
     const error = this.#lastError ?? createJwtError(refusal);
     for (const reject of this.#requests.splice(0)) reject(error);
-    this.onEnd?.(error);
     this.#session.end(error);
   }
 }

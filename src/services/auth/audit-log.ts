@@ -28,6 +28,7 @@ const CATEGORIES_BY_LEVEL: Readonly<Record<Config['audit']['level'], readonly Au
  */
 const BASE_CATEGORY_RATE = { burst: 60, perMs: 1 / 1000 };
 const SWEEP_INTERVAL_MS = 60_000;
+const REFUSAL_CODES = ['UNAUTHENTICATED', 'FORBIDDEN', 'RATE_LIMITED', 'OVERLOADED'];
 
 /** The action that a client attempted, and its target. An event never contains a stored value or a secret. */
 export interface AuditEvent {
@@ -44,6 +45,8 @@ interface AuditRecord extends AuditEvent {
 
 /** Records the clients' actions at this peer, one JSON line each. */
 export class AuditLog {
+  /** The number of refusals by error code, at every audit level. A rate needs the zero before the first refusal. */
+  readonly refusalCounts = new Map<string, number>(REFUSAL_CODES.map((code) => [code, 0]));
   readonly #files = new Map<AuditCategory, AuditFile>();
   readonly #rateLimits = new QuickLRU<string, { readonly lines: TokenBucket; skipped: number }>({
     maxSize: 16_384,
@@ -74,6 +77,9 @@ export class AuditLog {
    *   Only an administrator, or a peer with a credential, can cause those actions.
    */
   record(category: AuditCategory, line: AuditRecord, isForced = false): void {
+    if (category === 'refusals') {
+      this.refusalCounts.set(line.outcome, (this.refusalCounts.get(line.outcome) ?? 0) + 1);
+    }
     const isRateLimited = BASE_CATEGORIES.includes(category) && !isForced;
     const kept = isRateLimited ? this.#applyRateLimit(category, line) : line;
     if (!kept) return;

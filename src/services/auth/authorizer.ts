@@ -1,7 +1,7 @@
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency-record-keys.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import { type Access, covers, type Keys, SOME_KEY } from '../../model/security/grant.js';
+import { type Access, covers, type Grant, type Keys, SOME_KEY } from '../../model/security/grant.js';
 import { timed } from '../meter.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
 import type { Reply } from '../../contract/operation.js';
@@ -10,7 +10,8 @@ import type { Options } from '../../contract/shared-options.js';
 import { canReadCluster } from './allow-all.js';
 import type { Services } from '../services.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import type { QuotaResource } from './caller-quota.js';
+import { ANONYMOUS_CALLER, type QuotaResource } from './caller-quota.js';
+import { countItems, findEndUserRefusal, limitTimeout } from './end-user-rules.js';
 import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
 import type { Principal } from './principal-store.js';
 import {
@@ -58,6 +59,7 @@ const ELLIPSIS = '...';
 export class Authorizer implements AuthContext {
   readonly principal: Principal;
   readonly address: string;
+  readonly subjectGrants: readonly Grant[] | undefined;
   /**
    * Whether an operation has run in this auth context. If so, any required audit record has already been
    * written.
@@ -68,6 +70,8 @@ export class Authorizer implements AuthContext {
   constructor(principal: Principal, address: string, audit: AuditLog) {
     this.principal = principal;
     this.address = address;
+    this.subjectGrants =
+      principal.jwt && principal.grants.filter(({ accesses }) => accesses.includes('write'));
     this.#audit = audit;
   }
 
@@ -77,7 +81,7 @@ export class Authorizer implements AuthContext {
 
   get callerId(): string | undefined {
     if (!this.principal.quota) return undefined;
-    return this.principal.id ?? 'anonymous';
+    return this.principal.id ?? ANONYMOUS_CALLER;
   }
 
   get isAnonymous(): boolean {
@@ -100,7 +104,10 @@ export class Authorizer implements AuthContext {
    * @throws `UNAUTHENTICATED`, `FORBIDDEN`
    */
   check(request: AccessRequest, services: Pick<Services, 'consensus'>): readonly Permission[] {
-    const permissions = PERMISSION_RULES[request.operation.resource]
+    const { operation, subject, options } = request;
+    const refusal = this.principal.jwt && findEndUserRefusal(operation.name, subject, options);
+    if (refusal) throw this.reject(toAuditEvent(request, []), refusal);
+    const permissions = PERMISSION_RULES[operation.resource]
       .permissions(request, services)
       .map(protectConnectors);
     const missing = permissions.find((permission) => !this.isAllowed(...permission));
@@ -138,9 +145,12 @@ export class Authorizer implements AuthContext {
     options: Options,
   ): MaybePromise<Reply> {
     const request = { operation, subject: args[0], options };
+    const { jwt, quota } = this.principal;
+    // `countRequest` has charged the first item.
+    if (jwt) quota?.chargeOperations(countItems(operation.name, args) - 1);
     const permissions = this.check(request, caller.services);
     this.hasPerformed = true;
-    const scopedOptions = this.#scopeIdempotencyKey(options);
+    const scopedOptions = this.#scopeIdempotencyKey(jwt ? limitTimeout(options) : options);
     const runHandler = (): MaybePromise<Reply> => operation.run(caller, args, scopedOptions);
     const run = (): MaybePromise<Reply> => this.#countPending(operation, runHandler);
     if (!this.#audit.isEnabled(AUDIT_CATEGORIES[operation.access])) return run();
@@ -228,7 +238,9 @@ export class Authorizer implements AuthContext {
     if (canReadCluster(this)) return error;
     if (BUCKET_LISTING_CODES.includes(code)) {
       return new RumeurError(code, message, {
-        hint: 'the `buckets` operation lists the buckets that you may use, with their policies',
+        hint: this.principal.jwt
+          ? 'the `whoami` operation lists the buckets of your grants'
+          : 'the `buckets` operation lists the buckets that you may use, with their policies',
       });
     }
     if (code === 'BUCKET_UNAVAILABLE') return new RumeurError(code, message, { hint: 'retry later' });

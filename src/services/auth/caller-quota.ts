@@ -5,6 +5,13 @@ import type { Config } from '../../config/config.js';
 
 type QuotaLimits = Config['limits']['token'];
 export type QuotaResource = 'watches' | 'connections' | 'pendingRequests';
+export type QuotaSection = 'token' | 'subject' | 'anonymous';
+
+/** A limit on what several callers hold together. */
+export type SharedQuota = Pick<CallerQuota, 'acquire' | 'release'>;
+
+/** The caller id of all clients without a token. */
+export const ANONYMOUS_CALLER = 'anonymous';
 
 /**
  * The rate limit for a caller's rejected requests. Rejecting a request costs the peer as much as answering
@@ -36,20 +43,25 @@ const CHARGED_BYTES = new WeakMap<Socket, number>();
 /** A caller may use the allowance of this many seconds at once. */
 const BURST_SECONDS = 2;
 
-const createRateBucket = (perSecond: number): TokenBucket =>
+export const createRateBucket = (perSecond: number): TokenBucket =>
   new TokenBucket(performance.now(), { burst: BURST_SECONDS * perSecond, perMs: perSecond / 1000 });
 
 /** The rate and concurrency limits of one token, one subject of JWTs, or one address without a token. */
 export class CallerQuota {
   readonly #limits: QuotaLimits;
   readonly #section: string;
+  readonly #totals: SharedQuota | undefined;
   readonly #operations: TokenBucket;
   readonly #bytes: TokenBucket;
   readonly #rejections = new TokenBucket(performance.now(), REJECTION_RATE);
   readonly #held = { watches: 0, connections: 0, pendingRequests: 0 };
 
-  /** @param section the section of the `limits` config to mention in error messages */
-  constructor(limits: QuotaLimits, section: 'token' | 'subject' | 'anonymous') {
+  /**
+   * @param section the section of the `limits` config to mention in error messages
+   * @param totals for a subject: the limits that it shares with all other subjects
+   */
+  constructor(limits: QuotaLimits, section: QuotaSection, totals?: SharedQuota) {
+    this.#totals = totals;
     this.#limits = limits;
     this.#section = section;
     this.#operations = createRateBucket(limits.operationsPerSecond);
@@ -105,6 +117,11 @@ export class CallerQuota {
     return waitMs;
   }
 
+  /** Charges the further items of a list. The next operations are rejected until the quota has recovered. */
+  chargeOperations(count: number): void {
+    this.#operations.spend(performance.now(), count);
+  }
+
   chargeBytes(bytes: number): void {
     this.#bytes.spend(performance.now(), bytes);
   }
@@ -151,6 +168,8 @@ export class CallerQuota {
       return new RumeurError('LIMIT_REACHED', message, { hint: `raise limits.${this.#section}.${resource}` });
     }
     if (this.#held[resource] + count > this.#limits[resource]) return this.#limitError(resource);
+    const rejection = this.#totals?.acquire(resource, count);
+    if (rejection) return rejection;
     this.#held[resource] += count;
     return undefined;
   }
@@ -161,6 +180,7 @@ export class CallerQuota {
 
   release(resource: QuotaResource, count: number): void {
     this.#held[resource] -= count;
+    this.#totals?.release(resource, count);
   }
 
   #limitError(limit: keyof QuotaLimits): RumeurError {

@@ -1,5 +1,6 @@
 import type { Config, JwtConfig } from '../../config/config.js';
 import { getOrCreate } from '../../model/base/collections.js';
+import { toGroupedCaller } from '../../model/base/fair-share.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import { hashText } from '../../model/idempotency-record-keys.js';
 import { parseGrant } from '../../model/security/grant.js';
@@ -7,7 +8,9 @@ import { fillTemplate } from '../../model/security/grant-template.js';
 import { createJwtError } from '../../model/security/jwt-error.js';
 import type { JwtVerifier, VerifiedJwt } from './jwt-verifier.js';
 import { CallerQuota } from './caller-quota.js';
+import { SUBJECT_GROUP } from './end-user-rules.js';
 import type { JwtLogin, Principal } from './principal-store.js';
+import { SubjectTotals } from './subject-totals.js';
 
 /** At this number of quotas, the peer forgets the recent usage of the subjects that are not connected. */
 const MAX_SUBJECT_QUOTAS = 32_768;
@@ -21,6 +24,7 @@ export class JwtPrincipals {
   readonly verifier: JwtVerifier;
   readonly #config: Config;
   readonly #jwtConfig: JwtConfig;
+  readonly #totals: SubjectTotals;
   readonly #quotas = new Map<string, CallerQuota>();
   readonly #timer = setInterval(() => this.#deleteQuotas(({ isIdle }) => isIdle), SWEEP_INTERVAL_MS).unref();
 
@@ -28,10 +32,12 @@ export class JwtPrincipals {
     this.#config = config;
     this.#jwtConfig = jwtConfig;
     this.verifier = verifier;
+    this.#totals = new SubjectTotals(config.limits);
   }
 
   registerTables(tables: TableRegistry): void {
     tables.register('jwt_subjects', MAX_SUBJECT_QUOTAS, () => this.#quotas.size);
+    this.#totals.registerTables(tables);
   }
 
   /** Admit the principal before any timer can run. Until then, its quota looks idle. */
@@ -44,7 +50,7 @@ export class JwtPrincipals {
       get identity() {
         return { name: subject, grants, expiresAt: login.token.expiresAt };
       },
-      id: `jwt-${hashText(`${subject} ${this.#jwtConfig.issuer}`)}`,
+      id: toGroupedCaller(SUBJECT_GROUP, hashText(`${subject} ${this.#jwtConfig.issuer}`)),
       grants: allGrants.flatMap((text) => parseGrant(text) ?? []),
       quota: this.#getQuota(subject),
       jwt: login,
@@ -59,7 +65,7 @@ export class JwtPrincipals {
   #getQuota(subject: string): CallerQuota {
     return getOrCreate(this.#quotas, subject, () => {
       if (this.#quotas.size >= MAX_SUBJECT_QUOTAS) this.#deleteQuotas(({ isInUse }) => !isInUse);
-      return new CallerQuota(this.#config.limits.subject, 'subject');
+      return new CallerQuota(this.#config.limits.subject, 'subject', this.#totals);
     });
   }
 

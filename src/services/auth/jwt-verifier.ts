@@ -9,7 +9,7 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import { isValidSubject } from '../../model/security/grant-template.js';
 import { computeDigest } from '../../model/security/key-fingerprint.js';
 import { toAddressKey } from '../../security/ip-rate-limiter.js';
-import { createJwtError, type JwtRefusal, MAX_JWT_LENGTH } from '../../model/security/jwt-error.js';
+import { createJwtError, type JwtRefusal } from '../../model/security/jwt-error.js';
 import type { JwtKeys } from '../../security/jwt/jwt-keys.js';
 import { ALGORITHMS, MAX_CANDIDATE_KEYS, type PublicKey } from '../../security/jwt/public-keys.js';
 
@@ -72,7 +72,7 @@ export class JwtVerifier {
    * @throws `UNAUTHENTICATED` with `details.reason`; `OVERLOADED`
    */
   async verify(token: string, address: string): Promise<VerifiedJwt> {
-    if (token.length > MAX_JWT_LENGTH) throw createJwtError('too-large');
+    if (token.length > this.#config.tokenBytes) throw createJwtError('too-large');
     const keys = await this.#selectKeys(token);
     const caller = toAddressKey(address);
     if (!this.#checks.hasRoom(caller, 1)) {

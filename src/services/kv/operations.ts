@@ -143,9 +143,11 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/touch' },
-    uses: ['kv'],
-    handler: (caller, [key], options) =>
-      writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options, unchanged),
+    uses: ['kv', 'rewrites'],
+    handler: (caller, [key], options) => {
+      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
+      return writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options, unchanged);
+    },
   }),
   defineOperation({
     name: 'lease',
@@ -304,8 +306,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members' },
-    uses: ['kv'],
+    uses: ['kv', 'rewrites'],
     handler: async (caller, [key, members], options) => {
+      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
       const write = (): Promise<number> =>
         caller.services.kv.addSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const added = await caller.trackWrite(measureSetMembers(key, members), write);
@@ -322,8 +325,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members/remove' },
-    uses: ['kv'],
+    uses: ['kv', 'rewrites'],
     handler: async (caller, [key, members], options) => {
+      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
       const write = (): Promise<number> =>
         caller.services.kv.removeSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const removed = await caller.trackWrite(measureSetMembers(key, members), write);

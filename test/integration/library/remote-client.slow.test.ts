@@ -143,7 +143,7 @@ test('connecting to a secure peer requires a trusted certificate and a token, wh
   const ended = getCode(db.watch({ prefix: 'web/' }).next());
   await db.get('web/1');
   await peer.revokeToken('web');
-  expect(await ended).toBe('PEER_UNREACHABLE');
+  expect(await ended).toBe('UNAUTHENTICATED');
   expect(await getCode(db.get('web/1'))).toBe('UNAUTHENTICATED');
 });
 

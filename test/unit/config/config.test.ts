@@ -72,6 +72,8 @@ describe('defaults', () => {
           watches: 256,
           connections: 32,
           pendingRequests: 250,
+          storedKeys: 10_000,
+          storedBytes: 2 ** 24,
         },
         anonymous: {
           operationsPerSecond: 100,

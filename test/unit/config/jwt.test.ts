@@ -10,6 +10,10 @@ test('security.jwt turns secure mode on', () => {
   expect(() => parse({}, { mode: 'off' })).toThrow('with security.jwt');
 });
 
+test('security.jwt is refused in permissive mode, where anybody may read the keys of a user', () => {
+  expect(() => parse({}, { mode: 'permissive' })).toThrow('expected "required" with security.jwt');
+});
+
 test.each([
   [['read,write carts:{sub}/*', 'read catalog:*']],
   [['write a:{sub}', 'write a:{sub}:*', 'read a:*']],
@@ -21,6 +25,8 @@ test.each([
 test.each([
   [{ grants: ['read a:{sub}*'] }, 'a separator'],
   [{ grants: ['read a:{sub}-*'] }, 'a separator'],
+  [{ grants: ['read a:{sub}%*'] }, 'a separator'],
+  [{ grants: ['read a:{sub}/*', 'read a:%2Fpublic/*'] }, 'could give one subject'],
   [{ grants: ['read @topics:{sub}.*'] }, 'a separator'],
   [{ grants: ['read a:{sub}{sub}/*'] }, 'a separator'],
   [{ grants: ['read {sub}:*'] }, 'a read or write grant'],

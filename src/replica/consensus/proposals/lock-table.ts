@@ -1,4 +1,4 @@
-import { FairShare, findCallerGroup } from '../../../model/base/fair-share.js';
+import { FairShare } from '../../../model/base/fair-share.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { Buffer } from 'node:buffer';
@@ -122,21 +122,15 @@ export class LockTable {
       throw new RumeurError('OVERLOADED', `the limit of ${MAX_LOCKS} held locks is reached`, { hint });
     }
     if (caller === undefined) return;
-    const group = findCallerGroup(caller);
     // While this much of the table is free, the caller cannot have reached its share.
-    const maxCounted = group === undefined ? this.#locks.size : 2 * this.#locks.size;
-    if (maxCounted < free) return;
+    if (this.#locks.size < free) return;
     let held = 0;
-    let heldByGroup = 0;
     for (const { holders } of this.#locks.values()) {
       const [firstHolder] = holders.keys();
-      const owner = firstHolder?.caller ?? '';
-      const ownerGroup = findCallerGroup(owner) ?? owner;
-      if (owner === caller || ownerGroup === caller) held++;
-      if (ownerGroup === group) heldByGroup++;
+      if (firstHolder?.caller === caller) held++;
     }
-    // A caller's fair share is as many locks as are still free, less those of its group.
-    if (held + heldByGroup >= free) {
+    // A caller's fair share is as many locks as are still free.
+    if (held >= free) {
       throw new RumeurError('OVERLOADED', `this token has reached its fair share of ${held} locks`, { hint });
     }
   }

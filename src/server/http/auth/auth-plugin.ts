@@ -134,7 +134,8 @@ export class HttpAuthPlugin {
     const accessRequest = ROUTE_PERMISSIONS[route]?.(request, method);
     if (!accessRequest) {
       if (getBodyBytes(request.raw) > MAX_UNROUTED_BODY_BYTES) throw UNEXPECTED_BODY;
-      if (auth.isAnonymous && SPEC_ROUTES.includes(route)) auth.principal.quota?.chargeApiDescription();
+      const isPublic = auth.isAnonymous || auth.principal.jwt !== undefined;
+      if (isPublic && SPEC_ROUTES.includes(route)) auth.principal.quota?.chargeApiDescription();
       return;
     }
     const permissions = auth.check(accessRequest, services);

@@ -260,7 +260,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
   },
   {
     name: 'jwt_keys_failing',
-    help: '1 if the last load of the keys that verify JWTs failed. The known keys stay in use.',
+    help: '1 if the last load of the keys that verify JWTs failed.',
     read: ({ jwtKeys }) => (jwtKeys ? single(jwtKeys.error !== undefined) : []),
   },
   {
@@ -461,6 +461,8 @@ export interface MetricsOptions {
   readonly diskSpace: () => Promise<DiskSpace | undefined>;
   /** Returns the usage of every registered table. */
   readonly readTables: () => readonly TableUsage[];
+  /** Set only on a secure peer. */
+  readonly refusalCounts?: ReadonlyMap<string, number> | undefined;
 }
 
 /** Caches the disk space, so that a hung disk does not block scrapes. At most one query is pending. */
@@ -501,7 +503,7 @@ function getProcessRegistry(): Registry {
   return sharedRegistry;
 }
 
-function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Registry {
+function openRegistry({ meter, refusalCounts }: MetricsOptions, readScrape: () => Scrape): Registry {
   const registry = new Registry();
   const registers = [registry];
   // All metrics of one scrape share one snapshot of the status.
@@ -545,6 +547,16 @@ function openRegistry({ meter }: MetricsOptions, readScrape: () => Scrape): Regi
       },
     });
   }
+  new Counter({
+    name: `${prefix}refusals_total`,
+    help: 'Connections and requests that a secure peer refused for their credentials, grants or quota.',
+    labelNames: ['code'],
+    registers,
+    collect() {
+      this.reset();
+      for (const [code, count] of refusalCounts ?? []) this.inc({ code }, count);
+    },
+  });
   const durations = new Histogram({
     name: `${prefix}operation_duration_seconds`,
     help: 'Duration of operations requested over Socket.IO or HTTP, by outcome: ok or the error code.',

@@ -52,9 +52,16 @@ export function measureOversizedValue(
   maxBytes: number | undefined,
 ): number | undefined {
   if (maxBytes === undefined || policy.aggregate) return undefined;
-  const bytes = entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
+  const bytes = measureValue(entry);
   return bytes > maxBytes ? bytes : undefined;
 }
+
+const measureValue = (entry: Pick<Entry, 'value'>): number =>
+  entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
+
+/** Returns the size of the keys and values in bytes, without reading a value from the disk. */
+export const measureEntries = (entries: readonly Pick<Entry, 'key' | 'value'>[]): number =>
+  entries.reduce((total, entry) => total + Buffer.byteLength(entry.key) + measureValue(entry), 0);
 
 /**
  * Decodes the value of one write according to the bucket's policy. For a counter, the result is the sum of

@@ -21,7 +21,6 @@ import {
   type RuleFilter,
 } from './invalidation-rules.js';
 import { MAX_TAG_INDEX_BYTES, TagIndex, getTags } from './tag-index.js';
-import { findCallerGroup, toGroupedCaller } from '../../../model/base/fair-share.js';
 import { hashText, RULE_PREFIX } from '../../../model/idempotency-record-keys.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 import { getVersion } from '../../../model/renewals-and-invalidations.js';
@@ -156,7 +155,7 @@ export class Invalidations {
    */
   addRule(caller: string, bucket: BucketName, filter: InvalidateFilter): Promise<unknown> {
     const before = createStamp(this.readClock());
-    const rule = this.#rules.add(hashCaller(caller), bucket, filter, before);
+    const rule = this.#rules.add(hashText(caller), bucket, filter, before);
     return this.#store.write(bucket, [toRuleOp(rule)]);
   }
 
@@ -166,10 +165,10 @@ export class Invalidations {
    * @throws RumeurError `RATE_LIMITED`
    */
   prepareRule(caller: string, bucket: BucketName, filter: RuleFilter): () => Promise<unknown> {
-    this.#rules.reserve(hashCaller(caller), bucket, filter);
+    this.#rules.reserve(hashText(caller), bucket, filter);
     const before = createStamp(this.readClock());
     return () => {
-      const rule = this.#rules.addReserved(hashCaller(caller), bucket, filter, before);
+      const rule = this.#rules.addReserved(hashText(caller), bucket, filter, before);
       this.#applyLater(rule);
       return this.#store.write(bucket, [toRuleOp(rule)]);
     };
@@ -487,10 +486,4 @@ export class Invalidations {
     if (!rule) return;
     this.#store.write(bucket, [{ key, invalidates: version }]).catch(() => this.#applyLater(rule));
   }
-}
-
-/** Hashes a caller id for storage in a rule. The caller stays in its group. */
-function hashCaller(caller: string): string {
-  const group = findCallerGroup(caller);
-  return group === undefined ? hashText(caller) : toGroupedCaller(hashText(group), hashText(caller));
 }

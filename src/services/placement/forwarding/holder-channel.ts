@@ -6,6 +6,7 @@ import { isSystemBucket } from '../../../model/base/ids.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
 import type { Engine } from '../../../runtime/engine.js';
 import { ALLOW_ALL } from '../../auth/allow-all.js';
+import { isSubject } from '../../auth/end-user-rules.js';
 import { VERIFY_COPY } from '../../cluster/verify-buckets.js';
 import { READ_VOTERS } from '../../consensus/read-voters.js';
 import type { Caller, Operation } from '../../define-operation.js';
@@ -19,7 +20,7 @@ import { CHECK_CLAIMS } from '../../ephemeral/operations.js';
 import { TRANSACTION_STEP } from '../../transactions/step-operation.js';
 import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
-/** A link with more unread bytes gets no further replies to reads. */
+/** A link with more unread bytes gets no further replies to reads. The subjects of JWTs may fill half. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
 /** The operations that only peers call. */
@@ -61,12 +62,13 @@ export class HolderChannel {
     const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
-    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket);
+    if (!isBackupCall(name, options)) this.#admit(operation, options.bucket, callerId);
     const caller: Caller = {
       ...this.#base,
       auth: {
         ...ALLOW_ALL,
         callerId,
+        subjectGrants: call.subjectGrants,
         isAllowed: (_access, bucket) => toUserName(bucket) === toUserName(options.bucket ?? ''),
       },
       codec: MARKING_CODEC,
@@ -78,12 +80,12 @@ export class HolderChannel {
     if (operation.access !== 'read') return reply;
     // The link may have filled up while the read waited, as the pull of a feed does.
     return andThen(reply, (read) => {
-      this.#checkBacklog();
+      this.#checkBacklog(callerId);
       return read;
     });
   }
 
-  #admit({ name, isRouted }: Operation, bucket: string | undefined): void {
+  #admit({ name, isRouted }: Operation, bucket: string | undefined, callerId: string | undefined): void {
     const isUserBucket = isStoredName(bucket) && !isSystemBucket(bucket);
     if (!isRouted || !isUserBucket) {
       throw new RumeurError('FORBIDDEN', `a peer cannot forward this call of "${name}"`);
@@ -91,11 +93,12 @@ export class HolderChannel {
     if (this.#engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
     }
-    this.#checkBacklog();
+    this.#checkBacklog(callerId);
   }
 
-  #checkBacklog(): void {
-    if (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
+  #checkBacklog(callerId: string | undefined): void {
+    const maxBytes = isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
+    if (this.#stream.backlog > maxBytes) {
       throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
       });

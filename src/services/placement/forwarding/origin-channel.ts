@@ -63,6 +63,7 @@ export class OriginChannel implements Channel {
       args: args.filter((argument) => argument !== undefined),
       options: { ...options, signal: undefined, session: toForwardedSession(caller, options) },
       callerId: caller.auth.callerId,
+      subjectGrants: caller.auth.subjectGrants,
       owner: owner?.id,
       maxPageBytes: caller.maxPageBytes,
     });

@@ -37,6 +37,13 @@ const reply = z.object({
   session: z.string().exactOptional(),
 });
 
+const grant = z.object({
+  accesses: z.array(z.enum(['read', 'write', 'admin'])).readonly(),
+  bucket: z.string(),
+  key: z.string(),
+  isPrefix: z.boolean(),
+});
+
 const packet = z.discriminatedUnion('type', [
   z.object({
     type: z.literal('call'),
@@ -46,6 +53,8 @@ const packet = z.discriminatedUnion('type', [
     args: z.array(z.unknown()).max(2),
     options: fields,
     callerId: z.string().max(128).optional(),
+    /** Present for the call of a JWT, whose stored keys only the holder can count. */
+    subjectGrants: z.array(grant).readonly().optional(),
     /** The owner of an ephemeral write. Its host is the forwarding peer. */
     owner: ownerSchema.readonly().optional(),
     maxPageBytes: z.int().positive().optional(),

@@ -3,12 +3,12 @@ import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../../../src/client/connect.js';
-import type { Peer } from '../../../../src/index.js';
+import { escapeSubject, type Peer } from '../../../../src/index.js';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
 import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
 import { JwtSigner } from '../../../tools/jwt-signer.js';
 import { connect as connectSocket } from '../../../tools/socket-client.js';
-import { JwtPeers, refusal, send, signer, tryToken } from './jwt-peers.js';
+import { JWT_CONFIG, JwtPeers, refusal, send, signer, tryToken } from './jwt-peers.js';
 
 const stranger = new JwtSigner();
 const withClaims = (claims: object): string => signer.sign('ann', { claims });
@@ -20,20 +20,24 @@ function signWithPublicKeyAsSecret(): string {
   return `${signed}.${createHmac('sha256', signer.pem).update(signed).digest('base64url')}`;
 }
 
-const BAD_SUBJECTS = [
-  '*',
-  'a*',
+const BAD_SUBJECTS = ['a\n', 'a\u0000', '\ud800', '', 'x'.repeat(256), 7, undefined];
+/** Each would reach the keys of another in this list, or all keys, if it were not escaped or were escaped badly. */
+const ODD_SUBJECTS = [
+  'bob',
   'bob/x',
-  'a:b',
-  'a b',
-  'a\n',
+  'bob%2Fx',
+  '*',
   '..',
   '{sub}',
   '$&',
-  '',
-  'x'.repeat(129),
-  7,
-  undefined,
+  'a b',
+  'auth0|123',
+  'urn:x:y',
+  "o'brien@example.com",
+  'https://id.example/u?n=1#me',
+  'zo\u00e9',
+  'zoe\u0301',
+  '\u{1F600}',
 ];
 const BAD_TOKENS: (readonly [what: string, reason: string, token: string])[] = [
   ['alg none', 'algorithm', `${withoutSignature('none')}.`],
@@ -52,8 +56,8 @@ const BAD_TOKENS: (readonly [what: string, reason: string, token: string])[] = [
   ['a future nbf', 'not-yet-valid', withClaims({ nbf: 1e11 })],
   ['an unknown critical header', 'malformed', signer.sign('ann', { header: { crit: ['x'], x: 1 } })],
   ['no JSON', 'malformed', 'a.b.c'],
-  ['too many claims', 'too-large', withClaims({ padding: 'x'.repeat(2300) })],
-  ['more bytes than a handshake', 'too-large', withClaims({ padding: 'x'.repeat(9000) })],
+  ['too many claims', 'too-large', withClaims({ padding: 'x'.repeat(6200) })],
+  ['more bytes than a handshake', 'too-large', withClaims({ padding: 'x'.repeat(12_000) })],
   ...BAD_SUBJECTS.map(
     (sub) => [`the subject ${JSON.stringify(sub)}`, 'subject', withClaims({ sub })] as const,
   ),
@@ -87,13 +91,40 @@ describe('access', () => {
     expect(await peer.tokens()).toEqual([]);
   });
 
+  test('every printable subject has keys and topics of its own', async () => {
+    for (const subject of ODD_SUBJECTS) {
+      const db = await connectAs(peer, subject);
+      const prefix = `users/${escapeSubject(subject)}/`;
+      expect(decodeURIComponent(escapeSubject(subject))).toBe(subject);
+      await db.set(`${prefix}name`, subject);
+      await db.publish(`${prefix}news`, 1);
+      const response = await send(peer, signer.sign(subject), `/key/${encodeURIComponent(`${prefix}name`)}`);
+      expect(await response.json()).toMatchObject({ value: subject });
+      for (const other of ODD_SUBJECTS.filter((candidate) => candidate !== subject)) {
+        const read = db.get(`users/${escapeSubject(other)}/name`);
+        await expect(read).rejects.toMatchObject({ code: 'FORBIDDEN' });
+      }
+    }
+  });
+
+  test('security.jwt.tokenBytes admits a token that exceeds the usual limit on headers', async () => {
+    const jwt = { ...JWT_CONFIG, keyFile: peers.keyFile, tokenBytes: 32_768 };
+    const large = await peers.open('large', { security: { jwt } });
+    const token = withClaims({ groups: 'x'.repeat(20_000) });
+    expect(await tryToken(large, token)).toBe('ok');
+    for (const transport of ['websocket', 'polling']) {
+      const socket = await connectSocket(large.url, { auth: { token }, transports: [transport] });
+      socket.close();
+    }
+  });
+
   test('the audit log names the subject of an HTTP write, and the metrics do not', async () => {
     const headers = { authorization: `Bearer ${signer.sign('zoe')}`, 'content-type': 'application/json' };
     await fetch(`${peer.url}/key/users%2Fzoe%2Fk`, { method: 'PUT', headers, body: '5' });
     expect(await peer.get('users/zoe/k')).toBe(5);
     const path = join(peers.folder, 'a/audit/writes.ndjson');
     await eventually('the write is audited', () => readFileSync(path, 'utf8').includes('"who":"zoe"'));
-    expect(await peers.readMetrics(peer)).not.toMatch(/zoe|jwt-/);
+    expect(await peers.readMetrics(peer)).not.toMatch(/zoe|jwt>/);
   });
 
   test('server-sent events end with their token, and resume with the next', async () => {
@@ -130,16 +161,18 @@ describe('access', () => {
     await expect(connect(peer.url, { token })).rejects.toMatchObject(refusal(reason));
   });
 
-  test('all tokens of a subject share one quota, and subjects leave client slots for administrators', async () => {
+  test('all tokens of a subject share one quota, and subjects leave half of the connections to the backend', async () => {
     const small = await peers.open('small', { limits: { clients: 10, subject: { connections: 1 } } });
     const clients = [];
-    for (let i = 0; i < 9; i++) clients.push(await connectAs(small, `user${i}`));
+    for (let i = 0; i < 4; i++) clients.push(await connectAs(small, `user${i}`));
     expect(await tryToken(small, signer.sign('passer-by'))).toBe('ok');
     await eventually(
       'the idle quota is gone',
-      async () => (await peers.readTableSize(small, 'jwt_subjects')) === 9,
+      async () => (await peers.readTableSize(small, 'jwt_subjects')) === 4,
     );
     expect(await tryToken(small, signer.sign('user0'))).toBe('RATE_LIMITED');
+    clients.push(await connectAs(small, 'last'));
+    expect(await tryToken(small, signer.sign('late'))).toBe('OVERLOADED');
     const late = connect(small.url, { token: signer.sign('late'), waitForReady: false });
     await expect(late).rejects.toMatchObject({ code: 'OVERLOADED' });
     track(await connect(small.url, { token: peers.read(small, 'adminToken') }));

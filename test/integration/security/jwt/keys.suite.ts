@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { generateKeyPairSync } from 'node:crypto';
+import { rmSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -9,7 +10,7 @@ import { closeAfterEach } from '../../../tools/close-after-each.js';
 import { eventually } from '../../../tools/eventually.js';
 import { JwtSigner } from '../../../tools/jwt-signer.js';
 import { runDoctor } from '../../doctor/helpers.js';
-import { JWT_CONFIG, JwtPeers, signer, tryToken } from './jwt-peers.js';
+import { JWT_CONFIG, JwtPeers, refusal, signer, tryToken } from './jwt-peers.js';
 
 const SPKI = { type: 'spki', format: 'pem' } as const;
 const successor = new JwtSigner();
@@ -84,6 +85,30 @@ describe('keys', () => {
     expect(await tryToken(peer, stolenToken)).toBe('signature');
     await ann.set('users/ann/k', 1);
     expect((await watch.next()).value).toMatchObject({ value: 1 });
+  });
+
+  test.each<[string, (path: string) => void]>([
+    ['emptied', (path) => writeFileSync(path, '')],
+    ['overwritten', (path) => writeFileSync(path, 'revoked')],
+    ['deleted', (path) => rmSync(path)],
+  ])('a key file that is %s ends cached tokens and open connections', async (_how, remove) => {
+    const peer = await peers.open('a');
+    const token = signer.sign('ann');
+    const ann = track(await connect(peer.url, { token }));
+    const change = ann.watch({ prefix: 'users/ann/' }).next();
+    await ann.get('motd');
+    remove(peers.keyFile);
+    await expect(change).rejects.toMatchObject(refusal('unknown-key'));
+    expect(await tryToken(peer, token)).toBe('unknown-key');
+  });
+
+  test('a peer starts with an empty key file, and accepts a key that is added later', async () => {
+    peers.write('app.pub', '');
+    const peer = await peers.open('a');
+    expect(await tryToken(peer, signer.sign('ann'))).toBe('unknown-key');
+    peers.write('app.pub', signer.pem);
+    const isAccepted = async (): Promise<boolean> => (await tryToken(peer, signer.sign('ann'))) === 'ok';
+    await eventually('the key is known', isAccepted, { everyMs: 250 });
   });
 
   test('unknown key ids do not flood the key server, and a new key is found', async () => {

@@ -121,6 +121,16 @@ describe('the token function of a client', () => {
     await Promise.all(checks);
   }, 60_000);
 
+  test.each(KINDS)(
+    'is not needed for a named error: the feed of a %s client ends with its fixed token',
+    async (kind) => {
+      const db = await open(kind, { token: signer.sign('fixed', SHORT) });
+      const feed = db.changes({ prefix: 'users/fixed/', since: 'start' });
+      await feed.next();
+      await expect(feed.next()).rejects.toMatchObject(refusal('expired'));
+    },
+  );
+
   test.each(KINDS)('makes the connect of a %s client fail by name', async (kind) => {
     for (const token of [fail, hang, () => ({}) as string]) {
       await expect(open(kind, { token, timeoutMs: 100 })).rejects.toMatchObject(refusal('token-function'));

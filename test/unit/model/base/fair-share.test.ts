@@ -43,9 +43,15 @@ test('a group gets the share of one caller, and none of its callers gets all of 
     while (share.hasRoom(caller, 1)) share.charge(caller, 1);
     return share.getUsage(caller);
   };
-  expect(fill(toGroupedCaller('link', 'ann'))).toBe(300);
-  expect(fill(toGroupedCaller('link', 'bob'))).toBe(100);
-  for (let i = 0; i < 100; i++) fill(toGroupedCaller('link', `invented${i}`));
-  expect(fill('link')).toBe(450);
+  expect(fill(toGroupedCaller('jwt', 'ann'))).toBe(300);
+  expect(fill(toGroupedCaller('jwt', 'bob'))).toBe(100);
+  for (let i = 0; i < 100; i++) fill(toGroupedCaller('jwt', `invented${i}`));
+  expect(fill('jwt')).toBe(450);
   expect(fill('other')).toBe(225);
+});
+
+test('maxCharge applies to a group as a whole', () => {
+  const shares = new FairShare(100, 50);
+  for (const caller of ['ann', 'bob', 'eve']) shares.charge(toGroupedCaller('jwt', caller), 40);
+  expect(fill(shares, 'backend')).toBe(25);
 });

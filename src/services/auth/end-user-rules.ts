@@ -1,0 +1,76 @@
+/**
+ * What a JWT may do, whatever its grants. It belongs to an end user, who may be hostile and may have many
+ * accounts. Before you add an operation, make sure that `SubjectStorage` counts what it stores, and that all
+ * subjects together cannot fill a table that it uses.
+ */
+import { MAX_LIST } from '../../contract/limits.js';
+import type { OperationName } from '../../contract/operations/operation-map.js';
+import type { Options } from '../../contract/shared-options.js';
+import { RumeurError } from '../../model/base/errors.js';
+import { findCallerGroup } from '../../model/base/fair-share.js';
+
+/** The `FairShare` group of all subjects. */
+export const SUBJECT_GROUP = 'jwt';
+
+export const isSubject = (callerId = ''): boolean => findCallerGroup(callerId) === SUBJECT_GROUP;
+
+const END_USER_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
+  'get',
+  'entry',
+  'getMany',
+  'keys',
+  'entries',
+  'set',
+  'delete',
+  'setMany',
+  'batch',
+  'incr',
+  'decr',
+  'sadd',
+  'srem',
+  'smembers',
+  'lostKeys',
+  'watch',
+  'unwatch',
+  'publish',
+  'subscribe',
+  'unsubscribe',
+  'whoami',
+]);
+
+/** These options belong to cache invalidation, whose tables the backend needs. */
+const FORBIDDEN_OPTIONS = ['tags', 'lease'] as const;
+/** A call keeps its place among the pending requests of all subjects, even after its client has left. */
+const MAX_SUBJECT_TIMEOUT_MS = 30_000;
+
+const forbid = (feature: string): RumeurError =>
+  new RumeurError('FORBIDDEN', `a JWT cannot use ${feature}`, {
+    hint: 'make this call in your backend, with a token from `rumeur token create`',
+  });
+
+const hasTags = (change: unknown): boolean => (change as Options | null | undefined)?.tags !== undefined;
+
+/** @param firstArgument not validated yet */
+export function findEndUserRefusal(
+  name: string,
+  firstArgument: unknown,
+  options: Options,
+): RumeurError | undefined {
+  if (!END_USER_OPERATIONS.has(name)) return forbid(`the operation "${name}"`);
+  const option = FORBIDDEN_OPTIONS.find((candidate) => options[candidate] !== undefined);
+  if (option) return forbid(`the option "${option}"`);
+  if (Array.isArray(firstArgument) && firstArgument.some(hasTags)) return forbid('the option "tags"');
+  return undefined;
+}
+
+/** Returns the number of keys or set members in the arguments, which are not validated yet. */
+export function countItems(name: string, [first, second]: readonly unknown[]): number {
+  const list = name === 'sadd' || name === 'srem' ? second : first;
+  if (!Array.isArray(list) || list.length === 0) return 1;
+  return Math.min(list.length, MAX_LIST);
+}
+
+export function limitTimeout(options: Options): Options {
+  const { timeoutMs = 0 } = options;
+  return timeoutMs > MAX_SUBJECT_TIMEOUT_MS ? { ...options, timeoutMs: MAX_SUBJECT_TIMEOUT_MS } : options;
+}
