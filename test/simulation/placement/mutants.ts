@@ -48,10 +48,10 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'this.#flushing.push({ mark: turn.requestFlush(this.#core), request, definition });',
     "turn.reply(request, { kind: 'bucketChanged', definition });",
   ]),
-  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 5, [
+  mutant('permanent delete: a later definition restores the bucket', /deleted bucket/, 7, [
     'model/placement/catalog',
     'if (this.isDeleted(statement)) return false;',
-    'if (this.isDeleted(statement)) this.deleted.clear();',
+    'if (this.isDeleted(statement)) this.deleted = new DeletedSerials();',
   ]),
   mutant('wipe: a deleted bucket stays in the store', /not wiped/, 3, [
     COPIES,

@@ -170,6 +170,18 @@ export const ROLLBACK_SCENARIOS: Readonly<Record<string, () => void>> = {
     expectTotal(victim, COUNTS, 2);
   },
 
+  'a rollback loses no first write to a bucket that follows a link to an outdated peer'() {
+    const { world, victim, outdated, reveal } = rollBackWithOutdatedNeighbour((peer) =>
+      peer.write(COUNTS, INCREMENT),
+    );
+    world.advance(SYNC_MS);
+    outdated.leave();
+    world.advance(SYNC_MS);
+    victim.write(COUNTS, INCREMENT);
+    reveal();
+    expectTotal(victim, COUNTS, 2);
+  },
+
   'a rollback loses no offline write that follows a link to an outdated peer'() {
     const world = createWorld();
     const victim = world.add([]);
