@@ -21,7 +21,7 @@ const GENERIC_VARIABLES: Readonly<Record<string, string>> = {
   ELECTION_TIMEOUT_MS: 'RUMEUR_LEADER_ELECTION_TIMEOUT_MS',
 };
 const PREFIX = 'RUMEUR_';
-/** Such a name can only be meant as a setting. Scripts may define other `RUMEUR_` variables for their own use. */
+/** An unknown variable in these sections is an error. Scripts may define other `RUMEUR_` variables for themselves. */
 const STRICT_SECTIONS = /^RUMEUR_(GOSSIP|LEADER|LIMITS)_/;
 /**
  * The environment variables that the CLI reads. They are not config fields, but they are listed here so that

@@ -29,7 +29,7 @@ type ListedSession = SessionData & { id: string };
 export class RumeurStore extends Store {
   readonly #bucket: Bucket<unknown>;
   readonly #records: WebSessionRecords;
-  /** The id under which an object was loaded or saved. It tells `set` an update from a new session. */
+  /** The id under which an object was loaded or saved. `set` creates a session for any other object. */
   readonly #storedIds = new WeakMap<object, string>();
 
   /** @throws `ARGUMENT_INVALID` */

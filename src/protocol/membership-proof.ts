@@ -34,7 +34,7 @@ interface VerifiedProof {
 /** The prefix differs from those of records and of the peer handshake, so no signature serves two purposes. */
 const buildSignedText = (binding: string): string => `rumeur server\n${binding}`;
 
-/** Returns the digest that stands for an eviction in a cluster fingerprint. */
+/** Returns the digest that identifies an eviction in a cluster fingerprint. */
 export const getEvictionPin = ({ subject, kept }: Eviction): string =>
   computeDigest([subject, ...kept].join());
 

@@ -20,7 +20,7 @@ import { MAX_KEY_TEXT_LENGTH } from './limits.js';
 export const MAX_SECRETS = 4;
 /** The maximum number of bytes that one side may send in a handshake. The names of all members fit. */
 export const MAX_HANDSHAKE_BYTES = 2 ** 18;
-/** A chain grows with each peer that invites its successor, so a claim has only its last admissions. */
+/** A chain of admissions grows whenever a peer invites its successor, so a claim carries only the end of it. */
 const MAX_PATH_ADMISSIONS = 32;
 /** Peers whose trust records have different formats refuse each other before either signs an admission. */
 const TRUST_FORMAT = 2;
@@ -331,7 +331,7 @@ const buildProfile = (context: HandshakeContext): PeerProfile => ({
   root: proposeRoot(context),
 });
 
-/** Before its first admission, a peer proposes its own key. No chain leads to a temporary peer, so it does not. */
+/** Before its first admission, a permanent peer proposes its own key. A temporary peer cannot be the root. */
 function proposeRoot({
   trustStore: { state, self },
   clock,

@@ -27,7 +27,7 @@ import { readPem } from './target-tls.js';
 
 /** A value has at most this many tags. */
 const MAX_HOPS = 16;
-/** How long `open` waits for the target to catch up. A healthy target is faster, which saves a sweep. */
+/** How long `open` waits for the target to catch up. If the target takes longer, the runner sweeps it later. */
 const CATCH_UP_WAIT_MS = 1_000;
 const CATCH_UP_RETRY_MS = 1_000;
 /** Matches `via:<position>:<connector>:<bucket>:<holder>`. */

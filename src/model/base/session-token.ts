@@ -53,7 +53,7 @@ export interface Session {
 
 type SessionHeader = Omit<Session, 'rows'>;
 
-/** Captures the cluster, and the `-` that stands for `hasDroppedWrites`. */
+/** Captures the cluster, and the `-` that encodes `hasDroppedWrites`. */
 const HEADER = /^3(\w{0,15})(-?)$/;
 
 /**
@@ -64,7 +64,7 @@ const HEADER = /^3(\w{0,15})(-?)$/;
  * 3. The writer id, or its index.
  * 4. The bounds of the intervals.
  * 5. The time, after a `-`.
- * 6. The `_` that stands for `isWrite`.
+ * 6. The `_` that encodes `isWrite`.
  */
 const ROW =
   // bucket name              bucket suffix                       shards          writer                bounds        time

@@ -34,7 +34,7 @@ export function groupBySeniority(
 
 /**
  * A lower rank is more senior. The rank is the time of the admission, but always exceeds the rank of the signer.
- * No key can therefore raise its own rank, or create a key that is senior to it.
+ * No key can therefore make itself more senior, or admit a key that is senior to it.
  */
 function rankKeys(root: string, admissionsBy: AdmissionsBy): Map<string, number> {
   const ranks = new Map([[root, 0]]);

@@ -7,7 +7,7 @@ import type { StatementOf } from './trust-statement-schemas.js';
 import type { TrustStore } from './trust-store.js';
 
 const SWEEPS_PER_RETENTION = 16;
-const LONGEST_SWEEP_INTERVAL_MS = 600_000;
+const MAX_SWEEP_INTERVAL_MS = 600_000;
 /** With more token records than this, issuers purge their ended tokens before the retention time is over. */
 const EARLY_PURGE_RECORDS = 40_000;
 /** A key gets a new peer id with each data directory. It keeps this many of them. */
@@ -15,7 +15,7 @@ const KEPT_PEER_IDS = 16;
 
 /** How often a peer looks for records to reclaim. The retention time is `gossip.evictAfterMs`. */
 export const getSweepIntervalMs = (retentionMs: number): number =>
-  Math.min(retentionMs / SWEEPS_PER_RETENTION, LONGEST_SWEEP_INTERVAL_MS);
+  Math.min(retentionMs / SWEEPS_PER_RETENTION, MAX_SWEEP_INTERVAL_MS);
 
 /**
  * Signs a purge for each issuer that has tokens which expired or were revoked long ago. The caller must be in

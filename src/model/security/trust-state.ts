@@ -10,7 +10,7 @@ type Admission = RecordOf<'admit'>;
 type Eviction = RecordOf<'evict'>;
 export type TokenStatement = StatementOf<'token'>;
 
-/** What stays valid of all that an evicted key has signed. */
+/** The records of an evicted key that stay valid. */
 interface Kept {
   /** The subjects of its admissions. */
   readonly keys: ReadonlySet<string>;
@@ -45,9 +45,9 @@ export class TrustState {
   readonly #self: string;
   readonly #byKind = new Map<string, SignedRecord[]>();
   readonly #admissionsBy = new Map<string, Admission[]>();
-  /** The keys to which any admissions lead, even void ones. */
+  /** The name of each key to which any admissions lead, even void ones. */
   readonly #everAdmitted: ReadonlyMap<string, string>;
-  /** The keys to which valid admissions lead: the members and the evicted members. */
+  /** The name of each key to which valid admissions lead: the members and the evicted members. */
   #admitted: ReadonlyMap<string, string>;
   /** Has an entry for each evicted key. */
   readonly #kept = new Map<string, Kept>();

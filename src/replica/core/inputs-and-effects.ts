@@ -185,7 +185,6 @@ export type RequestOutcome =
   | { readonly kind: 'verified'; readonly comparisons: readonly VerifyResult[] }
   | { readonly kind: 'commandResult'; readonly result: CommandResult }
   | { readonly kind: 'quorumRecovered'; readonly result: QuorumRecoveryResult }
-  /** `ended` lists the writer ids that no neighbour has taken. */
   | { readonly kind: 'released' }
   /** The new definition, or the last definition of a deleted bucket. */
   | { readonly kind: 'bucketChanged'; readonly definition: BucketDefinition }

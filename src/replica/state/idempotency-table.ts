@@ -61,7 +61,7 @@ export class IdempotencyTable {
   }
 
   /**
-   * Returns an `RATE_LIMITED` error if the caller that owns this record id has used up its share of the
+   * Returns a `RATE_LIMITED` error if the caller that owns this record id has used up its share of the
    * table's capacity. Otherwise returns `undefined`.
    */
   checkCapacity(recordId: string): RumeurError | undefined {

@@ -81,7 +81,7 @@ export function adoptWatermark(turn: Turn, bucket: BucketState, source: RepairSt
   if (awaited.size > 0) turn.setSyncTarget(bucket, { collected, awaited });
 }
 
-/** Without limits, a dishonest source could grow the target with every purge. */
+/** Without limits, a faulty source could grow the target with every purge. */
 function extendWithinLimits(vector: VersionVector, more: VersionVector): void {
   if (hasTooManyGaps(more)) return;
   const overLimit = findOverWriterLimit(vector, more);

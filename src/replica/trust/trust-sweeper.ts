@@ -11,7 +11,7 @@ import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
 
-/** A peer without other members believes its own clock once that has run for this long without a jump. */
+/** A peer without other members trusts its own clock after that clock has run for this long without a jump. */
 const STEADY_CLOCK_MS = 3_600_000;
 
 /** Periodically purges the ended tokens, and discards the trust records that have no effect. */

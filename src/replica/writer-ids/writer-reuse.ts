@@ -64,7 +64,7 @@ export class WriterReuse implements Component {
     },
     writerIdNeeded: (turn) => this.#borrower.beforeWrite(turn.now),
     writerIdAbandoned: (turn, { writer }) => {
-      // A member has announced the id, so other peers take all of its writes for writes of that member.
+      // A member does not pool the id. It has announced it, so other peers attribute its writes to that member.
       if (!this.#core.options.durable && isTransferable(writer)) this.pool.add(turn, writer);
     },
   };

@@ -371,7 +371,7 @@ export class LocalWriter {
    * This method switches to a new writer id and reissues all writes made since the store was opened, so that
    * other peers accept them. It also removes the reused dots from the local version vector, so that this peer
    * fetches the original writes.
-   * @param withEvidence the buckets that show the reuse. It affects the other buckets too.
+   * @param withEvidence the buckets in which the reuse was detected. The writes of all buckets are reissued.
    */
   replaceRetiredWriter(turn: Turn, withEvidence: ReadonlySet<BucketState>): void {
     const { writerId: former, writerRetiredReason } = this.#core;

@@ -71,8 +71,8 @@ export class MembershipVerifier implements ServerVerifier {
 
   #remember(evictionsByPin: ReadonlyMap<string, Eviction>): void {
     const evictions = [...evictionsByPin.values()];
-    const keptRecords = evictions.reduce((sum, { kept }) => sum + kept.length, 0);
-    const digestCount = evictions.length + keptRecords;
+    const keptKeys = evictions.reduce((sum, { kept }) => sum + kept.length, 0);
+    const digestCount = evictions.length + keptKeys;
     if (digestCount <= MAX_REMEMBERED_DIGESTS) this.#evictions = evictionsByPin;
     for (const [socket, chain] of this.#chains) {
       if (isChainEvicted(chain, evictions)) socket.destroy();

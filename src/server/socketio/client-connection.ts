@@ -193,7 +193,7 @@ export class ClientConnection implements FullCaller {
     else this.#socket.emit(event, body);
   }
 
-  /** Tells each stream why the connection is about to end, if the reason is the client's token. */
+  /** Fails each stream with the error, if the client's token is about to end the connection. */
   failStreams(error: RumeurError): void {
     // A cluster client resumes its streams at another peer, which may accept its token.
     if (this.isClusterClient || error.code !== 'UNAUTHENTICATED') return;

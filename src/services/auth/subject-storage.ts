@@ -31,7 +31,7 @@ const MAX_AREAS = 16_384;
 /** A deleted or expired key stays in the heap until it is collected. An area has this much extra room for those. */
 const MAX_DELETED_KEYS = 10_000;
 const RECOUNT_AFTER_MS = 5000;
-/** The keys that the counts of one area may visit. A subject that keeps hitting its cap cannot cause more. */
+/** Limits how many keys the counts of one area visit, because each write at the cap asks for a count. */
 const COUNT_RATE = { burst: 100_000, perMs: 10 };
 /** What a count costs even if it finds no key, in visited keys. */
 const COUNT_OVERHEAD = 50;

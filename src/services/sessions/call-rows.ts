@@ -112,7 +112,7 @@ export class CallRows {
     this.#rows.set(writerId, mergeRow(this.#rows.get(writerId), row));
   }
 
-  /** Returns 0 if the store has no entry of the writer. Other rows then have the writes that replaced them. */
+  /** Returns 0 if all entries of the writer were replaced. The rows of other writers cover the replacements. */
   #findLastWriteTime(writerId: WriterId): number {
     const { name, policy } = this.#bucket;
     const { placement, state } = this.#engine;

@@ -39,7 +39,7 @@ export class MissingCauses {
 
   /** Must be called after each commit. */
   recordChanges(list: ChangeList): void {
-    // A local write has its causes.
+    // This peer has all causes of a local write.
     if (!list.from) return;
     const causes = listRecorded(list);
     if (causes.length === 0) return;

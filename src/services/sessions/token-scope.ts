@@ -61,7 +61,8 @@ export class TokenScope {
   }
 
   /**
-   * Call this after a wait for an unrecognized token has failed. A member that reaches all of its peers has every record by then.
+   * Call this after a wait for an unrecognized token has failed. A member that reaches all of its
+   * peers has every member record by then, so the token is from another cluster.
    * @throws `SESSION_INVALID`
    */
   rejectIfForeign(): void {

@@ -51,8 +51,8 @@ export class WriteCauses {
 }
 
 /**
- * A token is untrusted, so the intervals come from this peer's vector, and no time lies ahead. A forged cause could
- * otherwise delay other sessions, or enlarge each write.
+ * A token is untrusted, so the intervals come from this peer's vector, and no time is in the future. A forged
+ * cause could otherwise delay other sessions, or enlarge each write.
  */
 function listCauses({ rows }: Session, { name, vector }: BucketState, now: number): Cause[] {
   const causes: Cause[] = [];
