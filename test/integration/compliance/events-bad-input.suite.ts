@@ -94,7 +94,7 @@ export function describeBadInput(title: string, open: () => Promise<EventsUnderT
       ['smembers', ['a', { prefix: 'b' }], 'unknown option "prefix"'],
       ['buckets', [1], 'buckets(options?)'],
       ['explain', [], 'explain(key, options?)'],
-      ['checkSync', [{ bucket: 'default' }], 'takes no options'],
+      ['checkSync', [{ prefix: 'a' }], 'unknown option "prefix"'],
       ['verify', ['http://127.0.0.1:1'], 'verify(options?)'],
       ['verify', [{ peer: 3001 }], 'option "peer" must be a string, not 3001'],
       ['verify', [{ prefix: 'a' }], 'valid options: peer, bucket'],
