@@ -71,5 +71,5 @@ export function parseInvitation(invitation: string): ParsedInvitation {
 
 const createInvalidError = (problem: string): RumeurError =>
   new RumeurError('ARGUMENT_INVALID', `the invitation ${problem}`, {
-    hint: 'copy the whole invitation again and put it in quotes. The original is still valid. Both peers must run the same version',
+    hint: 'copy the whole invitation again and put it in quotes. If that fails, run the same version at both peers, and create a new invitation',
   });

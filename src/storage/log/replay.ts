@@ -337,7 +337,7 @@ function checkFormat({ format }: Checkpoint): void {
       hint:
         format > LOG_FORMAT
           ? 'nothing was changed: run the newer version that wrote it, or see "Roll back" in docs/guides/upgrade.md'
-          : 'nothing was changed: export the data with the version that wrote it, and import it into an empty data directory',
+          : 'nothing was changed: take a backup with the version that wrote it, and start with --restore-from and an empty data directory',
     },
   );
 }
