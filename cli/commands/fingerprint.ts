@@ -46,7 +46,7 @@ export const command: CommandModule = {
     const certificate = readOwnCertificate(config);
     const pin = getFingerprint(certificate);
     const { state } = trustStore;
-    const pins = isForCluster ? [pin, ...state.members.keys()] : [pin];
+    const pins = isForCluster ? [pin, ...state.trustedKeys.keys()] : [pin];
     const forms = {
       fingerprint: isForCluster ? formatClusterFingerprint(trustStore) : trustStore.self,
       pem: certificate.toString().trimEnd(),

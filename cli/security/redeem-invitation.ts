@@ -91,7 +91,7 @@ async function joinNewPeer(invitation: string): Promise<Redemption> {
   if (!isSecure(config)) throw securityOffError();
   const joined = await withKeyring(config, (keyring) => {
     const { state } = keyring.trustStore;
-    if (state.members.size > 0 && !state.isMember(key)) {
+    if (state.trustedKeys.size > 0 && !state.isTrusted(key)) {
       throw new RumeurError(
         'IN_USE',
         `${config.dataDir} belongs to a peer of another cluster; joining would merge the two clusters`,

@@ -12,8 +12,8 @@ export interface PeerIdentity {
 }
 
 /** The part of a `TrustState` that `isTrusted` uses. */
-type KeyChecks = Record<'isEvicted' | 'isMember', (key: string) => boolean>;
+type KeyChecks = Record<'isEvicted' | 'isTrusted', (key: string) => boolean>;
 
 /** Whether an authenticated peer may still use its connection. */
 export const isTrusted = (trust: KeyChecks, { key, isGuest }: PeerIdentity): boolean =>
-  isGuest ? !trust.isEvicted(key) : trust.isMember(key);
+  isGuest ? !trust.isEvicted(key) : trust.isTrusted(key);

@@ -277,7 +277,7 @@ function* prove(
  */
 function buildClaim(context: HandshakeContext, role: HandshakeRole, to: string): Claim {
   const { state, self } = context.trustStore;
-  const path = state.isMember(to) ? findPeerPath(state, to, self) : [];
+  const path = state.isTrusted(to) ? findPeerPath(state, to, self) : [];
   return {
     path: path.slice(-MAX_PATH_ADMISSIONS),
     macs: [...context.macs(buildSignedText(context, role))],
@@ -293,10 +293,10 @@ function* authorize(
   { path, macs, temporary }: Claim,
 ): HandshakeSteps<Authorization> {
   const { trustStore } = context;
-  if (!trustStore.state.isMember(key)) addAdmissionsByMembers(trustStore, path);
+  if (!trustStore.state.isTrusted(key)) addAdmissionsByMembers(trustStore, path);
   const credential = findCredential(context, role, key, macs);
   const hasCredential = credential !== undefined;
-  if (trustStore.state.isMember(key)) return { key, by: 'record', hasCredential };
+  if (trustStore.state.isTrusted(key)) return { key, by: 'record', hasCredential };
   if (!credential) return yield* refuse('stranger');
   return { key, by: credential, hasCredential, isGuest: temporary };
 }
@@ -317,12 +317,12 @@ function findCredential(
 /** The sender may be a stranger, so only the signature of a current member lets a record into the store. */
 function addAdmissionsByMembers(trustStore: TrustStore, path: readonly string[]): void {
   for (const json of path) {
-    trustStore.add(json, (by, { kind }) => kind === 'admit' && trustStore.state.isMember(by));
+    trustStore.add(json, (by, { kind }) => kind === 'admit' && trustStore.state.isTrusted(by));
   }
 }
 
 function* checkCapacity({ trustStore: { state } }: HandshakeContext, key: string): HandshakeSteps<void> {
-  if (state.isMember(key)) return;
+  if (state.isTrusted(key)) return;
   if (state.admittedCount >= MAX_PERMANENT_PEERS) yield* refuse('full');
 }
 
@@ -379,7 +379,7 @@ function* admit(
   } as const;
   const record = needsAdmission(trustStore, result, root) ? trustStore.declare(admission) : undefined;
   // An eviction of another key, or of the local key, may have voided the admission.
-  if (!trustStore.state.isMember(key)) return yield* refuse('evicted');
+  if (!trustStore.state.isTrusted(key)) return yield* refuse('evicted');
   return record;
 }
 
@@ -391,13 +391,13 @@ function needsAdmission(
   // An invitation admits a member again. This changes its labels, or reconnects two groups of members that an
   // eviction has separated.
   if (by === 'invitation') return true;
-  if (!state.isMember(key)) return by !== 'record';
+  if (!state.isTrusted(key)) return by !== 'record';
   // A peer records an older root by admitting a member again.
   return state.root !== undefined && root?.key !== state.root.key;
 }
 
 const listOtherMembers = ({ trustStore }: HandshakeContext, key: string): string[] =>
-  [...trustStore.state.members].filter(([memberKey]) => memberKey !== key).map(([, name]) => name);
+  [...trustStore.state.trustedKeys].filter(([memberKey]) => memberKey !== key).map(([, name]) => name);
 
 function* receive<T>(shape: z.ZodType<T>): HandshakeSteps<T> {
   const line = yield undefined;

@@ -6,7 +6,7 @@ export const DIGEST = /^[\w-]{43}$/;
 export const computeDigest = (data: string | Uint8Array): string => hash('sha256', data, 'base64url');
 
 /**
- * Returns the SHA-256 fingerprint of a public key, which identifies a member. It is computed in the same way
+ * Returns the SHA-256 fingerprint of a public key, which identifies a peer. It is computed in the same way
  * as an HTTP public key pin (RFC 7469, section 2.4).
  * @param publicKey SubjectPublicKeyInfo in base64url
  */

@@ -21,10 +21,10 @@ interface Kept {
 const NO_LABELS: Labels = {};
 
 /**
- * The members and tokens that follow from a set of signed records. Four rules decide them, which
+ * The trusted keys and the tokens that follow from a set of signed records. Four rules decide them, which
  * docs/internals/security.md explains:
  *
- * - **Admission.** A key is a member if a chain of valid admissions leads to it from the local key, and it is
+ * - **Admission.** A key is trusted if a chain of valid admissions leads to it from the local key, and it is
  *   not evicted.
  * - **Kept records.** A record of an evicted key is valid only if each valid eviction of that key lists it.
  * - **Seniority.** Evictions apply from the most senior signer to the most junior.
@@ -33,8 +33,8 @@ const NO_LABELS: Labels = {};
  * No rule uses the local clock or the order of arrival, so peers with the same records agree.
  */
 export class TrustState {
-  /** The name of each other member, by fingerprint. */
-  readonly members = new Map<string, string>();
+  /** The name of the peer of each trusted key, by fingerprint. It omits the local key. */
+  readonly trustedKeys = new Map<string, string>();
   /** The unrevoked tokens by digest, including expired tokens. */
   readonly tokens: ReadonlyMap<string, TokenStatement>;
   readonly tokenTable: TokenTable;
@@ -47,7 +47,7 @@ export class TrustState {
   readonly #admissionsBy = new Map<string, Admission[]>();
   /** The name of each key to which any admissions lead, even void ones. */
   readonly #everAdmitted: ReadonlyMap<string, string>;
-  /** The name of each key to which valid admissions lead: the members and the evicted members. */
+  /** The name of each key to which valid admissions lead: the trusted keys and the evicted keys. */
   #admitted: ReadonlyMap<string, string>;
   /** Has an entry for each evicted key. */
   readonly #kept = new Map<string, Kept>();
@@ -72,7 +72,7 @@ export class TrustState {
       this.#applyTogether(evictions.filter(({ by, statement }) => by !== statement.subject));
     }
     for (const [key, name] of this.#admitted) {
-      if (key !== self && !this.isEvicted(key)) this.members.set(key, name);
+      if (key !== self && !this.isEvicted(key)) this.trustedKeys.set(key, name);
     }
 
     this.#findInvitations();
@@ -83,7 +83,7 @@ export class TrustState {
   }
 
   /**
-   * Adds a token or a revocation in place, because neither changes the members.
+   * Adds a token or a revocation in place, because neither changes the trusted keys.
    * @returns false for any other record. The caller must then compute a new state.
    */
   tryAdd(record: SignedRecord): boolean {
@@ -99,7 +99,7 @@ export class TrustState {
     return (this.#byKind.get(kind) ?? []) as RecordOf<K>[];
   }
 
-  isMember(key: string): boolean {
+  isTrusted(key: string): boolean {
     return this.#admitted.has(key) && !this.isEvicted(key);
   }
 
@@ -107,12 +107,12 @@ export class TrustState {
     return this.#kept.has(key);
   }
 
-  /** Whether the key is a member, or would be one if there were no evictions. */
+  /** Whether the key is trusted, or would be if there were no evictions. */
   wasAdmitted(key: string): boolean {
     return this.#everAdmitted.has(key);
   }
 
-  /** The number of members and evicted members, including the local key. */
+  /** The number of trusted and evicted keys, including the local key. */
   get admittedCount(): number {
     return this.#admitted.size;
   }
@@ -154,12 +154,12 @@ export class TrustState {
     return { kind: 'evict', subject, kept: [...kept].sort(), records: records.map(({ id }) => id) };
   }
 
-  /** A digest of the members, the tokens, and the other records of members. It is equal at peers that are in sync. */
+  /** A digest of the trusted keys, their records and the tokens. It is equal at peers that are in sync. */
   get hash(): string {
     if (this.#hash !== undefined) return this.#hash;
     const records = [...this.all('admit'), ...this.evictionRecords];
-    const ids = records.filter(({ by }) => this.isMember(by)).map(({ id }) => id);
-    const parts = [this.#self, ...this.members.keys(), ...this.tokens.keys(), ...ids];
+    const ids = records.filter(({ by }) => this.isTrusted(by)).map(({ id }) => id);
+    const parts = [this.#self, ...this.trustedKeys.keys(), ...this.tokens.keys(), ...ids];
     this.#hash = computeDigest(parts.sort().join());
     return this.#hash;
   }
@@ -231,15 +231,15 @@ export class TrustState {
     }
   }
 
-  /** A peer that gets a new key keeps its id, so the claim of a member replaces that of an evicted key. */
+  /** A peer that gets a new key keeps its id, so the claim of a trusted key replaces that of an evicted key. */
   #resolvePeerIds(): void {
     const claims = new Map<string, Set<string>>();
     for (const { by, statement } of this.all('peer')) {
       if (this.wasAdmitted(by)) getOrCreate(claims, statement.subject, () => new Set()).add(by);
     }
     for (const [peer, keys] of claims) {
-      const ofMembers = [...keys].filter((key) => this.isMember(key));
-      const candidates = ofMembers.length > 0 ? ofMembers : [...keys];
+      const trusted = [...keys].filter((key) => this.isTrusted(key));
+      const candidates = trusted.length > 0 ? trusted : [...keys];
       this.#keysByPeer.set(peer, candidates.length === 1 ? candidates[0] : undefined);
     }
   }

@@ -32,7 +32,7 @@ const serial = z.int().nonnegative();
 
 const statement = z.discriminatedUnion('kind', [
   /**
-   * Admits the public key `subject` as a cluster member. If `subject` is the member that invited the signer,
+   * Admits the public key `subject`. If `subject` is the key of the peer that invited the signer,
    * `url` is the address of `subject`.
    */
   z.object({
@@ -76,7 +76,7 @@ const statement = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('purge'), subject: digest, upTo: serial, except: failFastList(serial) }),
 ]);
 
-/** A statement that a member can sign. An eviction or revocation is itself a new statement. */
+/** A statement that a peer can sign. An eviction or revocation is itself a new statement. */
 export type TrustStatement = z.output<typeof statement>;
 export type StatementOf<K extends TrustStatement['kind']> = Extract<TrustStatement, { kind: K }>;
 

@@ -18,7 +18,7 @@ type RecordFilter = (by: string, statement: TrustStatement) => boolean;
 const signable = (text: string): string => `rumeur statement\n${text}`;
 
 /**
- * The set of the signed records that this peer has received. The records describe members and tokens.
+ * The set of the signed records that this peer has received. The records describe keys and tokens.
  */
 export class TrustStore {
   /** The fingerprint of the local peer's public key. */
@@ -68,7 +68,7 @@ export class TrustStore {
     return this.#records.has(id);
   }
 
-  /** The cluster members and client tokens. Read it again after `version` has changed. */
+  /** The trusted keys and the tokens. Read it again after `version` has changed. */
   get state(): TrustState {
     if (this.#state) return this.#state;
     // Sort by id, so that every peer resolves conflicting records in the same way.
@@ -86,7 +86,7 @@ export class TrustStore {
     const urls: string[] = [];
     for (const { by, statement } of state.all('admit')) {
       if (by !== self || statement.url === undefined) continue;
-      if (state.isMember(statement.subject)) urls.push(statement.url);
+      if (state.isTrusted(statement.subject)) urls.push(statement.url);
     }
     return urls;
   }
@@ -123,7 +123,7 @@ export class TrustStore {
   }
 
   /**
-   * Adds a record received from a member or read from the local disk. A record from an unknown signer is
+   * Adds a record received from a peer or read from the local disk. A record from an unknown signer is
    * accepted, because the signer's admission may arrive later.
    * @returns whether the record is valid and is now in the store
    */

@@ -28,7 +28,7 @@ export function explainLastFailure(
   { record, claimedBy, lastFailure }: KnownAddress,
 ): LinkFailure | undefined {
   if (!lastFailure) return undefined;
-  const admittedKeys = options.trustStore?.state.members.size ?? 0;
+  const admittedKeys = options.trustStore?.state.trustedKeys.size ?? 0;
   return explainLinkFailure(lastFailure, {
     url: record.url,
     peer: record.id ?? claimedBy?.peer,

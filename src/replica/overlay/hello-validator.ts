@@ -132,7 +132,7 @@ export class HelloValidator {
     if (!hello) return undefined;
     // The link is not authenticated, so use the remote peer's name to guess whether that peer is now a member
     // of the secure cluster. A wrong guess only costs a redial.
-    const admittedNames = [...trust.members.values()];
+    const admittedNames = [...trust.trustedKeys.values()];
     return admittedNames.includes(hello.name) ? UPGRADE_TO_TLS : undefined;
   }
 

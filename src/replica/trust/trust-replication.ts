@@ -99,7 +99,7 @@ export class TrustReplication implements Component {
     const { state } = this.#trustStore;
     const evictions = state.all('evict').filter(({ by }) => state.wasAdmitted(by));
     const reinstated = new Set(
-      evictions.map(({ statement }) => statement.subject).filter((key) => state.isMember(key)),
+      evictions.map(({ statement }) => statement.subject).filter((key) => state.isTrusted(key)),
     );
     for (const { by, statement } of state.all('peer')) {
       const peer = statement.subject as PeerId;
@@ -197,7 +197,7 @@ export class TrustReplication implements Component {
     if (this.#bucket.vector.size > 0 || activeLinks(this.#core).length > 0) return false;
     const { size, state } = this.#trustStore;
     const hasOnlyOwnId = size <= 1;
-    return hasOnlyOwnId || state.members.size > 0;
+    return hasOnlyOwnId || state.trustedKeys.size > 0;
   }
 
   get #nextWriteAt(): number {

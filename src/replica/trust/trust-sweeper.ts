@@ -82,7 +82,7 @@ export class TrustSweeper implements Component {
   }
 
   #getLoneTime({ now, wall }: Turn): number | undefined {
-    if (this.#store.state.members.size > 0) return undefined;
+    if (this.#store.state.trustedKeys.size > 0) return undefined;
     const requiredMs = Math.min(STEADY_CLOCK_MS, this.#core.options.evictAfterMs);
     return now - this.#clock.steadySince >= requiredMs ? wall : undefined;
   }

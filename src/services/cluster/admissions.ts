@@ -73,11 +73,11 @@ export class Admissions {
         result.push(row);
         continue;
       }
-      const isTrusted = state.isMember(fingerprint) || row.temporary;
+      const isTrusted = state.isTrusted(fingerprint) || row.temporary;
       if (listsAll || isTrusted) result.push({ ...row, fingerprint });
     }
     const listed = new Set(result.map(({ fingerprint }) => fingerprint));
-    for (const [fingerprint, name] of state.members) {
+    for (const [fingerprint, name] of state.trustedKeys) {
       if (!listed.has(fingerprint)) result.push({ ...UNSEEN_MEMBER, name, fingerprint });
     }
     return result;

@@ -36,7 +36,7 @@ class PartitionModel {
     const evictor = random.pick(this.#old);
     const target = random.pick(this.#all);
     if (!actor || !evictor || !target) return;
-    if (!getTrustStore(actor).state.isMember(getKey(actor))) return;
+    if (!getTrustStore(actor).state.isTrusted(getKey(actor))) return;
     const rotateKey = (): void => {
       const wasEvicted = this.#evict(evictor, target);
       if (wasEvicted) this.#admit(evictor);
@@ -58,7 +58,7 @@ class PartitionModel {
   }
 
   #admit(by: SimPeer): void {
-    if (!getTrustStore(by).state.isMember(getKey(by))) return;
+    if (!getTrustStore(by).state.isTrusted(getKey(by))) return;
     const peer = this.#world.admit(by);
     if (this.#half.has(by)) this.#half.add(peer);
     this.#all.push(peer);
@@ -73,7 +73,7 @@ class PartitionModel {
 
   #evict(by: SimPeer, target: SimPeer): boolean {
     const { state } = getTrustStore(by);
-    if (by === target || !state.isMember(getKey(target))) return false;
+    if (by === target || !state.isTrusted(getKey(target))) return false;
     this.#world.declare(by, state.buildEviction(getKey(target)));
     this.#evictions.push([by, target]);
     return true;
@@ -133,7 +133,7 @@ class PartitionModel {
 /** Lists the members and tokens that the peer trusts. */
 function listTrusted(peer: SimPeer): string[] {
   const { self, state } = getTrustStore(peer);
-  return [self, ...state.members.keys(), ...state.tokens.keys()].sort();
+  return [self, ...state.trustedKeys.keys(), ...state.tokens.keys()].sort();
 }
 
 test.each(Array.from({ length: SEEDS }, (_, i) => FIRST + i))(

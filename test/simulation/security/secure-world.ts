@@ -49,7 +49,7 @@ export class SecureWorld extends World {
       for (const { identity, closing } of peer.replica.core.links.values()) {
         if (closing) continue;
         const { state } = getTrustStore(peer);
-        assert(state.isMember(identity?.key ?? ''), 'every link must go to a member');
+        assert(state.isTrusted(identity?.key ?? ''), 'every link must go to a member');
       }
     };
   }

@@ -49,7 +49,9 @@ class TrustFuzzer {
     for (const store of this.#evicted) {
       assert(!accepts(store), 'a client must refuse an evicted key');
     }
-    const ended = anchor.state.all('token').filter(({ statement }) => (statement.expiresAt ?? Infinity) <= expiredBy);
+    const ended = anchor.state
+      .all('token')
+      .filter(({ statement }) => (statement.expiresAt ?? Infinity) <= expiredBy);
     assert.equal(ended.length, 0, 'expired tokens must be reclaimed');
     return this.#evicted.length;
   }
@@ -96,7 +98,7 @@ class TrustFuzzer {
       cluster.now += DAY_MS;
       for (const [actor, others] of sides) {
         this.#act(actor, this.#pick(rest));
-        const group = [actor, ...others.filter(({ self }) => actor.state.isMember(self))];
+        const group = [actor, ...others.filter(({ self }) => actor.state.isTrusted(self))];
         cluster.admitVanishing(this.#pick(group), random.integer(0, 1));
         cluster.sweep(group);
       }
@@ -124,12 +126,12 @@ class TrustFuzzer {
   #check(): void {
     const { online } = this.#cluster;
     for (const { state } of online) {
-      for (const { self } of online) assert(state.isMember(self), 'a running peer must stay a member');
-      for (const { self } of this.#evicted) assert(!state.isMember(self), 'an evicted key must not return');
+      for (const { self } of online) assert(state.isTrusted(self), 'a running peer must stay a member');
+      for (const { self } of this.#evicted) assert(!state.isTrusted(self), 'an evicted key must not return');
       for (const token of this.#liveTokens) assert(state.tokens.has(token), 'a live token must stay');
       for (const subject of this.#void) {
         assert(!state.tokens.has(subject), 'a revoked or forged token must not be valid');
-        assert(!state.isMember(subject), 'an evicted key must not admit another');
+        assert(!state.isTrusted(subject), 'an evicted key must not admit another');
       }
     }
   }

@@ -31,7 +31,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'path: any signer counts',
     scenario: 'stranger leaves',
-    patch: ['protocol/peer-authentication', ' && trustStore.state.isMember(by)', ''],
+    patch: ['protocol/peer-authentication', ' && trustStore.state.isTrusted(by)', ''],
   },
   {
     name: 'admission: a stranger evicts',
@@ -157,12 +157,12 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'capacity: refuses members',
     scenario: 'full cluster',
-    patch: ['protocol/peer-authentication', 'if (state.isMember(key)) return;', ''],
+    patch: ['protocol/peer-authentication', 'if (state.isTrusted(key)) return;', ''],
   },
   {
     name: 'capacity: an eviction makes room',
     scenario: 'full cluster',
-    patch: ['model/security/trust-state', 'return this.#admitted.size;', 'return this.members.size + 1;'],
+    patch: ['model/security/trust-state', 'return this.#admitted.size;', 'return this.trustedKeys.size + 1;'],
   },
   {
     name: 'purge: ends live tokens',
@@ -187,7 +187,7 @@ export const MUTANTS: readonly TrustMutant[] = [
   {
     name: 'clock: an isolated peer purges',
     scenario: 'clock that is ahead',
-    patch: ['replica/trust/trust-sweeper', 'this.#store.state.members.size > 0', 'false'],
+    patch: ['replica/trust/trust-sweeper', 'this.#store.state.trustedKeys.size > 0', 'false'],
   },
   {
     name: 'bucket: a deleted record stays deleted',

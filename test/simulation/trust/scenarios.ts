@@ -66,7 +66,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.revoke(stranger, live);
     stranger.declare({ kind: 'purge', subject: a.self, upTo: 2 ** 52, except: [] });
     cluster.copy(stranger, a);
-    assert(a.state.isMember(b.self));
+    assert(a.state.isTrusted(b.self));
     assert.deepEqual([...a.state.tokens.keys()], [live]);
   },
 
@@ -84,12 +84,12 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.meet(invited, thief, 'invitation', withLabels({ site: 'thief' }));
     cluster.now += 3 * YEAR_MS;
     cluster.sweep([b, thief, second, third]);
-    assert(b.state.isMember(third.self));
+    assert(b.state.isTrusted(third.self));
     assert.equal(cluster.meet(a, b), 'accepted');
     cluster.sync([a, b]);
     for (const { state } of [a, b]) {
-      assert.equal(state.members.size, 2);
-      assert(state.isMember(invited.self));
+      assert.equal(state.trustedKeys.size, 2);
+      assert(state.isTrusted(invited.self));
       assert.deepEqual(state.getLabels(invited.self), {});
       assert.deepEqual([...state.tokens.keys()], [kept]);
     }
@@ -105,7 +105,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.copy(thief, b);
     cluster.evict(b, thief);
     cluster.copy(b, a);
-    assert.equal(a.state.members.size, 1);
+    assert.equal(a.state.trustedKeys.size, 1);
     assert.equal(a.state.listAdmissionsBy(thief.self).length, 1);
     assert.equal(a.state.tokens.size, 0);
   },
@@ -134,8 +134,8 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
       for (const target of [a, b]) cluster.evict(attacker, target);
     }
     cluster.sync([a, b, thief, second]);
-    assert.deepEqual([...a.state.members.keys()], [b.self]);
-    assert.deepEqual([...b.state.members.keys()], [a.self]);
+    assert.deepEqual([...a.state.trustedKeys.keys()], [b.self]);
+    assert.deepEqual([...b.state.trustedKeys.keys()], [a.self]);
   },
 
   'the key of a retired root cannot evict'() {
@@ -143,7 +143,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     cluster.evict(a, a);
     cluster.evict(a, c);
     cluster.copy(a, b);
-    assert(b.state.isMember(c.self));
+    assert(b.state.isTrusted(c.self));
   },
 
   'peers with the secret agree on a root while the cluster forms, and keep it afterwards'() {
@@ -176,7 +176,7 @@ export const SCENARIOS: Readonly<Record<string, () => void>> = {
     }
     cluster.evict(a, middle);
     cluster.sync([a, middle, last]);
-    assert(last.state.isMember(a.self));
+    assert(last.state.isTrusted(a.self));
   },
 
   'a new invitation changes the labels, even if the clock is behind'() {

@@ -21,7 +21,7 @@ const evict = (by: TrustStore, target: TrustStore): unknown =>
   by.declare(by.state.buildEviction(target.self));
 const listMembers = ({ state }: TrustStore): string[] =>
   Object.entries({ a, b, c, d })
-    .filter(([, store]) => state.isMember(store.self))
+    .filter(([, store]) => state.isTrusted(store.self))
     .map(([name]) => name);
 const token = (name: string) =>
   ({
