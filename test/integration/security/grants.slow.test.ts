@@ -249,7 +249,9 @@ describe.each(Object.entries(CALLERS))('the token %s', (letter, grants) => {
     socket.close();
     expect(violations).toEqual([]);
     const all = JSON.stringify(received);
-    expect(all).not.toMatch(/INTERNAL|UNAUTHENTICATED|RATE_LIMITED/);
+    // The metrics have error codes as labels.
+    const withoutLabels = all.replaceAll(/rumeur_refusals_total\{[^}]*\}/g, '');
+    expect(withoutLabels).not.toMatch(/INTERNAL|UNAUTHENTICATED|RATE_LIMITED/);
     const mayReadAllKeys = 'RA'.includes(letter);
     expect(all.includes('canary')).toBe(mayReadAllKeys);
     const maySeeAllBuckets = 'cRWAn'.includes(letter);

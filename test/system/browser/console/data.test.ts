@@ -37,7 +37,7 @@ inBrowser('the data page', (visit) => {
       orders: { policy: 'fww' },
       visits: { policy: 'counter' },
       tags: { policy: 'set' },
-      led: { policy: 'leader', voters: [port] },
+      led: { policy: 'leader', voters: [port], forward: false },
     } as const;
     const common = { log: { level: 'silent' }, buckets } as const;
     // The peer named `there` uses disk storage. If it used memory storage, other peers could not show its
