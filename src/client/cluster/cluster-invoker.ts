@@ -154,7 +154,7 @@ export class ClusterInvoker implements Invoker {
     if (this.#pending >= MAX_PENDING_CALLS) {
       throw new RumeurError(
         'OVERLOADED',
-        `this client has ${MAX_PENDING_CALLS} pending calls, which is its limit`,
+        `this client is at its limit of ${MAX_PENDING_CALLS} pending calls`,
         { hint: 'wait for some calls to settle before making more' },
       );
     }
@@ -212,9 +212,9 @@ export class ClusterInvoker implements Invoker {
     if (settledInTime) return;
     throw new RumeurError(
       'TIMEOUT',
-      `${route.name} was not sent, because earlier calls did not settle in time`,
+      `${route.name} was not sent, because earlier calls did not end in time`,
       {
-        hint: 'calls of one key run one after another. Make fewer of them, or raise the "timeoutMs" option of connect()',
+        hint: 'calls of one key run in order. Make fewer calls, or raise the "timeoutMs" option of connect()',
       },
     );
   }

@@ -15,12 +15,13 @@ export async function connectCluster(allOptions: EndpointOptions & ConnectOption
   const session = new PlainSession(timeoutMs, options.onWarning);
   const toUrl = (address: string): string => resolveUrl(address, options);
   const settings = parseEndpointOptions({ endpoints, balance, discover, zone }, toUrl);
+  const hasToken = options.token !== undefined;
   const pool = new EndpointPool({
     ...settings,
     timeoutMs,
     session,
-    needsTls: options.token !== undefined || options.tls !== undefined,
-    hasToken: options.token !== undefined,
+    needsTls: hasToken || options.tls !== undefined,
+    hasToken,
     createConnection: await prepareConnections({ ...options, timeoutMs }, CLUSTER_HANDSHAKE, session),
   });
   await pool.open(options.waitForReady);

@@ -30,7 +30,7 @@ export function listDialablePeers(
   const usesTls = needsTls || source.startsWith('https:');
   return (report.peers ?? []).flatMap((peer) => {
     const url = hasToken ? peer.authenticatedUrl : peer.url;
-    if (typeof url !== 'string' || !isCanonicalUrl(url)) return [];
+    if (!url || !isCanonicalUrl(url)) return [];
     if (isLoopbackUrl(url) && !isLoopbackUrl(source)) return [];
     return { ...peer, url: usesTls ? url.replace('http:', 'https:') : url };
   });

@@ -41,8 +41,7 @@ import { MAX_STEP_DOWN_MS, REBALANCE_MS, MAX_QUOTED_FAILURES } from '../client-l
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
-const OUTAGE_HINT =
-  'nothing was executed. Check that the peers are running; endpoints() returns the state of each';
+const OUTAGE_HINT = 'nothing was executed. Check that the peers are running; endpoints() returns their state';
 
 export interface PoolOptions
   extends ClusterSettings, ClientSecurity, Pick<EndpointHost, 'timeoutMs' | 'session' | 'createConnection'> {

@@ -92,16 +92,13 @@ export function parseEndpointOptions(
     throw invalid('option "discover" must be true or false', 'the default is true');
   }
   if (zone !== undefined && (typeof zone !== 'string' || zone === '')) {
-    throw invalid(
-      'option "zone" must be a non-empty string',
-      'use the value of the "zone" label of the nearest peers',
-    );
+    throw invalid('option "zone" must be a non-empty string', 'use the "zone" label of the nearest peers');
   }
   const listed = endpoints.map((endpoint: unknown) => parseEndpoint(endpoint, resolveUrl));
   const urls = listed.map(({ url }) => url);
   const repeated = urls.find((url, index) => urls.indexOf(url) < index);
   if (repeated) {
-    throw invalid(`the endpoint ${repeated} is listed twice`, 'to send it more calls, give it a weight');
+    throw invalid(`the endpoint ${repeated} is listed twice`, 'to send it more calls, set its weight');
   }
   return { endpoints: listed, balance, discover, zone };
 }
@@ -121,7 +118,7 @@ function parseEndpoint(
   if (typeof weight === 'number' && weight > 0 && weight < Infinity) return { url, weight };
   throw invalid(
     `the weight of ${url} must be a positive number`,
-    'to send it no calls, remove the endpoint and set discover: false',
+    'to send it no calls, remove it and set discover: false',
   );
 }
 

@@ -104,7 +104,7 @@ export const isPeerFailure = ({ code }: RumeurError): boolean =>
 export function toUnknownOutcome(name: string, last: RumeurError): RumeurError {
   if (last.code === 'OUTCOME_UNKNOWN' || DEFINITE_OUTCOMES.has(last.code)) return last;
   return new RumeurError('OUTCOME_UNKNOWN', `${name} may or may not have been applied: ${last.message}`, {
-    hint: 'read the current state. In a leader bucket or with openShared, pass an idempotencyKey, and the client retries safely',
+    hint: 'read the current state. In a leader bucket or with openShared, an idempotencyKey lets the client retry',
     cause: last,
   });
 }
