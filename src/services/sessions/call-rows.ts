@@ -30,6 +30,15 @@ export function listWrittenDots({ value }: Reply): (Dot | undefined)[] {
   return results.map(({ version }) => (version === undefined ? undefined : dotFromText(version)));
 }
 
+/**
+ * Prepares a row for a merge. The time of a cause comes from the token of another session, which may be forged.
+ * It must not end a known row early.
+ */
+export function keepLaterTime(row: SessionRow, known: SessionRow | undefined, now: number): SessionRow {
+  if (!known || known.time <= row.time || !isRecent(known.time, now)) return row;
+  return { ...row, time: known.time };
+}
+
 /** Collects the rows of one call in one stored bucket. It ignores the writes that are not recent. */
 export class CallRows {
   readonly #engine: Engine;
@@ -109,7 +118,8 @@ export class CallRows {
     if (!isRecent(time, this.#now)) return;
     const seqs = limitIntervals(allSeqs);
     const row = { bucket: this.#bucket.name, shards: this.#shards, writerId, seqs, time, isWrite };
-    this.#rows.set(writerId, mergeRow(this.#rows.get(writerId), row));
+    const known = this.#rows.get(writerId);
+    this.#rows.set(writerId, mergeRow(known, keepLaterTime(row, known, this.#now)));
   }
 
   /** Returns 0 if all entries of the writer were replaced. The rows of other writers cover the replacements. */

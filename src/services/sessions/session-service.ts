@@ -17,6 +17,7 @@ import {
   parseSession,
   type Session,
   type SessionRow,
+  toRowKey,
   toToken,
 } from '../../model/base/session-token.js';
 import { listUnseen } from '../../model/base/sessions/session-state.js';
@@ -30,7 +31,7 @@ import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { findCopyError } from '../kv/reads/find-copy-error.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import type { StatusService } from '../status/status-service.js';
-import { CallRows, type CompletedCall, listWrittenDots } from './call-rows.js';
+import { CallRows, type CompletedCall, keepLaterTime, listWrittenDots } from './call-rows.js';
 import { MissingCauses } from './missing-causes.js';
 import {
   type CallerSession,
@@ -369,7 +370,9 @@ export class SessionService implements EngineListener {
     } else {
       rows.addKeys(call, (key) => this.#reads.reader.cell(bucket, key), withCauses);
     }
-    return listUnseen(request.session, rows.list());
+    const { session } = request;
+    const unseen = listUnseen(session, rows.list());
+    return unseen.map((row) => keepLaterTime(row, session.rows.get(toRowKey(row)), engine.now()));
   }
 
   /** A shortcut for the most frequent call: a plain client's read of one key whose entries are known or old. */

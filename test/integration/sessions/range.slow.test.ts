@@ -10,7 +10,7 @@ import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { declare, nameBuckets, writeToAll } from './many-buckets.js';
-import { record } from './peer-pair.js';
+import { record, retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(60_000);
 const MINUTE_MS = 60_000;
@@ -83,6 +83,22 @@ describe('a row', () => {
     expect(parseInt(timestamp.slice(0, 12), 16)).toBeLessThanOrEqual(realNow());
     const unlinked = await open();
     expect(await getOutcomeCode(unlinked.session(forged.sessionToken()).get('k'))).toBe('SESSION_BEHIND');
+  });
+
+  test('does not end early when the session reads a write with a forged cause', async () => {
+    const peer = await open();
+    const honest = peer.session(await record(peer, (db) => db.set('cart', 'tea')));
+    const session = parseSession(await record(peer, (db) => db.set('later', 1)));
+    const rows = Array.from(session.rows.values(), (row) => ({ ...row, time: row.time - 9 * MINUTE_MS }));
+    const other = await open({ peers: [peer.port] });
+    await eventually('the write has arrived', async () => (await other.get('later')) === 1);
+    await retryWhileBehind(() => other.session(formatSession(session, rows)).set('board', 1));
+    await eventually('the forged write has arrived', async () => (await peer.get('board')) === 1);
+    await retryWhileBehind(() => honest.get('board'));
+    shiftMs = 2 * MINUTE_MS;
+    await honest.incr('pages', 1, { bucket: 'visits' });
+    const kept = [...parseSession(honest.sessionToken()).rows.values()];
+    expect(kept.filter(({ bucket, isWrite }) => bucket === 'default' && isWrite)).toHaveLength(1);
   });
 
   test('of another cluster is refused only until it ends', async () => {
