@@ -50,6 +50,9 @@ const forbid = (feature: string): RumeurError =>
 
 const hasTags = (change: unknown): boolean => (change as Options | null | undefined)?.tags !== undefined;
 
+const hasSeveralWildcards = (pattern: unknown): boolean =>
+  typeof pattern === 'string' && pattern.indexOf('*') !== pattern.lastIndexOf('*');
+
 /** @param firstArgument not validated yet */
 export function findEndUserRefusal(
   name: string,
@@ -60,6 +63,10 @@ export function findEndUserRefusal(
   const option = FORBIDDEN_OPTIONS.find((candidate) => options[candidate] !== undefined);
   if (option) return forbid(`the option "${option}"`);
   if (Array.isArray(firstArgument) && firstArgument.some(hasTags)) return forbid('the option "tags"');
+  // The peer matches every message against every pattern, and only a second `*` makes it search the topic.
+  if (name === 'subscribe' && hasSeveralWildcards(firstArgument)) {
+    return forbid('a pattern with more than one "*"');
+  }
   return undefined;
 }
 

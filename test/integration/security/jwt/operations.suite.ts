@@ -70,6 +70,11 @@ describe('a JWT with grants on everything', () => {
     expect(await call(socket, name, ...args)).toMatchObject({ error: { code: 'FORBIDDEN' } });
   });
 
+  test('may subscribe with one wildcard, but not with two', async () => {
+    expect(await call(socket, 'subscribe', 'a*b')).toMatchObject({ ok: true });
+    expect(await call(socket, 'subscribe', 'a*b*')).toMatchObject({ error: { code: 'FORBIDDEN' } });
+  });
+
   test('cannot read the metrics, which count its refusals', async () => {
     expect((await send(peer, signer.sign('ann'), '/metrics')).status).toBe(403);
     expect(await peers.readMetrics(peer)).toMatch(/^rumeur_refusals_total\{code="FORBIDDEN"\} [1-9]/m);
