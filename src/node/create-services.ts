@@ -5,7 +5,7 @@ import type { AdvertisedAddress } from '../net/advertised-address.js';
 import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import type { Engine } from '../runtime/engine.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
-import { RewriteLimiter } from '../services/auth/rewrite-limiter.js';
+import { StoredBytesLimiter } from '../services/auth/stored-bytes-limiter.js';
 import { SubjectStorage } from '../services/auth/subject-storage.js';
 import type { BackupDependencies } from '../services/backup/backup-dependencies.js';
 import { BackupStreams } from '../services/backup/backup-streams.js';
@@ -136,9 +136,12 @@ function createWriteLimits(
   { engine, config }: ServiceEnvironment,
   reads: ReaderProvider,
   { clock }: EphemeralService,
-): Pick<Services, 'subjectStorage' | 'rewrites'> {
+): Pick<Services, 'subjectStorage' | 'storedBytes'> {
   const subjectStorage = new SubjectStorage(engine, reads, clock, config, MAX_WRITE_BYTES);
-  return { subjectStorage, rewrites: new RewriteLimiter(engine, reads, config, subjectStorage.pendingBytes) };
+  return {
+    subjectStorage,
+    storedBytes: new StoredBytesLimiter(engine, reads, config, subjectStorage.pendingBytes),
+  };
 }
 
 const createClusterService = (

@@ -8,7 +8,7 @@
  */
 import type { DecommissionProgress } from '../contract/schemas/lock-and-admin-replies.js';
 import type { Engine } from '../runtime/engine.js';
-import type { RewriteLimiter } from './auth/rewrite-limiter.js';
+import type { StoredBytesLimiter } from './auth/stored-bytes-limiter.js';
 import type { SubjectStorage } from './auth/subject-storage.js';
 import type { Tokens } from './auth/tokens.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
@@ -44,7 +44,7 @@ export interface Services {
   readonly diagnostics: DiagnosticsService;
   readonly backupStreams: BackupStreams;
   readonly subjectStorage: SubjectStorage;
-  readonly rewrites: RewriteLimiter;
+  readonly storedBytes: StoredBytesLimiter;
   /** Present only in a demo cluster. */
   readonly faultInjector?: FaultInjector | undefined;
   /** Returns the status of the cluster's connectors, or `null` if their state bucket cannot be read. */

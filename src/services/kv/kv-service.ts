@@ -32,6 +32,7 @@ import { ConsensusEngine } from './engines/consensus-engine.js';
 import { SetEngine } from './engines/set-engine.js';
 import { SiblingsEngine } from './engines/siblings-engine.js';
 import type { ReaderProvider } from './reads/reader-provider.js';
+import type { ReadBudget } from './reads/read-budget.js';
 import { formatWriteId, toWriteResults } from './reads/rows.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import { Invalidations } from './tags/invalidations.js';
@@ -114,9 +115,12 @@ export class KvService implements Reads, EngineListener {
     return this.#engine.inspector.describeBucket(bucket, this.#ephemeral.countExpiring(bucket.name));
   }
 
-  read(name: string, key: string): MaybePromise<string | undefined> {
+  read(name: string, key: string, budget?: ReadBudget): MaybePromise<string | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.#readKey(bucket, () => this.#reads.reader.read(bucket, key));
+    return this.#readKey(
+      bucket,
+      this.#charge(budget, () => this.#reads.reader.read(bucket, key)),
+    );
   }
 
   /** Decodes the result of `read` for a caller in this process. */
@@ -124,38 +128,59 @@ export class KvService implements Reads, EngineListener {
     return this.#reads.decode(text);
   }
 
-  readMany(name: string, keys: readonly string[]): MaybePromise<(string | undefined)[]> {
+  readMany(name: string, keys: readonly string[], budget?: ReadBudget): MaybePromise<(string | undefined)[]> {
     const bucket = this.#engine.bucket(name);
-    return this.#readWhole(bucket, (current) => this.#reads.reader.readMany(current, keys));
+    return this.#readWhole(
+      bucket,
+      this.#charge(budget, (current: BucketState) => this.#reads.reader.readMany(current, keys)),
+    );
   }
 
-  entry(name: string, key: string): MaybePromise<Row | undefined> {
+  entry(name: string, key: string, budget?: ReadBudget): MaybePromise<Row | undefined> {
     const bucket = this.#engine.bucket(name);
-    return this.#readKey(bucket, () => this.#reads.reader.entry(bucket, key));
+    return this.#readKey(
+      bucket,
+      this.#charge(budget, () => this.#reads.reader.entry(bucket, key)),
+    );
   }
 
-  siblings(name: string, key: string): MaybePromise<Siblings> {
+  siblings(name: string, key: string, budget?: ReadBudget): MaybePromise<Siblings> {
     const bucket = requireFeature(this.#engine, name, 'siblings', USE_PLAIN_GET);
-    return this.whenReadable(bucket, () => this.#reads.reader.siblings(bucket, key));
+    return this.whenReadable(
+      bucket,
+      this.#charge(budget, () => this.#reads.reader.siblings(bucket, key)),
+    );
   }
 
-  members(name: string, key: string, range: SetMemberRange): MaybePromise<Page<string>> {
+  members(name: string, key: string, range: SetMemberRange, budget?: ReadBudget): MaybePromise<Page<string>> {
     const bucket = requireFeature(this.#engine, name, 'sets', USE_PLAIN_GET);
-    return this.#readWhole(bucket, () => this.#reads.reader.members(bucket, key, range));
+    return this.#readWhole(
+      bucket,
+      this.#charge(budget, () => this.#reads.reader.members(bucket, key, range)),
+    );
   }
 
-  scan(name: string, range: ScanRange): MaybePromise<Page<Row>> {
+  scan(name: string, range: ScanRange, budget?: ReadBudget): MaybePromise<Page<Row>> {
     const bucket = this.#engine.bucket(name);
     const read = (current: BucketState): MaybePromise<Page<Row>> => {
       const building = range.conflicts ? undefined : this.#reads.whenOrdered(bucket.name);
       // Start over after the build, because a leader bucket may no longer be readable by then.
-      if (building) return building.then(() => this.scan(name, range));
+      if (building) return building.then(() => this.scan(name, range, budget));
       return this.#reads.reader.scan(current, range);
     };
     // Only a bulk delete scans expired keys. It may see part of a batch, because it returns no data, and it
     // must be able to free memory at a peer that cannot catch up.
     if (range.withExpired) return this.whenReadable(bucket, () => read(bucket));
-    return this.#readWhole(bucket, read);
+    return this.#readWhole(bucket, this.#charge(budget, read));
+  }
+
+  /** Wraps a read, so that its budget is checked after any wait. */
+  #charge<A extends unknown[], T>(
+    budget: ReadBudget | undefined,
+    read: (...args: A) => T,
+  ): (...args: A) => T {
+    if (!budget) return read;
+    return (...args) => this.#reads.reader.withBudget(budget, () => read(...args));
   }
 
   /** A set consists of several stored keys. */

@@ -31,6 +31,7 @@ import { createLeaseError, type PutOp, type WriteOp } from '../../model/write-op
 import { countKeys } from '../placement/count-keys.js';
 import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';
+import type { ReadBudget } from './reads/read-budget.js';
 import { clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
 import { checkSince, SINCE_OPTIONS } from '../watch/check-since.js';
@@ -51,6 +52,9 @@ const COMMIT = ['idempotencyKey', 'acks', 'timeoutMs'] as const;
 
 const NOT_FOUND = { value: null, found: false } as const;
 
+/** Returns the caller id of a client with a JWT. */
+const findSubjectId = ({ auth }: Caller): string | undefined => auth.subjectGrants && auth.callerId;
+
 const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 | -1): Operation =>
   defineOperation({
     name,
@@ -62,10 +66,12 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
     resource: 'content',
     policies: ['counter', 'leader'],
     http: { method: 'POST', path: `/key/{key}/${name}` },
-    uses: ['kv'],
+    uses: ['kv', 'storedBytes'],
     handler: async (caller, [key, by = 1], options) => {
       const { services } = caller;
       const bucket = getBucket(options);
+      const subject = findSubjectId(caller);
+      if (subject) services.storedBytes.chargeIncrement(subject, bucket, key);
       const result = await caller.trackWrite(key.length, () =>
         services.kv.increment(bucket, key, sign * by, options),
       );
@@ -82,7 +88,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     output: ({ lookup, value }) => lookup(value),
     access: 'read',
     resource: 'key',
-    uses: ['kv'],
+    uses: ['kv', 'storedBytes'],
     handler: (caller, [key], options) =>
       options.consistency ? readConsistentValue(caller, key, options) : readValue(caller, key, options),
   }),
@@ -130,9 +136,13 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'key',
     http: { method: 'DELETE', path: '/key/{key}' },
-    uses: ['kv'],
-    handler: (caller, [key], options) =>
-      writeOne(caller, { key, value: null, ...parseWriteOptions(options) }, options, unchanged),
+    uses: ['kv', 'storedBytes'],
+    handler: (caller, [key], options) => {
+      const op = { key, value: null, ...parseWriteOptions(options) };
+      const subject = findSubjectId(caller);
+      if (subject) caller.services.storedBytes.chargeDeletes(subject, getBucket(options), [op]);
+      return writeOne(caller, op, options, unchanged);
+    },
   }),
   defineOperation({
     name: 'touch',
@@ -143,9 +153,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'content',
     http: { method: 'POST', path: '/key/{key}/touch' },
-    uses: ['kv', 'rewrites'],
+    uses: ['kv', 'storedBytes'],
     handler: (caller, [key], options) => {
-      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
+      caller.services.storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
       return writeOne(caller, { key, touch: true, ...parseWriteOptions(options) }, options, unchanged);
     },
   }),
@@ -181,7 +191,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
       sendsEntry: true,
       output: ({ row, nodeRole, siblings }) => z.union([row.extend({ nodeRole }), siblings]),
     },
-    uses: ['kv', 'placement', 'watch'],
+    uses: ['kv', 'placement', 'storedBytes', 'watch'],
     handler: (caller, [key], options) => {
       checkSince(caller.services, options);
       return readWithConsistency(caller.services.kv, options, () => readEntry(caller, key, options), [key]);
@@ -198,9 +208,10 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'keyList',
     http: { method: 'POST', path: '/get-many', list: 'values' },
     route: routeKeyList,
-    uses: ['consensus', 'kv'],
-    handler: ({ services, codec }, [keys], options) => {
-      const read = () => services.kv.readMany(getBucket(options), keys);
+    uses: ['consensus', 'kv', 'storedBytes'],
+    handler: (caller, [keys], options) => {
+      const { services, codec } = caller;
+      const read = () => services.kv.readMany(getBucket(options), keys, findBudget(caller));
       const toRow = (text: string | undefined, i: number) => {
         const key = keys[i] as string;
         if (text === undefined) return { key, found: false };
@@ -232,8 +243,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'write',
     resource: 'keyList',
     http: { method: 'POST', path: '/batch' },
-    uses: ['kv'],
-    handler: (caller, [ops], options) => writeAll(caller, ops, options, unchanged),
+    uses: ['kv', 'storedBytes'],
+    handler: (caller, [ops], options) => {
+      const subject = findSubjectId(caller);
+      if (subject) caller.services.storedBytes.chargeDeletes(subject, getBucket(options), ops);
+      return writeAll(caller, ops, options, unchanged);
+    },
   }),
   defineOperation({
     name: 'keys',
@@ -243,7 +258,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/keys', list: 'keys' },
-    uses: ['consensus', 'kv'],
+    uses: ['consensus', 'kv', 'storedBytes'],
     handler: (caller, _args, options) => readPage(caller, options, KEYS_ONLY),
     streamsPages: true,
     route: routeScan,
@@ -256,7 +271,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
     access: 'read',
     resource: 'range',
     http: { method: 'GET', path: '/entries', list: 'entries' },
-    uses: ['consensus', 'diagnostics', 'kv'],
+    uses: ['consensus', 'diagnostics', 'kv', 'storedBytes'],
     handler: (caller, _args, options) => readPage(caller, options, createEntryFormat(caller, options)),
     streamsPages: true,
     route: routeScan,
@@ -306,9 +321,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members' },
-    uses: ['kv', 'rewrites'],
+    uses: ['kv', 'storedBytes'],
     handler: async (caller, [key, members], options) => {
-      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
+      caller.services.storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
       const write = (): Promise<number> =>
         caller.services.kv.addSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const added = await caller.trackWrite(measureSetMembers(key, members), write);
@@ -325,9 +340,9 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'content',
     policies: ['set', 'leader'],
     http: { method: 'POST', path: '/key/{key}/members/remove' },
-    uses: ['kv', 'rewrites'],
+    uses: ['kv', 'storedBytes'],
     handler: async (caller, [key, members], options) => {
-      caller.services.rewrites.charge(caller.auth.callerId, getBucket(options), key);
+      caller.services.storedBytes.chargeRewrite(caller.auth.callerId, getBucket(options), key);
       const write = (): Promise<number> =>
         caller.services.kv.removeSetMembers(getBucket(options), key, members, options.idempotencyKey);
       const removed = await caller.trackWrite(measureSetMembers(key, members), write);
@@ -344,12 +359,13 @@ export const KV_OPERATIONS: readonly Operation[] = [
     resource: 'key',
     policies: ['set', 'leader'],
     http: { method: 'GET', path: '/members/{key}', list: 'members' },
-    uses: ['kv'],
-    handler: ({ services }, [key], options) => {
+    uses: ['kv', 'storedBytes'],
+    handler: (caller, [key], options) => {
+      const { services } = caller;
       const { after, limit = DEFAULT_PAGE_ROWS } = options;
       if (after !== undefined) checkSetMember(after);
       const range = after === undefined ? { limit } : { limit, after };
-      const read = () => services.kv.members(getBucket(options), key, range);
+      const read = () => services.kv.members(getBucket(options), key, range, findBudget(caller));
       const page = readWithConsistency(services.kv, options, read, [key]);
       return andThen(page, (found) => toPageReply(found, unchanged));
     },
@@ -403,15 +419,22 @@ function checkAttachments(siblings: readonly unknown[]): void {
   }
 }
 
+type ReadingCaller = Caller<'kv' | 'storedBytes'>;
+
+function findBudget(caller: ReadingCaller): ReadBudget | undefined {
+  const subject = findSubjectId(caller);
+  return subject ? caller.services.storedBytes.createReadBudget(subject) : undefined;
+}
+
 type GetReply = MaybePromise<HandlerReply<'get'>>;
 
-const readConsistentValue = (caller: Caller<'kv'>, key: string, options: Options): GetReply =>
+const readConsistentValue = (caller: ReadingCaller, key: string, options: Options): GetReply =>
   readWithConsistency(caller.services.kv, options, () => readValue(caller, key, options), [key]);
 
 /** The time of a cached read grows with the memory that it allocates, so this path creates no closure. */
-function readValue(caller: Caller<'kv'>, key: string, options: Options): GetReply {
+function readValue(caller: ReadingCaller, key: string, options: Options): GetReply {
   if (options.siblings) return readSiblingValues(caller, key, options);
-  const text = caller.services.kv.read(getBucket(options), key);
+  const text = caller.services.kv.read(getBucket(options), key, findBudget(caller));
   if (text instanceof Promise) return text.then(toValueReply.bind(undefined, caller, options));
   return toValueReply(caller, options, text);
 }
@@ -421,8 +444,9 @@ function toValueReply({ codec }: Caller, options: Options, text: string | undefi
   return { value: codec.decode(text, options), found: true };
 }
 
-function readSiblingValues({ services, codec }: Caller<'kv'>, key: string, options: Options): GetReply {
-  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
+function readSiblingValues(caller: ReadingCaller, key: string, options: Options): GetReply {
+  const { services, codec } = caller;
+  return andThen(services.kv.siblings(getBucket(options), key, findBudget(caller)), ({ values, context }) => {
     const value = values.map((sibling) => codec.decode(sibling.value, options));
     checkAttachments(value);
     return { value, context: context ?? null, found: value.length > 0 };
@@ -430,18 +454,20 @@ function readSiblingValues({ services, codec }: Caller<'kv'>, key: string, optio
 }
 
 function readEntry(
-  { services, codec }: Caller<'kv'>,
+  caller: ReadingCaller,
   key: string,
   options: Options,
 ): MaybePromise<HandlerReply<'entry'>> {
+  const { services, codec } = caller;
+  const budget = findBudget(caller);
   if (!options.siblings) {
-    return andThen(services.kv.entry(getBucket(options), key), (row) => {
+    return andThen(services.kv.entry(getBucket(options), key, budget), (row) => {
       if (row === undefined) return NOT_FOUND;
       const decoded = { ...row, value: codec.decode(row.value, options) };
       return { value: decoded, found: true };
     });
   }
-  return andThen(services.kv.siblings(getBucket(options), key), ({ values, context }) => {
+  return andThen(services.kv.siblings(getBucket(options), key, budget), ({ values, context }) => {
     const decoded = values.map(({ value, ...writeId }) => ({
       ...codec.decodeListed(value, options),
       ...writeId,
@@ -474,13 +500,14 @@ function createEntryFormat(
 }
 
 function readPage<T>(
-  { services, maxPageBytes = MAX_PAGE_BYTES }: Caller<'consensus' | 'kv'>,
+  caller: Caller<'consensus' | 'kv' | 'storedBytes'>,
   options: Options,
   { keysOnly, format }: RowFormat<T>,
 ): MaybePromise<Reply<T[]>> {
+  const { services, maxPageBytes = MAX_PAGE_BYTES } = caller;
   const { limit = DEFAULT_PAGE_ROWS, conflicts, maxValueBytes } = options;
   const range = { ...parseRange(options), limit, maxBytes: maxPageBytes, keysOnly, conflicts, maxValueBytes };
-  const scan = () => services.kv.scan(getBucket(options), range);
+  const scan = () => services.kv.scan(getBucket(options), range, findBudget(caller));
   const page = readManyWithConsistency(services, options, scan, { range });
   return andThen(page, (found) => toPageReply(found, format));
 }

@@ -4,6 +4,7 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
+import type { IndexRange } from '../../../model/key-range.js';
 import { EPHEMERAL_EXPIRY, getOwner, isRelease } from '../../../model/ephemeral-keys.js';
 import { excludeIdempotencyRecords, toRecordId } from '../../../model/idempotency-record-keys.js';
 import { type ReadClock, findLastExpiry, filterVisible, getExpiry } from '../../../model/ttl.js';
@@ -16,6 +17,7 @@ import type { StoreView } from '../../../replica/state/store-interface.js';
 import {
   addMetadata,
   formatWriteId,
+  measureEntries,
   measureOversizedValue,
   measureRow,
   readVisibleValue,
@@ -23,6 +25,7 @@ import {
   type VisibleValue,
 } from './rows.js';
 import { PageBuilder } from './page-builder.js';
+import { chargeCells, type ReadBudget, SET_VALUE_COST } from './read-budget.js';
 import type { SetMemberRange, Page, Row, ScanRange, Siblings } from '../../../contract/types/rows.js';
 import { type MaybePromise, andThen } from '../../../contract/maybe-promise.js';
 import { SetReader, type SlicedRead, SlicedReadRunner } from './set-reader.js';
@@ -43,9 +46,7 @@ type FindError = (bucket?: BucketName) => RumeurError | undefined;
 /** Reads the store, and interprets each key's entries according to the bucket's policy. */
 export class Reader {
   readonly #view: StoreView;
-  readonly #sets = new SetReader((bucket, range) =>
-    this.#getView(bucket.name).cells(bucket.name, excludeIdempotencyRecords(range)),
-  );
+  readonly #sets = new SetReader((bucket, range) => this.#readRange(bucket.name, range));
   readonly #slicedReads = new SlicedReadRunner();
   /**
    * The copy-on-write views that are currently in use for reading large sets. Maps each view to its bucket
@@ -57,6 +58,8 @@ export class Reader {
   readonly #findIncompleteError: FindError;
   readonly #checkRenewal: RenewalCheck;
   readonly #cache: ValueCache;
+  /** Set only during the synchronous part of `withBudget`. */
+  #budget: ReadBudget | undefined;
 
   /**
    * @param now returns the time in milliseconds since 1970
@@ -90,6 +93,17 @@ export class Reader {
     return this.#getView(bucket);
   }
 
+  /** Runs a read of this reader, and charges what it visits to `budget`. @throws `RATE_LIMITED` */
+  withBudget<T>(budget: ReadBudget, read: () => T): T {
+    budget.check();
+    this.#budget = budget;
+    try {
+      return read();
+    } finally {
+      this.#budget = undefined;
+    }
+  }
+
   /** Returns the current writes of a store key. */
   cell({ name, policy }: BucketState, key: string): Cell {
     if (policy.isReserved?.(key)) return [];
@@ -119,7 +133,10 @@ export class Reader {
   }
 
   #readCache(position: number | undefined): string | undefined {
-    return position === undefined ? undefined : this.#cache.get(position, this.#now);
+    if (position === undefined) return undefined;
+    const value = this.#cache.get(position, this.#now);
+    this.#budget?.spend(value?.length ?? 0);
+    return value;
   }
 
   #readAndCache(
@@ -193,7 +210,7 @@ export class Reader {
   }
 
   #runSetRead<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): MaybePromise<T> {
-    return this.#slicedReads.run(this.#readAtomically(bucket, read));
+    return this.#slicedReads.run(this.#readAtomically(bucket, read), this.#budget?.callerId);
   }
 
   /**
@@ -203,9 +220,10 @@ export class Reader {
   *#readAtomically<T>(bucket: BucketState, read: (sets: SetReader) => SlicedRead<T>): SlicedRead<T> {
     // The first step reads the live store. `frozen` replaces that view only if a second step is needed.
     let frozen: SnapshotView | undefined = undefined;
+    const budget = this.#budget;
     const sets = new SetReader(({ name }, range) => {
       const view = frozen ?? this.#getView(name);
-      return view.cells(name, range);
+      return chargeCells(view.cells(name, range), budget);
     });
     const work = read(sets);
     const first = work.next();
@@ -232,6 +250,7 @@ export class Reader {
   #readVisible(bucket: BucketState, key: string, cell = this.cell(bucket, key)): VisibleValue | undefined {
     const { policy } = bucket;
     const visible = readVisibleValue(policy, cell, this.#now);
+    this.#budget?.spend(visible?.value.length ?? 0);
     // During recovery, throw instead of reporting that the key is missing. A client that sees a missing key
     // might write a default value, and so overwrite the value that recovery is about to find.
     // Likewise, the sum of a counter could lack some increments.
@@ -249,6 +268,7 @@ export class Reader {
   siblings(bucket: BucketState, key: string): Siblings {
     this.#checkComplete();
     const cell = this.cell(bucket, key);
+    this.#budget?.spend(measureEntries(cell));
     const current = withoutRestoredCopies(cell.filter(({ value }) => value !== null));
     const values = current.map((entry) => ({ value: entry.value as string, ...formatWriteId(entry) }));
     return { values, context: encodeReadContext(bucket, cell) };
@@ -265,6 +285,8 @@ export class Reader {
     // In a leader bucket, a set is stored as an ordinary array. A client may have written that array
     // directly, so sort it and remove duplicates.
     const stored = this.#readVisible(bucket, key);
+    // `#readVisible` has charged the size once.
+    this.#budget?.spend((SET_VALUE_COST - 1) * (stored?.value.length ?? 0));
     const sorted = parseSetMembers(key, stored?.value).sort(compareUtf8);
     for (const element of new Set(sorted)) {
       if (after !== undefined && compareUtf8(element, after) <= 0) continue;
@@ -296,6 +318,7 @@ export class Reader {
     for (const cell of this.#cells(bucket, range)) {
       const key = getCellKey(cell);
       const row = this.#buildRow(bucket.policy, cell, range);
+      this.#budget?.spend(row?.value.length ?? 0);
       if (row && !range.withExpired) this.#checkRenewal(bucket, cell);
       const hasRoom = row ? page.add(row, key, measureRow(row)) : page.skip(key);
       if (!hasRoom) return page.partialPage;
@@ -304,9 +327,14 @@ export class Reader {
   }
 
   #cells({ name, conflicts }: BucketState, range: ScanRange): Iterable<Cell> {
+    if (!range.conflicts) return this.#readRange(name, range);
     const view = this.#getView(name);
-    if (!range.conflicts) return view.cells(name, excludeIdempotencyRecords(range));
     return conflicts?.cells(range, (key) => view.get(name, key)) ?? [];
+  }
+
+  #readRange(bucket: BucketName, range: IndexRange): Iterable<Cell> {
+    const cells = this.#getView(bucket).cells(bucket, excludeIdempotencyRecords(range));
+    return chargeCells(cells, this.#budget);
   }
 
   /**

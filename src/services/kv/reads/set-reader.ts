@@ -1,4 +1,5 @@
 import { RumeurError } from '../../../model/base/errors.js';
+import { FairShare } from '../../../model/base/fair-share.js';
 import { type Cell, isLive, getCellKey } from '../../../model/cell.js';
 import { compareEntries, type Entry } from '../../../model/entry.js';
 import { toSetMemberKey, splitSetMemberKey } from '../../../model/policies/set.js';
@@ -223,17 +224,18 @@ export const MAX_CELLS_PER_TURN = 4000;
 
 /** Runs long reads in short steps, so that they do not block the event loop. */
 export class SlicedReadRunner {
-  #running = 0;
+  readonly #running = new FairShare(MAX_SLICED_READS);
 
   /**
    * Runs `work`, and pauses it at each yield. The store may change during a pause. Work that never yields
    * completes synchronously.
+   * @param callerId a caller that may use only its share of the limit
    * @throws `OVERLOADED`
    */
-  run<T>(work: Generator<undefined, T, undefined>): MaybePromise<T> {
+  run<T>(work: Generator<undefined, T, undefined>, callerId?: string): MaybePromise<T> {
     const first = work.next();
     if (first.done) return first.value;
-    if (this.#running < MAX_SLICED_READS) return this.#resume(work);
+    if (this.#running.hasRoom(callerId, 1)) return this.#resume(work, callerId);
     // Runs the `finally` blocks of the generator.
     work.return(undefined as T);
     throw new RumeurError(
@@ -243,8 +245,8 @@ export class SlicedReadRunner {
     );
   }
 
-  async #resume<T>(work: Generator<undefined, T, undefined>): Promise<T> {
-    this.#running++;
+  async #resume<T>(work: Generator<undefined, T, undefined>, callerId: string | undefined): Promise<T> {
+    this.#running.charge(callerId, 1);
     try {
       for (;;) {
         await nextTurn();
@@ -252,7 +254,7 @@ export class SlicedReadRunner {
         if (step.done) return step.value;
       }
     } finally {
-      this.#running--;
+      this.#running.charge(callerId, -1);
     }
   }
 }

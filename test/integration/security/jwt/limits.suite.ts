@@ -185,6 +185,48 @@ describe('limits', () => {
       await site.touch('large', { ttlMs: 60_000 });
       await expect(site.touch('large', { ttlMs: 60_000 })).rejects.toMatchObject({ code: 'RATE_LIMITED' });
     });
+
+    test('count the stored data that a call reads, even if no reply carries it', async () => {
+      const limits = { subject: { bytesPerSecond: 2048 } };
+      const peer = await peers.open('a', { buckets: BUCKETS, limits });
+      await peer.createBucket('led', { policy: 'leader', voters: 1 });
+      await eventuallyPasses('led accepts writes', () => peer.set('probe', 1, { bucket: 'led' }));
+      const large = listPairs('x'.repeat(500), 1000).map(([key]) => key);
+      const calls = [
+        ['get', 'users/0/k', { bucket: 'default' }],
+        ['entry', 'users/1/k', { bucket: 'default' }],
+        ['getMany', ['users/2/k'], { bucket: 'default' }],
+        ['entries', { bucket: 'default', prefix: 'users/3/' }],
+        ['get', 'users/4/k', { bucket: 'drafts', siblings: true }],
+        ['get', 'users/5/k', { bucket: 'sets' }],
+        ['smembers', 'users/6/k', { bucket: 'sets' }],
+        ['smembers', 'users/7/k', { bucket: 'led', limit: 1 }],
+        ['incr', 'users/8/k', 1, { bucket: 'led' }],
+        ['delete', 'users/9/k', { bucket: 'sets' }],
+        ['batch', [{ key: 'users/10/k', deleted: true }], { bucket: 'sets' }],
+      ] as const;
+      const outcomes = [];
+      for (const [subject, [name, ...args]] of calls.entries()) {
+        const key = `users/${subject}/k`;
+        const { bucket } = args.at(-1) as { bucket: string };
+        if (bucket === 'sets') await peer.sadd(key, large, { bucket });
+        else await peer.set(key, large, { bucket });
+        const socket = await connectSocket(peer.url, { auth: { token: signer.sign(String(subject)) } });
+        socket.emit(name, ...args);
+        const { error } = await call(socket, 'get', `users/${subject}/absent`, { bucket });
+        outcomes.push(error?.code);
+      }
+      expect(outcomes).toEqual(calls.map(() => 'RATE_LIMITED'));
+    });
+
+    test('stop a burst of large reads before its first reply is sent', async () => {
+      const peer = await peers.open('a');
+      await peer.set('users/ann/k', 'x'.repeat(1_000_000));
+      const ann = await connectAs(peer, 'ann');
+      const keys = Array.from({ length: 9 }, () => 'users/ann/k');
+      const outcomes = await Promise.all(Array.from({ length: 20 }, () => getOutcome(ann.getMany(keys))));
+      expect(outcomes).toContain('RATE_LIMITED');
+    });
   });
 
   describe('all subjects together', () => {

@@ -3,6 +3,7 @@ import { MAX_SKIPPED_CELLS } from '../../../../src/services/kv/reads/page-builde
 import { closedError } from '../../../../src/runtime/replica-loop.js';
 import { Reader } from '../../../../src/services/kv/reads/reader.js';
 import type { Page, Row, ScanRange } from '../../../../src/contract/types/rows.js';
+import { toGroupedCaller } from '../../../../src/model/base/fair-share.js';
 import { MAX_CELLS_PER_TURN } from '../../../../src/services/kv/reads/set-reader.js';
 import type { RumeurError } from '../../../../src/model/base/errors.js';
 import type { BucketName, WriterId } from '../../../../src/model/base/ids.js';
@@ -206,6 +207,19 @@ describe('a set with many removed members', () => {
     const { reader, bucket } = open('set', content);
     expect(reader.read(bucket, 'm')).toBe('["x"]');
     expect(reader.read(bucket, 'none')).toBeUndefined();
+  });
+
+  test('all subjects together leave half of the long reads to other callers', async () => {
+    const { reader, bucket } = open('set', content);
+    const readAs = (account: number): unknown => {
+      const callerId = toGroupedCaller('jwt', String(account));
+      const budget = { callerId, check: () => undefined, spend: () => undefined };
+      return reader.withBudget(budget, () => reader.read(bucket, 'k'));
+    };
+    const reads = Array.from({ length: 8 }, (_, account) => readAs(account));
+    expect(() => readAs(8)).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
+    reads.push(...Array.from({ length: 8 }, () => reader.read(bucket, 'k')));
+    expect(await Promise.all(reads)).toHaveLength(16);
   });
 
   test('at most 16 reads that span several event loop iterations run at a time', async () => {

@@ -1,0 +1,103 @@
+import QuickLRU from 'quick-lru';
+import type { Config } from '../../config/config.js';
+import { RumeurError } from '../../model/base/errors.js';
+import type { FairShare } from '../../model/base/fair-share.js';
+import type { TokenBucket } from '../../model/base/token-bucket.js';
+import type { PutOp } from '../../model/write-op.js';
+import type { BucketState } from '../../replica/core/bucket-state.js';
+import type { Engine } from '../../runtime/engine.js';
+import { type ReadBudget, SET_VALUE_COST } from '../kv/reads/read-budget.js';
+import type { ReaderProvider } from '../kv/reads/reader-provider.js';
+import { measureEntries } from '../kv/reads/rows.js';
+import { ANONYMOUS_CALLER, createRateBucket, type QuotaSection } from './caller-quota.js';
+import { isSubject } from './end-user-rules.js';
+
+const MAX_BYTE_BUDGETS = 16_384;
+/** `CallerQuota` pauses a caller whose debt is below this, so its reads must not fail sooner. */
+const READ_GRACE_MS = 1000;
+
+function findSection(callerId: string): QuotaSection {
+  if (isSubject(callerId)) return 'subject';
+  return callerId === ANONYMOUS_CALLER ? 'anonymous' : 'token';
+}
+
+/**
+ * Applies a caller's `bytesPerSecond` to the stored values that its small calls write again, and to those that a
+ * subject reads. `CallerQuota` cannot do that, because only a holder of the bucket knows the size of a value.
+ */
+export class StoredBytesLimiter {
+  readonly #engine: Engine;
+  readonly #reads: ReaderProvider;
+  readonly #limits: Config['limits'];
+  readonly #pendingBytes: FairShare;
+  /** The map keeps up to twice its `maxSize`. */
+  readonly #budgets = new QuickLRU<string, TokenBucket>({ maxSize: MAX_BYTE_BUDGETS / 2 });
+
+  /** @param pendingBytes the writes of subjects that the store may not show yet */
+  constructor(engine: Engine, reads: ReaderProvider, { limits }: Config, pendingBytes: FairShare) {
+    this.#engine = engine;
+    this.#reads = reads;
+    this.#limits = limits;
+    this.#pendingBytes = pendingBytes;
+  }
+
+  /** Call it before a write that copies the current value of a key. @throws `RATE_LIMITED` */
+  chargeRewrite(callerId: string | undefined, bucketName: string, key: string): void {
+    if (callerId === undefined) return;
+    const bucket = this.#engine.bucket(bucketName);
+    // Such a bucket writes only the members that change.
+    if (bucket.policy.storesSetMembers) return;
+    // A subject cannot use `touch`, so its call changes a set that is stored as one value.
+    this.#chargeValue(callerId, bucket, key, isSubject(callerId) ? SET_VALUE_COST : 1);
+  }
+
+  #chargeValue(callerId: string, bucket: BucketState, key: string, costPerByte: number): void {
+    const budget = this.#getBudget(callerId);
+    this.#check(callerId, budget, 0);
+    const storedBytes = measureEntries(this.#reads.reader.cell(bucket, key));
+    const bytes = storedBytes + this.#pendingBytes.getUsage(callerId);
+    budget.spend(performance.now(), costPerByte * bytes);
+  }
+
+  /** A leader must read the value of a key to learn whether it is a number. @throws `RATE_LIMITED` */
+  chargeIncrement(callerId: string, bucketName: string, key: string): void {
+    const bucket = this.#engine.bucket(bucketName);
+    if (bucket.policy.usesConsensus) this.#chargeValue(callerId, bucket, key, 1);
+  }
+
+  /** The delete of a set visits all of its members, even removed ones. @throws `RATE_LIMITED` */
+  chargeDeletes(callerId: string, bucketName: string, ops: readonly PutOp[]): void {
+    const bucket = this.#engine.bucket(bucketName);
+    if (!bucket.policy.storesSetMembers) return;
+    const { reader } = this.#reads;
+    const budget = this.createReadBudget(callerId);
+    for (const { key } of ops) reader.withBudget(budget, () => [...reader.setMemberCells(bucket, key)]);
+  }
+
+  createReadBudget(callerId: string): ReadBudget {
+    const budget = this.#getBudget(callerId);
+    return {
+      callerId,
+      check: () => this.#check(callerId, budget, READ_GRACE_MS),
+      spend: (bytes) => budget.spend(performance.now(), bytes),
+    };
+  }
+
+  #getBudget(callerId: string): TokenBucket {
+    const { bytesPerSecond } = this.#limits[findSection(callerId)];
+    const budget = this.#budgets.get(callerId) ?? createRateBucket(bytesPerSecond);
+    this.#budgets.set(callerId, budget);
+    return budget;
+  }
+
+  #check(callerId: string, budget: TokenBucket, graceMs: number): void {
+    const now = performance.now();
+    if (budget.readyAt(now) <= now + graceMs) return;
+    const section = findSection(callerId);
+    const { bytesPerSecond } = this.#limits[section];
+    const message = `the caller reached limits.${section}.bytesPerSecond, which is ${bytesPerSecond}`;
+    throw new RumeurError('RATE_LIMITED', message, {
+      hint: 'a call pays for the stored data that it reads or writes again: make fewer such calls, or keep the values smaller',
+    });
+  }
+}
