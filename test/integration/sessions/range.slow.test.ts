@@ -54,7 +54,7 @@ describe('a row', () => {
       shiftMs = minutes * MINUTE_MS;
       const session = peer.session(token);
       await session.incr('pages', 1, { bucket: 'visits' });
-      outcomes.push(await session.get('cart').catch(({ code }: { code: string }) => code));
+      outcomes.push(await session.get('cart').catch((error: unknown) => (error as { code: string }).code));
       token = session.sessionToken();
     }
     expect(outcomes).toEqual(['SESSION_BEHIND', 'SESSION_BEHIND', undefined]);
@@ -163,7 +163,7 @@ describe('a cookie', () => {
     const response = { writeHead: jest.fn(), removeHeader: jest.fn(), appendHeader };
     const session = sessionFromCookie(db, { headers: { cookie: `rumeur-session=${token}` } }, response);
     await session.incr('pages', 1, { bucket: 'visits' });
-    const outcome = await session.get('cart').catch(({ code }: { code: string }) => code);
+    const outcome = await session.get('cart').catch((error: unknown) => (error as { code: string }).code);
     response.writeHead(200);
     const [, next = ''] = /=([^;]+)/.exec(appendHeader.mock.lastCall?.[1] ?? '') ?? [];
     return { token: next, outcome };
