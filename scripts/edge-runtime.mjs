@@ -6,6 +6,7 @@ import { RumeurError } from '../src/model/base/errors.js';
 
 export { sessionFromCookie } from '../src/client/sessions/session-cookie.js';
 export { VERSION } from '../src/model/base/package-version.js';
+export { escapeSubject } from '../src/model/security/escape-subject.js';
 export { RumeurError };
 
 const HINT = "use the Node.js runtime: replace middleware.js with proxy.js, and remove `runtime = 'edge'`";
