@@ -1,7 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
 import { EPHEMERAL, readTableSize } from '../../ephemeral/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
-import { Recorder, waitForBucket, withPeers } from './fixture.js';
+import { Recorder, waitForBucket, waitForHolders, withPeers } from './fixture.js';
 
 const UNKNOWN = { code: 'BUCKET_UNKNOWN' };
 
@@ -91,6 +91,8 @@ describe('a bucket that is created and deleted at run time', () => {
       const { peer: two, proxy } = await fixture.openBehindProxy(one, fixture.configure('two', { gossip }));
       await one.createBucket('orders');
       await waitForBucket(two, 'orders');
+      // Until its own copy serves, the peer forwards reads.
+      await waitForHolders(two, 'orders', ['one', 'two']);
       proxy.partition();
       const session = one.session();
       await session.bucket('orders').set('a', 1);
