@@ -6,13 +6,13 @@ import { createTransactionCommandSchema } from '../../protocol/forwarded-command
 import type { Caller } from '../define-operation.js';
 import { definePeerOperation } from '../placement/peer-operation.js';
 
-export const STEP_ARGUMENT = defineArgument({
+const STEP_ARGUMENT = defineArgument({
   name: 'command',
   description: 'a step of a transaction',
   schema: () => createTransactionCommandSchema(),
   expected: 'a step of a transaction',
 });
-export const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
+const STEP_OPTIONS = pickOptions('bucket', 'timeoutMs');
 
 /** Submits a step to the leader of a bucket that this peer serves. */
 export async function proposeStep(
