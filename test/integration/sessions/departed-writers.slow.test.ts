@@ -96,7 +96,7 @@ test('a session reads its latest writes at every peer while the shards move', as
     const read = () => reader.session(token).get(key, { bucket: 'events' });
     // A holder may be unavailable for a moment, but must not return an older value.
     const value = await retryWhileBehind(read).catch(() => round);
-    if (value !== round) stale.push(`${key} is ${String(value)} instead of ${round}`);
+    if (value !== round) stale.push(`${key} is ${JSON.stringify(value)} instead of ${round}`);
     const { placement } = await first.showBucket('events');
     const holders = placement.map(({ holders }) => holders.map(({ name }) => name).join());
     return round > 32 && holders.includes('second');

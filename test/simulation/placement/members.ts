@@ -88,9 +88,11 @@ export class Members {
     peer.leave();
     this.#model.getPeer(peer).labels.push(labels);
     const inviter = this.#cluster.world.peerAt(peer.options.peers[0] ?? '');
-    if (inviter && this.#model.getPeer(peer).hasSignedLabels)
+    if (inviter && this.#model.getPeer(peer).hasSignedLabels) {
       this.#invite(inviter, getTrustStore(peer), labels);
-    else Object.assign(peer.options.settings, { labels });
+    } else {
+      Object.assign(peer.options.settings, { labels });
+    }
     this.start(peer);
   }
 
