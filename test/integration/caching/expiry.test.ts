@@ -46,6 +46,8 @@ describe('a value with a TTL', () => {
     const keys: string[] = [];
     for await (const key of two.keys()) keys.push(key);
     expect(keys).toEqual(['stays']);
+    // Each peer updates its count when its own timer fires.
+    await eventually('the writer counts one key', async () => (await one.buckets())['default']?.keys === 1);
     const [statusOfOne, statusOfTwo] = await Promise.all([one.status(), two.status()]);
     const bucket = statusOfOne.buckets['default'];
     expect(bucket?.hash).toEqual(statusOfTwo.buckets['default']?.hash);
