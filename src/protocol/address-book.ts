@@ -153,6 +153,12 @@ export class AddressBook {
     return this.#options.usesDns === true && !this.#hasDnsAddresses;
   }
 
+  /** Whether any address or DNS entry may lead to another peer. */
+  get expectsOthers(): boolean {
+    const [firstAddress] = this.active();
+    return this.awaitsDns || firstAddress !== undefined;
+  }
+
   get isFull(): boolean {
     return this.#addresses.size >= this.#options.capacity;
   }

@@ -146,11 +146,21 @@ export class TombstoneCollector {
     const dots = limits.reduce((all, vector) => all.intersect(vector), bucket.vector.clone());
     // The cursor of a slow consumer can have so many gaps that the GC watermark would not fit in a message.
     if (holds.length > 0 && isFragmented(dots)) return undefined;
+    const lacksConsent = hasNoMembers || this.#awaitsFirstPeer();
     return {
       dots,
       heldAfter: Math.min(...holds.map(({ expiredUpTo }) => expiredUpTo)),
-      upTo: hasNoMembers ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
+      upTo: lacksConsent ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
     };
+  }
+
+  /** A peer that has not reached its seeds knows no other member, but a seed may store a deleted value. */
+  #awaitsFirstPeer(): boolean {
+    const { addresses, members, memory } = this.#core;
+    if (members.hasOthers || activeLinks(this.#core).length > 0) return false;
+    // Deleting keys must remain a way out of `MEMORY_FULL`.
+    if (memory === 'full' || memory === 'critical') return false;
+    return addresses.expectsOthers;
   }
 
   /** Lists the holds of the bucket's durable consumers. */

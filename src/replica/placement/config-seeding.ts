@@ -92,8 +92,7 @@ export class ConfigSeeding {
     const links = activeLinks(this.#core).filter(({ shared }) => shared.has(name));
     if (!isRecovered) return false;
     if (links.length === 0) {
-      const hasSeeds = addresses.awaitsDns || [...addresses.active()].length > 0;
-      const isAlone = !members.hasOthers && !hasSeeds;
+      const isAlone = !members.hasOthers && !addresses.expectsOthers;
       return hasWaited || isAlone;
     }
     const isSynced = links.some(

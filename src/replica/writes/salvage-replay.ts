@@ -83,9 +83,7 @@ export class SalvageReplay {
    * because that member may dial this peer.
    */
   get #knowsOthers(): boolean {
-    if (this.#core.members.hasOthers || this.#core.addresses.awaitsDns) return true;
-    const [firstAddress] = this.#core.addresses.active();
-    return firstAddress !== undefined;
+    return this.#core.members.hasOthers || this.#core.addresses.expectsOthers;
   }
 
   /**

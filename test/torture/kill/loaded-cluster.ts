@@ -13,6 +13,7 @@ const CLIENTS = 6;
 const PAUSE_MS = 4;
 /** Peers must converge within this many milliseconds. */
 const CONVERGENCE_MS = 10_000;
+const JOIN_MS = 30_000;
 const PORT_ATTEMPTS = 3;
 
 /** An acknowledged write, which must be on the disk of the peer that acknowledged it. */
@@ -96,12 +97,28 @@ export class LoadedCluster {
     }
     try {
       await Promise.all(testbed.slots.map((slot) => testbed.start(slot)));
+      await world.#waitForMembers();
     } catch (error) {
       await testbed.close();
       throw error;
     }
     world.#running = Promise.all(world.#clients.map((client) => client.run(PAUSE_MS)));
     return world;
+  }
+
+  /**
+   * Waits until each peer knows the others as members. A write of an unknown peer can outlive a later delete
+   * (rule "late writes" in docs/internals/replication.md), which the checkers would report.
+   */
+  async #waitForMembers(): Promise<void> {
+    const peers = this.testbed.slots.map(({ peer }) => peer);
+    for (const peer of peers) {
+      const knowsOthers = (): boolean => {
+        const joins = peer.log.split('\n').filter((line) => line.includes('member-joined'));
+        return peers.every(({ id }) => id === peer.id || joins.some((line) => line.includes(id)));
+      };
+      await eventually(`${peer.name} knows all members`, knowsOthers, { withinMs: JOIN_MS, everyMs: 50 });
+    }
   }
 
   get operations(): number {
