@@ -26,8 +26,9 @@ export function mergeCauses(
     if (!isRecent(time, now)) continue;
     // Of two intervals with the same start, the longer one includes the other.
     const key = `${writerId}.${lo}`;
-    const [, , knownHi = 0] = merged.get(key) ?? [];
-    if (hi > knownHi) merged.set(key, cause);
+    const [, , knownHi, knownTime] = merged.get(key) ?? cause;
+    // The time comes from a token, which may be forged. It must not end the cause of another write early.
+    merged.set(key, [writerId, lo, Math.max(hi, knownHi), Math.max(time, knownTime)]);
   }
   return merged.size > 0 ? [...merged.values()].slice(0, MAX_CAUSES) : undefined;
 }
