@@ -141,7 +141,8 @@ export const callerLimits = {
       ...quotaFields({
         operationsPerSecond: 1000,
         bytesPerSecond: 2 ** 22,
-        watches: 256,
+        // The peer sends a change once for each watch, so this number multiplies the cost of a user's writes.
+        watches: 32,
         connections: 32,
         pendingRequests: 250,
       }),

@@ -6,6 +6,7 @@ import type { TokenBucket } from '../../model/base/token-bucket.js';
 import type { PutOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
+import { processHeap } from '../../runtime/js-heap.js';
 import { type ReadBudget, SET_VALUE_COST } from '../kv/reads/read-budget.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
 import { measureEntries } from '../kv/reads/rows.js';
@@ -15,6 +16,11 @@ import { isSubject } from './end-user-rules.js';
 const MAX_BYTE_BUDGETS = 16_384;
 /** `CallerQuota` pauses a caller whose debt is below this, so its reads must not fail sooner. */
 const READ_GRACE_MS = 1000;
+/**
+ * What all subjects together may read in one turn of the event loop. Reads that wait for the same event all run
+ * before the first reply counts as a client's backlog.
+ */
+const MAX_TURN_READ_BYTES = Math.min(64 * 2 ** 20, processHeap.maxBytes / 16);
 
 function findSection(callerId: string): QuotaSection {
   if (isSubject(callerId)) return 'subject';
@@ -32,6 +38,7 @@ export class StoredBytesLimiter {
   readonly #pendingBytes: FairShare;
   /** The map keeps up to twice its `maxSize`. */
   readonly #budgets = new QuickLRU<string, TokenBucket>({ maxSize: MAX_BYTE_BUDGETS / 2 });
+  #turnReadBytes = 0;
 
   /** @param pendingBytes the writes of subjects that the store may not show yet */
   constructor(engine: Engine, reads: ReaderProvider, { limits }: Config, pendingBytes: FairShare) {
@@ -78,9 +85,31 @@ export class StoredBytesLimiter {
     const budget = this.#getBudget(callerId);
     return {
       callerId,
-      check: () => this.#check(callerId, budget, READ_GRACE_MS),
-      spend: (bytes) => budget.spend(performance.now(), bytes),
+      check: () => {
+        this.#check(callerId, budget, READ_GRACE_MS);
+        this.#checkTurn();
+      },
+      spend: (bytes) => {
+        budget.spend(performance.now(), bytes);
+        this.#chargeTurn(bytes);
+      },
     };
+  }
+
+  #checkTurn(): void {
+    if (this.#turnReadBytes < MAX_TURN_READ_BYTES) return;
+    throw new RumeurError('OVERLOADED', 'clients with a JWT are reading too much data at once', {
+      hint: 'retry, or read fewer large values at a time',
+    });
+  }
+
+  #chargeTurn(bytes: number): void {
+    const isFirstCharge = this.#turnReadBytes === 0 && bytes > 0;
+    this.#turnReadBytes += bytes;
+    if (!isFirstCharge) return;
+    setImmediate(() => {
+      this.#turnReadBytes = 0;
+    });
   }
 
   #getBudget(callerId: string): TokenBucket {

@@ -6,7 +6,7 @@ import { type Cell, getCellKey } from '../../../model/cell.js';
  */
 export interface ReadBudget {
   readonly callerId: string;
-  /** Runs right before a read. @throws `RATE_LIMITED` */
+  /** Runs right before a read. @throws `RATE_LIMITED`, `OVERLOADED` */
   check(): void;
   spend(bytes: number): void;
 }

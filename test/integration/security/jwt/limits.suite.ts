@@ -219,6 +219,14 @@ describe('limits', () => {
       expect(outcomes).toEqual(calls.map(() => 'RATE_LIMITED'));
     });
 
+    test('keep a user from multiplying the cost of a write by hundreds of watches', async () => {
+      const peer = await peers.open('a');
+      const socket = await connectSocket(peer.url, { auth: { token: signer.sign('ann') } });
+      const watches = Array.from({ length: 100 }, () => call(socket, 'watch', { prefix: 'users/ann/' }));
+      const replies = await Promise.all(watches);
+      expect(replies.filter(({ ok }) => ok)).toHaveLength(32);
+    });
+
     test('stop a burst of large reads before its first reply is sent', async () => {
       const peer = await peers.open('a');
       await peer.set('users/ann/k', 'x'.repeat(1_000_000));
