@@ -7,11 +7,15 @@ import {
   type TcpNetConnectOpts,
 } from 'node:net';
 import { Transform, type Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** The payload of a TCP segment on Ethernet. */
+const SEGMENT_BYTES = 1448;
 
 /** The direction of traffic: towards the target port, or back from it. */
 type Direction = 'towards' | 'back';
 
-/** A TCP proxy for one port that simulates partitions and latency between two peers. */
+/** A TCP proxy for one port that simulates partitions, latency and limited bandwidth between two peers. */
 export class Proxy {
   readonly #server: Server;
   readonly #target: TcpNetConnectOpts;
@@ -23,6 +27,10 @@ export class Proxy {
   bytes = 0;
   /** The delay added to each direction of a slow connection, in milliseconds. */
   delayMs = 0;
+  /** The bandwidth of each direction of each connection. */
+  bytesPerSecond = Infinity;
+  /** The number of connections that were forwarded. */
+  connections = 0;
   /** Decides whether a new connection gets the delay, based on the connection's source port. */
   isSlow: (port: number) => boolean = () => true;
 
@@ -47,6 +55,7 @@ export class Proxy {
       near.destroy();
       return;
     }
+    this.connections++;
     const far = connect(this.#target);
     const isSlow = this.isSlow(near.remotePort ?? 0);
     this.#pipe(near, far, 'towards', isSlow);
@@ -56,6 +65,7 @@ export class Proxy {
   #pipe(socket: Socket, destination: Socket, direction: Direction, isSlow: boolean): void {
     const to = this.#delay(isSlow);
     to.pipe(destination);
+    destination.on('close', () => to.destroy());
     this.#flows.set(socket, { to, direction });
     socket.on('error', () => destination.destroy());
     socket.on('close', () => {
@@ -76,12 +86,28 @@ export class Proxy {
       if (delayMs() === 0 && waiting.length === 1) releaseOldest();
       else setTimeout(releaseOldest, delayMs());
     };
+    const pass = (bytes: Buffer): void => {
+      this.bytes += bytes.length;
+      enqueue(() => flow.push(bytes));
+    };
+    const passSlowly = async (bytes: Buffer): Promise<void> => {
+      let dueAt = performance.now();
+      for (let start = 0; start < bytes.length && !flow.destroyed; start += SEGMENT_BYTES) {
+        const segment = bytes.subarray(start, start + SEGMENT_BYTES);
+        dueAt += (1000 * segment.length) / this.bytesPerSecond;
+        if (dueAt > performance.now()) await sleep(dueAt - performance.now());
+        pass(segment);
+      }
+    };
     const flow = new Transform({
       // Use a large buffer. With a small one, the added delay would also limit throughput.
       highWaterMark: 2 ** 24,
       transform: (bytes: Buffer, _encoding, done): void => {
-        this.bytes += bytes.length;
-        enqueue(() => flow.push(bytes));
+        if (this.bytesPerSecond < Infinity) {
+          void passSlowly(bytes).then(() => done());
+          return;
+        }
+        pass(bytes);
         done();
       },
       flush: (done): void => enqueue(() => setTimeout(done)),

@@ -3,6 +3,7 @@
  * the last write must win. Only unknown outcomes leave a choice, which the next checkpoint resolves.
  */
 import type { CallOutcome } from './recorder.js';
+import { UNMODELLED_PREFIX } from './work/workload.js';
 
 /** The JSON text of a value, or `undefined` for an absent key. */
 export type ValueState = string | undefined;
@@ -176,6 +177,7 @@ export class BucketModel {
   findViolations(contents: ReadonlyMap<string, string>): string[] {
     const keys = new Set([...contents.keys(), ...this.registers.keys(), ...this.counters.keys()]);
     return [...keys].flatMap((key) => {
+      if (key.startsWith(UNMODELLED_PREFIX)) return [];
       const model = this.counters.get(key) ?? this.register(key);
       const state = contents.get(key);
       return model.allows(state) ? [] : [`${key} is ${String(state)} instead of ${model.toString()}`];

@@ -52,6 +52,9 @@ export const FAULTS = [
   'pause-connector',
   'stop-connector',
 ] as const;
+/** The actions and faults in which nothing crashes. Only a load seed has them. */
+export const LOAD_ACTIONS = ['burst-calls', 'burst-messages', 'all-sizes'] as const;
+export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk', 'outage'] as const;
 /** The ways in which the owner of a shared peer ends. */
 export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** The values of the label `rack`, by which buckets are placed. */
@@ -64,12 +67,16 @@ const SHARED_SEED_INTERVAL = 4;
 const AGEING_SEED_INTERVAL = 3;
 /** After its ageing actions, a seed takes this many of its ordinary steps. */
 const STEPS_AFTER_AGEING = 3;
+/** The last of this many seeds is a load seed. It is never an ageing seed. */
+const LOAD_SEED_INTERVAL = 6;
+const SLOW_FAULTS_PER_SEED = 2;
+const STEPS_AFTER_LOAD = 2;
 const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
-export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number];
-export type OperatorActionName = (typeof ACTIONS | typeof AGEING_ACTIONS)[number];
-export type FaultName = (typeof FAULTS)[number];
+export type WorkloadName = (typeof WORKLOADS | typeof AGEING_WORKLOADS)[number] | 'call-order';
+export type OperatorActionName = (typeof ACTIONS | typeof AGEING_ACTIONS | typeof LOAD_ACTIONS)[number];
+export type FaultName = (typeof FAULTS | typeof SLOW_FAULTS)[number];
 export type TakeoverName = (typeof TAKEOVERS)[number];
 
 export interface PeerChoice {
@@ -136,7 +143,36 @@ export function createPlan(seed: number): ClusterPlan {
     isAgeing: false,
   };
   const plan = seed % AGEING_SEED_INTERVAL === 1 ? addAgeing(choose, ordinary) : ordinary;
-  return isShared ? { ...plan, steps: addTakeovers(choose, plan.steps) } : plan;
+  const steps = isShared ? addTakeovers(choose, plan.steps) : plan.steps;
+  const isLoadSeed = seed % LOAD_SEED_INTERVAL === LOAD_SEED_INTERVAL - 1;
+  return isLoadSeed ? addLoad(choose, { ...plan, steps }) : { ...plan, steps };
+}
+
+function addLoad(choose: Choices, plan: ClusterPlan): ClusterPlan {
+  const faults = FAULTS.filter((fault) => !fault.endsWith('connector'));
+  const loadSteps = LOAD_ACTIONS.map((action) => ({
+    action,
+    fault: choose.chance(0.3) ? choose.one(faults) : undefined,
+    seed: choose.nextSeed(),
+  }));
+  const slowFaults = choose.shuffle(SLOW_FAULTS).slice(0, SLOW_FAULTS_PER_SEED);
+  const slowSteps = slowFaults.map((fault) => ({ action: 'wait' as const, fault, seed: choose.nextSeed() }));
+  const steps = [...choose.shuffle([...loadSteps, ...slowSteps]), ...plan.steps.slice(0, STEPS_AFTER_LOAD)];
+  // Three voters leave a healthy majority beside one faulty disk.
+  const hasEmbedded = plan.peers.some(({ isEmbedded }) => isEmbedded);
+  const peers = RACKS.map((rack) => ({
+    rack,
+    isTemporary: false,
+    isEmbedded: hasEmbedded && rack === RACKS.at(-1),
+  }));
+  return {
+    ...plan,
+    peers,
+    voters: peers.length,
+    buckets: [...plan.buckets, { name: 'data-leader', policy: 'leader', layout: 'config' }],
+    workloads: [...plan.workloads, 'call-order'],
+    steps: steps.map((step, index) => ({ ...step, number: index + 1 })),
+  };
 }
 
 function addAgeing(choose: Choices, plan: ClusterPlan): ClusterPlan {

@@ -13,6 +13,8 @@ const WITHOUT_EFFECT = new Set([
   'TRANSACTION_ABORTED',
 ]);
 
+const MAX_LINE_LENGTH = 4000;
+
 export type CallOutcome<T> =
   { readonly status: 'acknowledged'; readonly value: T } | { readonly status: 'rejected' | 'unknown' };
 
@@ -41,7 +43,7 @@ export class HistoryRecorder {
   isHealthy = false;
 
   log(text: string): void {
-    this.history.push(`${new Date().toISOString()} ${text}`);
+    this.history.push(`${new Date().toISOString()} ${text.slice(0, MAX_LINE_LENGTH)}`);
   }
 
   fail(violation: string): void {

@@ -6,6 +6,8 @@ import {
   FAULTS,
   INTERFACES,
   LAYOUTS,
+  LOAD_ACTIONS,
+  SLOW_FAULTS,
   type PlannedStep,
   POLICIES,
   TAKEOVERS,
@@ -19,11 +21,12 @@ const FEATURES = [
   ...POLICIES,
   ...LAYOUTS,
   ...INTERFACES,
+  'call-order',
   'shared',
   'secure',
   'temporary',
 ];
-const EVENTS = [...ACTIONS, ...AGEING_ACTIONS, ...FAULTS, ...TAKEOVERS];
+const EVENTS = [...ACTIONS, ...AGEING_ACTIONS, ...LOAD_ACTIONS, ...FAULTS, ...SLOW_FAULTS, ...TAKEOVERS];
 const MAX_EXAMPLES = 2;
 const MAX_HISTORY_LINES = 30;
 const MAX_LINE_LENGTH = 400;

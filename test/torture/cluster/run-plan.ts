@@ -17,6 +17,7 @@ import * as bucketActions from './steps/bucket-actions.js';
 import { churnBuckets, churnTokens } from './steps/churn-actions.js';
 import { deploy } from './steps/deploy.js';
 import { BEGIN_FAULT } from './steps/faults.js';
+import { burstCalls, burstMessages, writeAllSizes } from './steps/load-actions.js';
 import type { OperatorAction, StepContext, TakenBackup } from './steps/operator.js';
 import * as peerActions from './steps/peer-actions.js';
 import { prepareTakeover, runTakeover } from './steps/takeovers.js';
@@ -50,6 +51,9 @@ const PREPARE_ACTION: Record<OperatorActionName, OperatorAction> = {
   replace: peerActions.replace,
   'churn-tokens': churnTokens,
   'churn-buckets': churnBuckets,
+  'burst-calls': burstCalls,
+  'burst-messages': burstMessages,
+  'all-sizes': writeAllSizes,
 };
 
 export interface PlanResult {

@@ -5,8 +5,7 @@ import type { OperatedPeer } from '../testbed/operated-peer.js';
 import { APPLICATION_HOST } from '../testbed/routed-network.js';
 import { CONNECTOR_NAME } from '../work/connector.js';
 import { operate } from './operator.js';
-
-type EndFault = () => unknown;
+import { beginDiskFault, beginOutage, beginThinLinks, type EndFault } from './slow-faults.js';
 
 /**
  * Begins a fault, and returns the function that ends it. Returns `undefined` if the fault is impossible.
@@ -76,6 +75,12 @@ export const BEGIN_FAULT: Record<FaultName, BeginFault> = {
     splitNetwork(context, (proxy) => {
       proxy.delayMs = context.choose.integer(30, 300);
     }),
+
+  'thin-links': beginThinLinks,
+  'slow-disk': (context, idlePeers) => beginDiskFault(context, idlePeers, 'slow'),
+  'hung-disk': (context, idlePeers) => beginDiskFault(context, idlePeers, 'hung'),
+  'full-disk': (context, idlePeers) => beginDiskFault(context, idlePeers, 'full'),
+  outage: beginOutage,
 
   async 'pause-connector'(context, idlePeers) {
     const peer = context.choose.oneIfAny(idlePeers);

@@ -4,6 +4,7 @@ import { type ConfigInput, Peer } from '../../../../src/index.js';
 import { CLI, cli, type CliResult } from '../../../tools/test-peer.js';
 import type { ClusterPlan } from '../plan.js';
 import type { HistoryRecorder } from '../recorder.js';
+import type { DiskFault } from './faulty-disk.js';
 import { HttpDataClient } from './http-data-client.js';
 import { APPLICATION_HOST, type RoutedNetwork } from './routed-network.js';
 import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
@@ -72,7 +73,13 @@ export class OperatedPeer {
     recorder.log(`# start ${this.name}`);
     writeFileSync(`${this.#path}.json`, JSON.stringify(this.config));
     const routes = network.getRoutes(this.host);
-    const options = { name: this.name, logFile: `${this.#path}.log`, routes, recorder };
+    const options = {
+      name: this.name,
+      logFile: `${this.#path}.log`,
+      diskFaultFile: this.#diskFaultFile,
+      routes,
+      recorder,
+    };
     if (!this.isProcess) {
       await this.#openInApplication(options, restoreFrom);
       return;
@@ -111,6 +118,17 @@ export class OperatedPeer {
   signal(signal: NodeJS.Signals): void {
     this.#surroundings.recorder.log(`# ${signal} ${this.name}`);
     this.#process?.child.kill(signal);
+  }
+
+  get #diskFaultFile(): string {
+    return `${this.#path}.disk-fault`;
+  }
+
+  /** Affects only a peer with a process of its own. */
+  setDiskFault(fault: DiskFault | undefined): void {
+    this.#surroundings.recorder.log(`# the disk of ${this.name} is ${fault ?? 'healthy'}`);
+    if (fault) writeFileSync(this.#diskFaultFile, fault);
+    else rmSync(this.#diskFaultFile);
   }
 
   wipe(): void {

@@ -2,9 +2,11 @@ import type { ChildProcess } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { PeerProcess } from '../../../../cli/demo/peer-process.js';
 import type { HistoryRecorder } from '../recorder.js';
+import { DISK_FAULT_VARIABLE } from './faulty-disk.js';
 import { type ProxyRoutes, ROUTES_VARIABLE } from './routes.js';
 
 const ROUTES_MODULE = new URL('./routes.js', import.meta.url).href;
+const DISK_MODULE = new URL('./faulty-disk.js', import.meta.url).href;
 
 const children = new Set<ChildProcess>();
 process.on('exit', () => {
@@ -14,6 +16,7 @@ process.on('exit', () => {
 export interface RoutedProcessOptions {
   readonly name: string;
   readonly logFile: string;
+  readonly diskFaultFile: string;
   readonly routes: ProxyRoutes;
   readonly recorder: HistoryRecorder;
 }
@@ -24,9 +27,12 @@ export class RoutedProcess extends PeerProcess {
   readonly started: Promise<void>;
 
   constructor(args: readonly string[], options: RoutedProcessOptions) {
-    const env = { [ROUTES_VARIABLE]: JSON.stringify(options.routes) };
+    const env = {
+      [ROUTES_VARIABLE]: JSON.stringify(options.routes),
+      [DISK_FAULT_VARIABLE]: options.diskFaultFile,
+    };
     const log = openSync(options.logFile, 'a');
-    const nodeArgs = ['--import', ROUTES_MODULE, ...args];
+    const nodeArgs = ['--import', ROUTES_MODULE, '--import', DISK_MODULE, ...args];
     super(nodeArgs, { env, stderr: log });
     closeSync(log);
     children.add(this.child);

@@ -3,6 +3,7 @@ import { Choices } from '../choices.js';
 import type { WorkloadName } from '../plan.js';
 import type { Deployment } from '../testbed/deployment.js';
 import { createBankWorkloads } from './bank.js';
+import { createCallOrderWorkload } from './call-order.js';
 import { ConnectorWorkload } from './connector.js';
 import { JwtUser } from './jwt-user.js';
 import { createKeyWorkloads } from './keys.js';
@@ -25,6 +26,7 @@ const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkloa
   // A connection costs far more than a call, so one caller is enough.
   reconnects: (deployment) => createKeyWorkloads(deployment, 'reconnects').slice(0, 1),
   jwt: (deployment) => [new JwtUser(deployment)],
+  'call-order': (deployment) => [createCallOrderWorkload(deployment)],
   locks: createLockWorkloads,
   transactions: createBankWorkloads,
   watch: (deployment) => createReaderWorkloads(deployment, 'watch'),

@@ -39,10 +39,17 @@ class BucketReader {
     while (!this.#stopper.signal.aborted) {
       const client = choose.one(this.#deployment.clients.library);
       this.#name = `${this.#kind} ${client.name} ${this.#bucket.name}`;
+      let isOpen = false;
       try {
-        for await (const item of await this.#open(client.db)) this.#apply(item);
+        const items = await this.#open(client.db);
+        isOpen = true;
+        for await (const item of items) this.#apply(item);
         this.#onEnd('no error');
       } catch (error) {
+        const isOutage = error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';
+        if (isOutage && isOpen && client.kind === 'cluster-client') {
+          this.#deployment.recorder.fail(`stream ended in an outage: ${this.#name}`);
+        }
         this.#onEnd(error);
       }
       await sleep(REOPEN_DELAY_MS);

@@ -1,5 +1,8 @@
 import type { Choices } from '../choices.js';
 
+/** The model ignores the keys with this prefix. The peers and the readers must still agree on them. */
+export const UNMODELLED_PREFIX = 'load/';
+
 /** The JSON text of each value, by bucket name and key. */
 export type ClusterContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 

@@ -1,0 +1,132 @@
+/** Bursts of calls and messages, and values of all sizes. */
+import type { Database } from '../../../../src/index.js';
+import { waitForNoViolation } from '../checkpoint.js';
+import { describeError } from '../recorder.js';
+import { UNMODELLED_PREFIX } from '../work/workload.js';
+import type { OperatorAction } from './operator.js';
+
+/** The last length makes a value of the maximum size, because JSON adds two quotes. */
+const VALUE_LENGTHS = [1, 1000, 70_000, 300_000, 2 ** 20 - 2];
+const BURST_WRITES = 2000;
+const BURST_READS = 600;
+const PAGE = 'x'.repeat(50_000);
+const MESSAGE_BURSTS = [
+  { count: 5000, bytes: 1000 },
+  { count: 150, bytes: 100_000 },
+];
+
+async function repeatAtOnce(length: number, call: (index: number) => Promise<unknown>): Promise<void> {
+  const outcomes = await Promise.allSettled(Array.from({ length }, (_, index) => call(index)));
+  const rejection = outcomes.find((outcome) => outcome.status === 'rejected');
+  if (rejection) throw rejection.reason;
+}
+
+/** The checkpoint then compares the values at all peers. */
+export const writeAllSizes: OperatorAction = ({ deployment, choose }) => ({
+  async run() {
+    for (const length of VALUE_LENGTHS) {
+      const client = choose.one(deployment.clients.all);
+      const bucket = choose.one(deployment.listBuckets(['lww', 'leader']));
+      const key = `${UNMODELLED_PREFIX}size${length}`;
+      await deployment.call({ feature: 'values', client, bucket }, `${key} set`, () =>
+        client.db.set(key, 'x'.repeat(length), { bucket: bucket.name }),
+      );
+    }
+  },
+});
+
+export const burstCalls: OperatorAction = ({ deployment, choose }) => ({
+  async run() {
+    const client = choose.one(deployment.clients.library);
+    const bucket = choose.one(deployment.listBuckets(['lww', 'leader']));
+    const store = client.db.bucket(bucket.name);
+    const target = { feature: 'values', client, bucket };
+    const key = `${UNMODELLED_PREFIX}burst`;
+    await deployment.call(target, `${key} set`, () => store.set(key, PAGE));
+    await deployment.call(target, 'a burst of reads', () => repeatAtOnce(BURST_READS, () => store.get(key)));
+    await deployment.call(target, 'a burst of writes', () =>
+      repeatAtOnce(BURST_WRITES, (index) => store.set(`${key}${index}`, index)),
+    );
+  },
+});
+
+/** Reads numbered messages. Each must be the next one, unless a gap was reported before it. */
+class NumberedReader {
+  readonly #messages;
+  #next = 0;
+  #isAfterGap = false;
+  #problem: string | undefined;
+
+  constructor(db: Database, topic: string) {
+    this.#messages = db.subscribe<[number, string]>(topic, {
+      onStatus: (status) => {
+        if (status === 'gap') this.#isAfterGap = true;
+      },
+    });
+    // An error also reports that the later messages are lost.
+    this.#read().catch(() => {
+      this.#isAfterGap = true;
+    });
+  }
+
+  get ready(): Promise<void> {
+    return this.#messages.ready;
+  }
+
+  async #read(): Promise<void> {
+    for await (const { message } of this.#messages) {
+      const [number] = message;
+      const isExpected = this.#isAfterGap ? number >= this.#next : number === this.#next;
+      if (!isExpected) this.#problem ??= `got message ${number} instead of ${this.#next}`;
+      this.#next = number + 1;
+      this.#isAfterGap = false;
+    }
+  }
+
+  findProblem(count: number): string | undefined {
+    if (this.#problem) return this.#problem;
+    return this.#next >= count || this.#isAfterGap ? undefined : `got ${this.#next} of ${count} messages`;
+  }
+
+  async stop(): Promise<void> {
+    await this.#messages.return();
+  }
+}
+
+export const burstMessages: OperatorAction = async ({ deployment, choose }) => {
+  const { clients, recorder } = deployment;
+  const topic = `burst.${recorder.steps}`;
+  const { count, bytes } = choose.one(MESSAGE_BURSTS);
+  const publisher = choose.one(clients.library);
+  const subscribers = await Promise.all(deployment.peers.map((peer) => clients.connectTo(peer)));
+  const readers = subscribers.map((db) => new NumberedReader(db, topic));
+  await Promise.all(readers.map(({ ready }) => ready));
+  let published = 0;
+  const findViolations = (): Promise<string[]> => {
+    const problems = readers.flatMap((reader) => reader.findProblem(published) ?? []);
+    return Promise.resolve(problems.map((problem) => `unreported gap: a subscriber ${problem}`));
+  };
+  return {
+    // The last messages of a peer that dies are lost without a report.
+    peers: deployment.peers,
+    async run() {
+      const text = 'x'.repeat(bytes);
+      try {
+        await repeatAtOnce(count, (number) => publisher.db.publish(topic, [number, text]));
+        published = count;
+      } catch (error) {
+        if (recorder.isHealthy)
+          recorder.fail(`failure in a healthy cluster: publish: ${describeError(error)}`);
+      }
+    },
+    async finish() {
+      try {
+        // A message whose `publish` has failed is missing, but not lost.
+        if (published > 0) await waitForNoViolation(deployment, findViolations);
+      } finally {
+        await Promise.all(readers.map((reader) => reader.stop()));
+        await Promise.all(subscribers.map((db) => db.close()));
+      }
+    },
+  };
+};

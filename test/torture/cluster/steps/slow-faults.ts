@@ -1,0 +1,88 @@
+/** The faults in which nothing crashes. Each lasts until the cluster has shown that it makes progress. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Leadership } from '../../../../src/index.js';
+import { type RunContext, waitForNoViolation } from '../checkpoint.js';
+import { describeError } from '../recorder.js';
+import type { DiskFault } from '../testbed/faulty-disk.js';
+import type { OperatedPeer } from '../testbed/operated-peer.js';
+import { APPLICATION_HOST } from '../testbed/routed-network.js';
+import { UNMODELLED_PREFIX } from '../work/workload.js';
+
+const THIN_BYTES_PER_SECOND = 40_000;
+/** On a thin link, this value takes longer than `gossip.pingTimeoutMs`. */
+const PHOTO = 'x'.repeat(700_000);
+/** A peer notices a hung disk after 5 seconds. */
+const MIN_DISK_FAULT_MS = 6000;
+/** Longer than the deadline of a call. */
+const OUTAGE_MS = 12_000;
+
+export type EndFault = () => unknown;
+
+async function expectProgress({ deployment }: RunContext, attempt: () => Promise<unknown>): Promise<void> {
+  await waitForNoViolation(deployment, () =>
+    attempt().then(
+      () => [],
+      (error: unknown) => [`no progress: ${describeError(error)}`],
+    ),
+  );
+}
+
+/** Limits the bandwidth between one peer and all other peers and clients, until a large value has reached it. */
+export function beginThinLinks(context: RunContext, idlePeers: OperatedPeer[]): EndFault | undefined {
+  const { deployment, choose } = context;
+  const remote = choose.oneIfAny(idlePeers);
+  const writer = deployment.permanentPeers.find((peer) => peer !== remote);
+  if (!remote || !writer) return undefined;
+  deployment.recorder.log(`# the links of ${remote.name} are thin`);
+  const proxies = deployment.network.listCrossings([remote.host]);
+  for (const proxy of proxies) proxy.bytesPerSecond = THIN_BYTES_PER_SECOND;
+  const prefix = `${UNMODELLED_PREFIX}photo${deployment.recorder.steps}`;
+  return async () => {
+    await writer.admin.set(prefix, PHOTO, { bucket: 'default' });
+    await expectProgress(context, async () => {
+      const keys = await remote.admin.send('GET', '/keys', { prefix });
+      if (!JSON.stringify(keys).includes(prefix)) throw new Error(`${remote.name} lacks a large value`);
+    });
+    for (const proxy of proxies) proxy.bytesPerSecond = Infinity;
+  };
+}
+
+/** Breaks the disk of a leader, until the other voters have committed a write. */
+export async function beginDiskFault(
+  context: RunContext,
+  idlePeers: OperatedPeer[],
+  fault: DiskFault,
+): Promise<EndFault | undefined> {
+  const { deployment, choose } = context;
+  const [anyPeer] = idlePeers;
+  const bucket = deployment.listBuckets(['leader']).find(({ layout }) => layout === 'config');
+  if (!anyPeer || !bucket) return undefined;
+  const options = { bucket: bucket.name };
+  const { leader } = await anyPeer.admin.send<Leadership>('GET', '/voters', options);
+  const sick = idlePeers.find(({ name }) => name === leader?.name) ?? choose.one(idlePeers);
+  const healthy = choose.one(deployment.permanentPeers.filter((peer) => peer !== sick));
+  const write = (): Promise<unknown> => healthy.admin.set(`${UNMODELLED_PREFIX}progress`, fault, options);
+  sick.setDiskFault(fault);
+  const isNoticed = sleep(MIN_DISK_FAULT_MS);
+  return async () => {
+    await isNoticed;
+    await expectProgress(context, write);
+    await expectProgress(context, async () => {
+      const current = await healthy.admin.send<Leadership>('GET', '/voters', options);
+      if (fault !== 'slow' && current.leader?.name === sick.name) throw new Error(`${sick.name} still leads`);
+    });
+    await expectProgress(context, write);
+    sick.setDiskFault(undefined);
+  };
+}
+
+/** Separates the application from all other hosts. */
+export function beginOutage({ deployment }: RunContext): EndFault {
+  const proxies = deployment.network.listCrossings([APPLICATION_HOST]);
+  for (const proxy of proxies) proxy.partition();
+  const isOver = sleep(OUTAGE_MS);
+  return async () => {
+    await isOver;
+    for (const proxy of proxies) proxy.heal();
+  };
+}
