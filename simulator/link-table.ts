@@ -18,6 +18,8 @@ export interface LinkEnd<Peer> {
   open: boolean;
   /** Arrival time of the last message in flight to this end. Later messages arrive after it. */
   lastArrival: number;
+  /** When the last byte in flight to this end has left the sender, if the bandwidth is limited. */
+  transmittedAt: number;
   /**
    * An extra delay of `ms` milliseconds for every message to this end of the link. The delay applies until
    * the time `until`.

@@ -72,6 +72,8 @@ type Handshake<Peer> = (from: Peer, to: Peer) => GetIdentity<Peer> | undefined;
 
 /** A dial that gets no response fails after this many milliseconds. */
 const DIAL_TIMEOUT_MS = 3000;
+/** The payload of a TCP segment on Ethernet. */
+const SEGMENT_BYTES = 1448;
 const DEFAULT_OPTIONS: NetworkOptions = { delayMs: [1, 40], duplicates: 0, lost: {}, coalesces: false };
 
 /** Delivers messages between peers, in order within each link, and injects network faults on request. */
@@ -87,6 +89,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
   tamper: Tamper<Peer> | undefined;
   /** Returns a one-way delay that is added to each message, such as the distance between two zones. */
   getDistanceMs: ((from: Peer, to: Peer) => number) | undefined;
+  /** Returns the bandwidth of one direction of a link. By default it is unlimited. */
+  getBytesPerMs: ((from: Peer, to: Peer) => number) | undefined;
   /**
    * Simulates a secure handshake. If the handshake succeeds, returns a function that gives each peer's
    * verified identity. If the handshake is rejected, returns `undefined`.
@@ -172,6 +176,7 @@ export class SimNetwork<Peer extends NetworkPeer> {
       delayMs: [low, high],
       open: true,
       lastArrival: 0,
+      transmittedAt: 0,
       lag: { ms: 0, until: 0 },
       hasLostMessage: false,
       held: [],
@@ -269,7 +274,8 @@ export class SimNetwork<Peer extends NetworkPeer> {
     const messages = [message];
     if (this.#options.coalesces) to.packet = { sentAt: now, messages };
     const distanceMs = this.getDistanceMs?.(from, to.peer) ?? 0;
-    this.#arrive(to, distanceMs, () => {
+    const transmissionMs = this.#transmitSegments(from, to, bytes.length, distanceMs);
+    this.#arrive(to, distanceMs + transmissionMs, () => {
       // No further message may join a packet that has arrived.
       const isLatestPacket = to.packet?.messages === messages;
       if (isLatestPacket) to.packet = undefined;
@@ -281,6 +287,22 @@ export class SimNetwork<Peer extends NetworkPeer> {
       }
       to.peer.take({ kind: 'received', messages });
     });
+  }
+
+  /** Reports the progress of a message to its receiver. Returns the delay that the bandwidth causes. */
+  #transmitSegments(from: Peer, to: LinkEnd<Peer>, size: number, distanceMs: number): number {
+    const bytesPerMs = this.getBytesPerMs?.(from, to.peer) ?? Infinity;
+    if (bytesPerMs === Infinity) return 0;
+    const { now } = this.#world;
+    const queuedMs = Math.max(0, to.transmittedAt - now);
+    for (let sent = SEGMENT_BYTES; sent < size; sent += SEGMENT_BYTES) {
+      this.#arrive(to, distanceMs + queuedMs + sent / bytesPerMs, () => {
+        if (to.open && to.peer.incarnation === to.incarnation)
+          to.peer.take({ kind: 'receiving', link: to.link });
+      });
+    }
+    to.transmittedAt = now + queuedMs + size / bytesPerMs;
+    return to.transmittedAt - now;
   }
 
   /** Schedules `run` to be called once all messages in flight to this end of the link have arrived. */

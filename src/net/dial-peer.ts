@@ -49,12 +49,14 @@ export function dialPeer(
   /** Set once the dial has succeeded. A failure then ends the link instead of the dial. */
   let link: ConnectionListener | undefined;
   let secureSocket: Socket | undefined;
+  let upgradedSocket: Socket | undefined;
   const aborter = new AbortController();
 
   const onCreated = (created: RawSocket): void => {
     raw = created;
     raw.once('upgrade', ({ socket }) => {
       remote = formatRemoteAddress(socket);
+      upgradedSocket = socket;
     });
     raw.once('unexpected-response', (_request, { statusCode }) => fail(describeRefusedUpgrade(statusCode)));
     reportEnd(raw, {
@@ -86,6 +88,7 @@ export function dialPeer(
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
     const connection = wrapConnection(manager.engine, raw, { remote, send });
     link = events.connected(connection, secureSocket);
+    upgradedSocket?.prependListener('data', () => link?.receiving());
   });
   socket.onAny((_event: string, bytes: Uint8Array) => link?.received(bytes));
   socket.on('disconnect', (reason, details) => {

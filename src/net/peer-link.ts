@@ -75,6 +75,9 @@ const MAX_TOTAL_BACKLOG_BYTES = 512 * 2 ** 20;
  */
 const MIN_BACKLOG_BYTES = 4 * 2 ** 20;
 
+/** A message that takes longer than this reports its progress, at most once in each such interval. */
+const PROGRESS_INTERVAL_MS = 100;
+
 /** Returns the backlog limit of one link, given the total backlog in bytes and the number of links. */
 export const computeBacklogLimit = (totalBytes: number, links: number): number =>
   totalBytes <= MAX_TOTAL_BACKLOG_BYTES
@@ -117,6 +120,8 @@ export const wrapConnection = (
 
 /** The events that a connection reports to its link. */
 export interface ConnectionListener {
+  /** Bytes have arrived. Call it before `received` for the messages that they complete. */
+  receiving(): void;
   received(bytes: Uint8Array): void;
   /** The Socket.IO session has ended. The connection may still be open. */
   ended(reason: string): void;
@@ -128,6 +133,7 @@ export interface LinkOwner {
   /** Called once, before the first `received`. */
   firstMessage(link: PeerLink): void;
   received(link: LinkId, bytes: Uint8Array): void;
+  receiving(link: LinkId): void;
   closed(link: LinkId, reason: string): void;
 }
 
@@ -146,6 +152,8 @@ export class PeerLink implements ConnectionListener {
   #isSilent = true;
   #isClosed = false;
   #grace: NodeJS.Timeout | undefined;
+  /** When the incomplete message began, or last reported its progress. */
+  #progressAt: number | undefined;
 
   constructor(
     id: LinkId,
@@ -198,8 +206,18 @@ export class PeerLink implements ConnectionListener {
     if (!this.#isClosed) this.#connection.resume();
   }
 
+  receiving(): void {
+    if (this.#isDiscarding) return;
+    const now = performance.now();
+    this.#progressAt ??= now;
+    if (now - this.#progressAt < PROGRESS_INTERVAL_MS) return;
+    this.#progressAt = now;
+    this.#owner.receiving(this.id);
+  }
+
   received(bytes: Uint8Array): void {
     if (this.#isDiscarding) return;
+    this.#progressAt = undefined;
     if (this.#isSilent) this.#owner.firstMessage(this);
     this.#isSilent = false;
     this.#owner.received(this.id, bytes);

@@ -75,6 +75,7 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     const send = (bytes: Uint8Array): unknown => socket.emit(MESSAGE, bytes);
     const connection = wrapConnection(socket.conn, raw, { remote, send });
     const sink = options.open(connection, socket.request.socket);
+    socket.request.socket.prependListener('data', () => sink.receiving());
     // Use `onAny`. Ordinary listeners run a tick later, and are skipped if the socket has disconnected by
     // then.
     socket.onAny((_event: string, bytes: Uint8Array) => sink.received(bytes));

@@ -168,6 +168,7 @@ export class SocketIoTransport implements Transport {
   readonly #owner = {
     firstMessage: (link: PeerLink): void => this.#silent.delete(link),
     received: (link: LinkId, bytes: Uint8Array): void => this.#events.received(link, bytes),
+    receiving: (link: LinkId): void => this.#events.receiving?.(link),
     closed: (id: LinkId, reason: string): void => {
       const link = this.#links.get(id);
       if (link?.direction === 'in') this.#incoming--;

@@ -17,6 +17,8 @@ export interface TransportEvents {
    */
   opened(link: LinkId, direction: LinkDirection, remote: string, url?: string, identity?: PeerIdentity): void;
   received(link: LinkId, bytes: Uint8Array): void;
+  /** More bytes of a message have arrived. The transport repeats this event while a slow message is incomplete. */
+  receiving?(link: LinkId): void;
   closed(link: LinkId, reason: string): void;
   /** A dial failed, so no link was opened. `url` is the one passed to `dial`. */
   dialFailed(url: string, failure: DialFailure): void;

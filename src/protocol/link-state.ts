@@ -26,9 +26,13 @@ export interface Link {
   /** Whether the link is closed or closing. If so, nothing more is sent or handled. */
   closing: boolean;
   /**
-   * When the last message arrived, on a clock that stops while the process is paused (see `PauseDetector`).
+   * When the last bytes arrived, on a clock that stops while the process is paused (see `PauseDetector`).
    */
   heardAt: number;
+  /** When a slow message last made progress. Any response that this peer awaits may be behind that message. */
+  receivingAt: number;
+  /** When either end last sent an `ack`, which shows that data is moving and may delay small messages. */
+  busyAt: number;
   /** When the last ping was sent. */
   pingSentAt: number;
   ping: PendingPing | undefined;
@@ -101,6 +105,9 @@ interface FlowControl {
   acknowledged: number;
   received: number;
   receivedAcknowledged: number;
+  /** The start of the current interval of `PROGRESS_ACK`, and the bytes that have arrived in it. */
+  intervalStart: number;
+  intervalBytes: number;
   /**
    * Whether push messages were skipped because the send window was full. If so, a digest is sent once the
    * window has room again, so that the remote peer can catch up.
@@ -110,6 +117,10 @@ interface FlowControl {
 
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
+
+/** Returns the time from which the timeout of a request counts (rule "slow is not dead"). */
+export const getProgressAt = ({ receivingAt }: Link, requestedAt: number): number =>
+  Math.max(requestedAt, receivingAt);
 
 /** Whether both ends have announced a zone, and the zones differ. Both ends get the same result. */
 export const isCrossZone = ({ zone, hello }: Link): boolean =>
@@ -173,7 +184,7 @@ const QUOTAS = {
   addressesSent: { burst: MAX_ADDRESSES / 2, perMs: 1 / 100 },
   /**
    * The rate limit for incoming control messages. A well-behaved peer sends at most one ping per 10 ms, and
-   * one `ack` per 256 KiB.
+   * one `ack` per 256 KiB or 100 ms.
    */
   control: { burst: 4_096, perMs: 4 },
   /**
@@ -232,13 +243,23 @@ export function openLink(
     zone: undefined,
     closing: false,
     heardAt: awake,
+    receivingAt: -Infinity,
+    busyAt: -Infinity,
     pingSentAt: 0,
     ping: undefined,
     rttMs: null,
     rtt: new RttEstimator(),
     confirmedWrites: undefined,
     clock: { lead: 0, gap: NaN },
-    flow: { sent: 0, acknowledged: 0, received: 0, receivedAcknowledged: 0, lagging: false },
+    flow: {
+      sent: 0,
+      acknowledged: 0,
+      received: 0,
+      receivedAcknowledged: 0,
+      intervalStart: now,
+      intervalBytes: 0,
+      lagging: false,
+    },
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     relayedBytes: 0,
     vectors: new Map(),

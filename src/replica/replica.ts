@@ -224,6 +224,10 @@ export class Replica {
     this.#components.begin(turn);
     if (input.kind === 'received') {
       for (const message of input.messages) this.#receiver.receive(turn, message);
+    } else if (input.kind === 'receiving') {
+      this.#receiver.recordProgress(turn, input.link);
+    } else if (input.kind === 'disk') {
+      core.isDiskStalled = input.isStalled;
     } else if (input.kind === 'wake') {
       this.#components.wake(turn);
     } else {
@@ -336,6 +340,7 @@ function openCore(
     refusedPeers: [],
     members: NO_MEMBERS,
     memory: 'ok',
+    isDiskStalled: false,
     liveHosts: new Set(),
     isPartialView: false,
     flushes: 0,

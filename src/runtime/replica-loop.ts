@@ -115,6 +115,7 @@ export class ReplicaLoop {
       slow: (ms) => this.#stall(ms),
       caughtUp: () => {
         this.#stalled = undefined;
+        this.enqueue({ kind: 'disk', isStalled: false });
       },
     });
     // Listen for store failures even when no caller is waiting for the disk, because writes must not be
@@ -134,6 +135,7 @@ export class ReplicaLoop {
   /** Rejects the waiting callers, because the disk may never respond. Their writes may still complete. */
   #stall(ms: number): void {
     this.#options.onLog(buildSlowDiskEvent(ms));
+    this.enqueue({ kind: 'disk', isStalled: true });
     // With `memory` durability, no caller waits for the disk, so there is nothing to reject.
     if (this.#options.durability === 'memory') return;
     const error = stalledError(ms);

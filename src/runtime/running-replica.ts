@@ -143,6 +143,7 @@ function openTransport(
     received: (link, received) => {
       for (const bytes of splitBundle(received)) loop.received({ link, bytes });
     },
+    receiving: (link) => loop.enqueue({ kind: 'receiving', link }),
     closed: (link, reason) => loop.enqueue({ kind: 'linkClosed', link, reason }),
     dialFailed: (url, failure) => loop.enqueue({ kind: 'dialFailed', url, ...failure }),
   };

@@ -55,6 +55,7 @@ class FaultyTransport implements Transport {
         queueMicrotask(() => this.closeCutLinks());
       },
       received: (link, bytes) => this.#deliver(link, () => events.received(link, bytes)),
+      receiving: (link) => this.#deliver(link, () => events.receiving?.(link)),
       closed: (link, reason) =>
         this.#delay(link, () => {
           this.#dialled.delete(link);

@@ -8,7 +8,7 @@ import { checkBucket } from '../../protocol/frame/validate.js';
 import { collectDots } from '../../protocol/frame/frame-builder.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { DELTA_WINDOW_CHUNKS } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
+import { getProgressAt, type Link } from '../../protocol/link-state.js';
 import type { Chunk } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
@@ -21,7 +21,7 @@ import type { Turn } from '../core/turn.js';
 import type { DigestRounds } from './digest-rounds.js';
 import { clearReachedTarget, isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
-/** A delta that delivers no chunk for this long is cancelled and requested from another neighbour. */
+/** A delta that makes no progress for this long is cancelled and requested from another neighbour. */
 const STALL_MS = 15_000;
 /** The minimum delay before deferred writes are requested again. */
 const RETRY_DEFERRED_MS = 1_000;
@@ -393,7 +393,7 @@ export class DeltaPull {
     for (const pull of this.#pulls.values()) {
       if (pull.link.closing) this.#end(turn, pull);
       else if (pull.mustYield) this.#cancel(turn, pull, 'other sources are waiting');
-      else if (turn.now - pull.heardAt >= STALL_MS) this.#onStall(turn, pull);
+      else if (turn.now - getProgressAt(pull.link, pull.heardAt) >= STALL_MS) this.#onStall(turn, pull);
     }
   }
 
@@ -413,7 +413,7 @@ export class DeltaPull {
   nextWakeAt(now: number): number {
     let next = Infinity;
     for (const { link, mustYield, heardAt } of this.#pulls.values()) {
-      const endsAt = link.closing || mustYield ? now : heardAt + STALL_MS;
+      const endsAt = link.closing || mustYield ? now : getProgressAt(link, heardAt) + STALL_MS;
       next = Math.min(next, endsAt);
     }
     return next;

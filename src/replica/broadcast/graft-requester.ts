@@ -3,7 +3,7 @@ import type { WriterId } from '../../model/base/ids.js';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
-import { isCrossZone, type Link } from '../../protocol/link-state.js';
+import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
@@ -143,7 +143,7 @@ export class GraftRequester {
     if (!fresh.isLarge) return;
     // Stop waiting for late responses, so that the value is requested again.
     for (const graft of this.#pending) {
-      const isLate = graft.askedAt + LATE_MS + getTransitMs(link) <= now;
+      const isLate = getProgressAt(graft.link, graft.askedAt) + LATE_MS + getTransitMs(link) <= now;
       if (isLate && isSameSource(graft, fresh)) graft.until = now;
     }
   }
@@ -206,10 +206,14 @@ export class GraftRequester {
 
   #expireRequests(turn: Turn): void {
     const { now } = turn;
-    for (const { bucket, writerId, set, link, until } of this.#pending) {
+    for (const graft of this.#pending) {
+      const { bucket, writerId, set, link, until } = graft;
       if (until > now) continue;
       const stillMissing = subtract(set, bucket.vector.get(writerId));
       if (stillMissing.length === 0) continue;
+      // The response may be the message that is arriving, or be behind it.
+      graft.until = Math.max(until, link.receivingAt + LARGE.timeoutMs);
+      if (graft.until > now) continue;
       this.#unanswered.set(link, this.#countUnanswered(link) + 1);
       // No graft can deliver a write that has been overwritten. Sessions wait until a delta closes that gap.
       turn.emit({ kind: 'mayFetch' });

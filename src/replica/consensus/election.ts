@@ -2,6 +2,7 @@ import type { Leadership } from '../../model/consensus/leadership.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
+import { canStore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext } from './group-context.js';
 import { isMajority, type VoterSets, listVoters } from './raft-log.js';
@@ -11,6 +12,8 @@ import { isMajority, type VoterSets, listVoters } from './raft-log.js';
  * pre-vote that fails disturbs no peer.
  */
 export const PRE_VOTE_DELAY_TIMEOUTS = 1 / 8;
+/** A voter that cannot store waits this many more election timeouts, so that a healthy voter wins. */
+const SICK_DELAY_TIMEOUTS = 4;
 
 /** An election that this peer has started, and the votes that it has received. */
 interface Campaign {
@@ -56,11 +59,12 @@ export class Election {
    * Ends any campaign and restarts the election timer. The delay is `timeouts` times the election timeout,
    * plus random jitter of up to half an election timeout (rule "randomized timeouts").
    */
-  resetTimer({ now }: Turn, timeouts = 1): void {
+  resetTimer({ now }: Pick<Turn, 'now'>, timeouts = 1): void {
     const { core, options } = this.#context;
     this.#campaign = undefined;
     const jitter = core.random.float() / 2;
     this.dueAt = now + options.electionTimeoutMs * (timeouts + jitter);
+    if (!canStore(core)) this.dueAt += options.electionTimeoutMs * SICK_DELAY_TIMEOUTS;
   }
 
   /** Starts an election. The first phase is a pre-vote, which changes no state (rule "pre-vote"). */

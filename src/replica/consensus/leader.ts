@@ -3,11 +3,12 @@ import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
 import { canPush, type Link } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';
+import { canStore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { ACK_INTERVAL_TIMEOUTS, weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
 import { PendingState } from './proposals/pending-state.js';
 import type { GroupContext } from './group-context.js';
-import { type VoterSets, getQuorumValue, listVoters } from './raft-log.js';
+import { type VoterSets, getQuorumValue, isMajority, listVoters } from './raft-log.js';
 import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';
 
 /**
@@ -71,10 +72,13 @@ export class Leader {
   /** The time of the next round if no request or commit starts one earlier. */
   #heartbeatAt = Infinity;
   readonly #confirmations: Confirmation[] = [];
+  /** Whether this peer has been unable to store ever since its election. */
+  #wasElectedSick: boolean;
 
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
     const { core, log } = context;
     this.#context = context;
+    this.#wasElectedSick = !canStore(core);
     this.leaderRecord = { term: log.hardState.term, peer: core.self.peer, name: core.options.name };
     this.#commitIndex = log.commitIndex;
     this.#uncommitted = [...log.uncommitted];
@@ -119,14 +123,30 @@ export class Leader {
     if (!isVoter) return false;
     const heardAt = this.#getQuorumValue((progress) => {
       const isSelf = progress.voter.voterId === log.voterId;
-      return isSelf ? now : progress.heardAt;
+      return isSelf ? now : this.#getContactAt(progress);
     });
     return now - heardAt < 2 * options.electionTimeoutMs;
   }
 
+  /** A transfer on the voter's link delays its acks, but shows that the link works (rule "busy links"). */
+  #getContactAt({ heardAt, link }: Progress): number {
+    return Math.max(heardAt, link?.busyAt ?? heardAt);
+  }
+
+  /**
+   * Whether this leader can no longer store, and the other voters could elect one of themselves. If they have
+   * elected it in that state, none of them is healthier (rule "sick leader").
+   */
+  get mustStepAside(): boolean {
+    const { core, peers } = this.#context;
+    if (canStore(core) || this.#wasElectedSick) return false;
+    return isMajority(this.voterSets, (voter) => !peers.isSelf(voter) && peers.isConnected(voter));
+  }
+
   /** Returns when a voter last responded, or when this leader began to wait for it. */
   getHeardAt({ voterId }: Voter): number {
-    return this.#progress.get(voterId)?.heardAt ?? Infinity;
+    const progress = this.#progress.get(voterId);
+    return progress ? this.#getContactAt(progress) : Infinity;
   }
 
   #getQuorumValue(getValue: (progress: Progress) => number): number {
@@ -300,6 +320,7 @@ export class Leader {
 
   /** Commits the entries that a majority has flushed, and runs the `whenConfirmed` callbacks that are due. */
   advance(turn: Turn): void {
+    if (canStore(this.#context.core)) this.#wasElectedSick = false;
     const upTo = this.#getQuorumValue(({ matchIndex }) => matchIndex);
     if (upTo > this.#commitIndex) this.#commit(turn, upTo);
     if (this.#confirmations.length === 0) return;

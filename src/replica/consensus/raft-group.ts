@@ -191,7 +191,17 @@ export class RaftGroup {
   #hearsLeader({ now }: Turn): boolean {
     if (this.#leader) return true;
     if (!this.#follower) return false;
-    return now - this.#follower.heardAt < this.context.options.electionTimeoutMs;
+    const contactAt = Math.max(this.#follower.heardAt, this.#leaderBusyAt);
+    return now - contactAt < this.context.options.electionTimeoutMs;
+  }
+
+  /** When data last moved on the link to the leader. Its heartbeats may be behind it (rule "busy links"). */
+  get #leaderBusyAt(): number {
+    const { peers } = this.context;
+    const follower = this.#activeFollower;
+    const link = follower && peers.findLink(follower.leaderRecord.peer);
+    // A former leader may keep its link busy with other buckets.
+    return link && peers.getHello(link)?.isLeader ? link.busyAt : -Infinity;
   }
 
   onVote(turn: Turn, link: Link, vote: Vote): void {
@@ -416,6 +426,11 @@ export class RaftGroup {
     const isTimerStopped = this.#election.dueAt === Infinity;
     if (isTimerStopped) this.#election.resetTimer(turn);
     if (turn.now < this.#election.dueAt) return;
+    const busyAt = this.#leaderBusyAt;
+    if (turn.now - busyAt < this.context.options.electionTimeoutMs) {
+      this.#election.resetTimer({ now: busyAt });
+      return;
+    }
     this.#follower?.presumeLeaderDead();
     this.#election.campaign(turn);
   }
@@ -447,6 +462,10 @@ export class RaftGroup {
     leader.advance(turn);
     // A leader that can send but not receive would prevent elections forever (rule "check quorum").
     if (!leader.checkQuorum(turn)) {
+      this.stepDown(turn);
+      return;
+    }
+    if (leader.mustStepAside) {
       this.stepDown(turn);
       return;
     }

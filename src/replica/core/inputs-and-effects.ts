@@ -31,6 +31,8 @@ export interface LocalWrite {
 export type ReplicaInput =
   | { readonly kind: 'writes'; readonly writes: readonly LocalWrite[] }
   | { readonly kind: 'received'; readonly messages: readonly ReceivedMessage[] }
+  /** More bytes of a slow message have arrived, and the message is still incomplete. */
+  | { readonly kind: 'receiving'; readonly link: LinkId }
   | {
       readonly kind: 'linkOpened';
       readonly link: LinkId;
@@ -150,6 +152,8 @@ export type ReplicaInput =
   | { readonly kind: 'flushed'; readonly mark: number }
   /** The level of memory pressure in the process has changed. The initial level is `ok`. */
   | { readonly kind: 'memory'; readonly state: MemoryState }
+  /** The disk has stopped completing writes, or completes them again. */
+  | { readonly kind: 'disk'; readonly isStalled: boolean }
   /** The time in the last `Effects.wakeAt` has been reached. */
   | { readonly kind: 'wake' }
   /** Asks the neighbours to hand no more writer ids to this peer, which will stop soon. */

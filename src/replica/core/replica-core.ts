@@ -210,6 +210,7 @@ export interface ReplicaCore {
   members: MemberDirectory;
   /** How full the heap is, as the runtime last reported it. */
   memory: MemoryState;
+  isDiskStalled: boolean;
   /** The hosts whose ephemeral keys are visible, as the runtime last reported them. */
   liveHosts: ReadonlySet<string>;
   /** Whether the cluster is too large for a full mesh. */
@@ -230,6 +231,10 @@ export interface ReplicaCore {
 
 /** Whether this peer announces its version vectors and acknowledges writes. */
 export const actsAsMember = ({ options, isRetiring }: ReplicaCore): boolean => options.durable && !isRetiring;
+
+/** Whether the disk and the heap accept new keys. */
+export const canStore = ({ isDiskStalled, memory }: ReplicaCore): boolean =>
+  !isDiskStalled && memory !== 'full' && memory !== 'critical';
 
 /**
  * Returns the active link to each neighbour. If two links lead to the same peer, only the newer link is

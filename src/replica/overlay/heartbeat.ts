@@ -14,6 +14,8 @@ const MAX_PING_INTERVALS = 4;
 const MIN_CHECK_INTERVAL_MS = 1_000;
 /** This many response timeouts fit in `pingTimeoutMs`, which leaves time for two pings and the probes. */
 const TIMEOUTS_PER_VERDICT = 4;
+/** Twice the longest supported round trip. A slower pong on a busy link has waited behind other data. */
+const QUEUED_PONG_MS = 2_000;
 /** The minimum interval between warnings about the local clock. */
 const CLOCK_WARNING_MS = 60_000;
 
@@ -144,7 +146,10 @@ export class Heartbeat {
     const awake = this.#core.pauses.toAwakeTime(turn.now);
     link.rtt.addSample(Math.max(0, awake - link.ping.awakeAt));
     link.confirmedWrites = link.ping.writeCount;
+    const hasQueued = link.rttMs > QUEUED_PONG_MS && link.busyAt > link.ping.sentAt;
     link.ping = undefined;
+    // A delay in one direction would look like a clock offset of half that delay.
+    if (hasQueued) return;
     const remoteWall = message.clock + link.rttMs / 2;
     link.clock = { lead: remoteWall - turn.now, gap: turn.wall - turn.now };
   }

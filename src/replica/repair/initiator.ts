@@ -1,5 +1,5 @@
 import { encodeMessage } from '../../protocol/codec.js';
-import type { Link } from '../../protocol/link-state.js';
+import { getProgressAt, type Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type {
   AnswerMessage,
@@ -114,7 +114,7 @@ export class RepairInitiator {
       const { pending, link, mustYield } = repair;
       if (link.closing) this.#end(turn, repair, 'linkDown');
       else if (mustYield || turn.now >= getDeadline(repair)) this.#end(turn, repair, 'overdue');
-      else if (pending && turn.now - pending.at >= STALL_MS) this.#end(turn, repair, 'stalled');
+      else if (pending && turn.now >= getStallAt(link, pending.at)) this.#end(turn, repair, 'stalled');
       else if (!pending && !turn.hasWritten) this.#sendNextQuery(turn, repair);
     }
   }
@@ -237,7 +237,7 @@ export class RepairInitiator {
     for (const repair of this.#repairs.values()) {
       const { pending, link, mustYield } = repair;
       if (!pending || link.closing || mustYield) return now;
-      next = Math.min(next, pending.at + STALL_MS, getDeadline(repair));
+      next = Math.min(next, getStallAt(link, pending.at), getDeadline(repair));
     }
     return next;
   }
@@ -308,3 +308,5 @@ function takeQuery(repair: RepairSession, message: DifferMessage | AnswerMessage
   stats.bytes += size;
   return pending.query;
 }
+
+const getStallAt = (link: Link, askedAt: number): number => getProgressAt(link, askedAt) + STALL_MS;

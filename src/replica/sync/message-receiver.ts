@@ -1,3 +1,4 @@
+import type { LinkId } from '../../model/base/ids.js';
 import { decodeMessage } from '../../protocol/codec.js';
 import { FRAME_KIND } from '../../protocol/frame/layout.js';
 import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
@@ -19,6 +20,12 @@ const HANDLER_ERROR_WEIGHT = 10;
 
 /** A smaller message takes too little time to be worth decoding ahead of its turn. */
 const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
+
+/**
+ * A peer acknowledges a steady stream at this interval, because the sender's pings and heartbeats may wait
+ * behind it. The rate is half of the slowest supported link, so lighter traffic cannot have filled a link.
+ */
+const PROGRESS_ACK = { intervalMs: 250, minBytesPerMs: 4 };
 
 /** Maps each message type that carries writes to the delivery mechanism reported for those writes. */
 const DELIVERY_PATHS: Partial<Record<PeerMessage['type'], ChangeSource['via']>> = {
@@ -63,6 +70,16 @@ export class MessageReceiver {
     } finally {
       turn.source = undefined;
     }
+  }
+
+  /** Counts a part of a message as a sign of life, and reports it to the sender. */
+  recordProgress(turn: Turn, id: LinkId): void {
+    const link = this.#core.links.get(id);
+    // A stranger must not hold a link by sending its `hello` slowly.
+    if (!link?.hello || link.closing) return;
+    link.heardAt = this.#core.pauses.toAwakeTime(turn.now);
+    link.receivingAt = turn.now;
+    sendAck(turn, link);
   }
 
   /** Decodes a large message for a later `receive`. Returns whether it has done so in this call. */
@@ -115,6 +132,7 @@ export class MessageReceiver {
       // A peer can neither acknowledge bytes that were never sent, nor take an acknowledgement back.
       const bytes = Math.min(message.bytes, link.flow.sent);
       link.flow.acknowledged = Math.max(link.flow.acknowledged, bytes);
+      link.busyAt = turn.now;
       return;
     }
     const via = DELIVERY_PATHS[type];
@@ -125,11 +143,23 @@ export class MessageReceiver {
   }
 }
 
-/** Sends a flow-control ack after every `ACK_EVERY_BYTES` received. */
+/** Sends a flow-control ack after every `ACK_EVERY_BYTES` received, and during a steady stream. */
 function acknowledge(turn: Turn, link: Link, bytes: number): void {
   const { flow } = link;
   flow.received += bytes;
-  if (flow.received - flow.receivedAcknowledged < ACK_EVERY_BYTES) return;
+  flow.intervalBytes += bytes;
+  if (flow.received - flow.receivedAcknowledged >= ACK_EVERY_BYTES) sendAck(turn, link);
+  const elapsedMs = turn.now - flow.intervalStart;
+  if (elapsedMs < PROGRESS_ACK.intervalMs) return;
+  const isSteady = flow.intervalBytes >= PROGRESS_ACK.minBytesPerMs * elapsedMs;
+  flow.intervalStart = turn.now;
+  flow.intervalBytes = 0;
+  if (isSteady && link.hello) sendAck(turn, link);
+}
+
+function sendAck(turn: Turn, link: Link): void {
+  const { flow } = link;
+  link.busyAt = turn.now;
   flow.receivedAcknowledged = flow.received;
   turn.send(link, { type: 'ack', bytes: flow.received });
 }

@@ -1,11 +1,11 @@
 import QuickLRU from 'quick-lru';
-import type { Link } from '../../protocol/link-state.js';
+import { getProgressAt, type Link } from '../../protocol/link-state.js';
 import { type Backoff, getBackoffMs } from '../../model/base/backoff.js';
 import type { PeerId } from '../../model/base/ids.js';
 
 /**
- * A sync is never interrupted before it has run for this long, because even one large chunk can take a long
- * time on a slow link.
+ * A sync is not interrupted within this time after its start, or after the last part of a slow message. The
+ * chunks in flight would be lost, and another source may be behind the same slow link.
  */
 const GRACE_MS = 20_000;
 /**
@@ -39,11 +39,11 @@ export interface ActiveSync {
  * acts on the result only if another neighbour is waiting, because a slow source is better than no source.
  */
 export function findYieldReason(
-  { startedAt, receivedBytes }: ActiveSync,
+  { link, startedAt, receivedBytes }: ActiveSync,
   now: number,
 ): 'slow' | 'long' | undefined {
+  if (now - getProgressAt(link, startedAt) < GRACE_MS) return undefined;
   const ms = now - startedAt;
-  if (ms < GRACE_MS) return undefined;
   const minBytes = (MIN_BYTES_PER_SECOND * ms) / 1000;
   if (receivedBytes < minBytes) return 'slow';
   return ms < MAX_SYNC_MS ? undefined : 'long';

@@ -1,6 +1,6 @@
 import type { Entry } from '../../model/entry.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
-import type { Link } from '../../protocol/link-state.js';
+import { getProgressAt, type Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { findMissingDots } from '../sync/remote-vectors.js';
@@ -104,7 +104,7 @@ export class SalvageReplay {
       awaited = { remaining: left, since: now };
       this.#awaited.set(link, awaited);
     }
-    return awaited.since + STALL_MS;
+    return getProgressAt(link, awaited.since) + STALL_MS;
   }
 
   /**
