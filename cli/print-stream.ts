@@ -78,6 +78,7 @@ export async function printStream<N extends StreamName>(
     };
     const listen = (): void => {
       client.socket.on<string>(event, onEvent).on('failed', onFailed);
+      client.socket.on('gap', () => printDiagnostic('the peer has missed messages of another peer'));
       trySubscribe();
     };
     const started = cliSession.keepConnected(client, {

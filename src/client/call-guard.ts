@@ -12,7 +12,7 @@ import type { SessionState } from '../model/base/sessions/session-state.js';
 import { getAbortSignal, unlessAborted } from '../contract/abort.js';
 import { createAsyncStream } from './async-stream.js';
 import { isRecord } from './connection-errors.js';
-import type { AbortOption } from '../contract/types/options.js';
+import type { AbortOption, StreamOptions, StreamStatus } from '../contract/types/options.js';
 import type {
   ArgsOf,
   ItemOf,
@@ -208,16 +208,26 @@ export class CallGuard {
   stream<N extends StreamName, T>(
     name: N,
     args: ArgsOf<N>,
-    options: CallOptions<N>,
+    options: (CallOptions<N> & StreamOptions) | undefined,
     toItem: (item: ItemOf<N, 'stored'>) => MaybePromise<T>,
     ownOptions?: OptionsOf<N>,
-  ): AsyncStream<T> {
+  ): AsyncStream<T> & { ready: Promise<void> } {
+    let started: Promise<unknown> | undefined;
     const open = (): AsyncIterator<StreamItem, unknown> => {
       this.lifetime.check();
-      const source: StreamSource = this.invoker.stream(name, args, this.prepareOptions(options, ownOptions));
+      const onStatus = options?.onStatus ?? ((status) => this.#warnOfGap(status));
+      if (typeof onStatus !== 'function')
+        throw new RumeurError('ARGUMENT_INVALID', 'option "onStatus" must be a function');
+      const sentOptions = options?.onStatus ? { ...options, onStatus: undefined } : options;
+      const source: StreamSource = this.invoker.stream(
+        name,
+        args,
+        this.prepareOptions(sentOptions, ownOptions),
+      );
+      started = Promise.resolve(source.started).then((error) => error && rethrow(error));
       const removeListener = this.lifetime.onClose(() => source.end());
       return {
-        next: () => source.next(),
+        next: () => readItem(source, onStatus),
         return: async () => {
           removeListener();
           await source.return?.();
@@ -226,7 +236,20 @@ export class CallGuard {
       };
     };
     // Invokers pass the items on as they come off the wire. Here they get the type of their stream.
-    return createAsyncStream(open as () => AsyncIterator<ItemOf<N, 'stored'>>, options, toItem);
+    const stream = createAsyncStream(open as () => AsyncIterator<ItemOf<N, 'stored'>>, options, toItem);
+    // If the stream did not open, every read rejects with the reason.
+    const ready = (started ?? stream.next()) as Promise<void>;
+    // The first read reports the same error, so the caller need not await `ready`.
+    ready.catch(() => undefined);
+    return Object.assign(stream, { ready });
+  }
+
+  #warnOfGap(status: StreamStatus): void {
+    if (status !== 'gap') return;
+    const hint = 'pass onStatus to subscribe, and reload your state after a gap';
+    this.lifetime.onWarning(
+      new RumeurError('MESSAGES_LOST', 'a subscription may have missed messages', { hint }),
+    );
   }
 
   /**
@@ -251,6 +274,18 @@ export class CallGuard {
       options[name] = userOptions[name];
     }
     return Object.assign(options, own);
+  }
+}
+
+/** Returns the next item, and reports the statuses before it. */
+async function readItem(
+  source: StreamSource,
+  onStatus: (status: StreamStatus) => void,
+): Promise<IteratorResult<StreamItem, unknown>> {
+  for (;;) {
+    const result = await source.next();
+    if (result.done || !('status' in result.value)) return result;
+    onStatus(result.value['status'] as StreamStatus);
   }
 }
 

@@ -13,7 +13,7 @@ import { createLocks, type LockRequester } from './locks/locks.js';
 import { SessionInvoker } from './sessions/session-invoker.js';
 import { createAtomicOperation } from './transactions/atomic-operation.js';
 import type { runTransaction } from './transactions/run-transaction.js';
-import type { AbortOption, Message } from '../contract/types/options.js';
+import type { StreamOptions, Message } from '../contract/types/options.js';
 
 const PUBLISH: CallKind = { ...WRITE, isPinned: true };
 
@@ -54,7 +54,7 @@ export function createDatabase(guard: CallGuard, features: LazyFeatures): Databa
         undefined,
         toNothing,
       ),
-    subscribe: <T>(pattern: string, options?: AbortOption) =>
+    subscribe: <T>(pattern: string, options?: StreamOptions) =>
       guard.stream('subscribe', [pattern], options, (item): Message<T> => ({
         ...item,
         message: decodeValue(item.message) as T,

@@ -18,6 +18,11 @@ type Call = (name: StreamName, args: ArgsOf<StreamName>, options: unknown) => Pr
 /** A `change` or `message` event, or a `failed` event with an `error` field. */
 type StreamEvent = StreamItem & { readonly id: string };
 
+/** A stream at the peer. `stop` may be called at any time. */
+interface StreamRun extends Required<Pick<StreamSource, 'started'>> {
+  stop(): void;
+}
+
 export class RemoteStreams {
   readonly #connection: Connection;
   readonly #call: Call;
@@ -35,6 +40,7 @@ export class RemoteStreams {
     for (const name of ['change', 'message', 'failed']) {
       connection.socket.on(name, (event: StreamEvent) => this.#receive(event));
     }
+    connection.socket.on('gap', ({ id }: StreamEvent) => this.#receive({ id, status: 'gap' }));
     connection.socket.on('disconnect', () => {
       const hint = 'start the stream again; changes() resumes from its last cursor';
       const error = new RumeurError('PEER_UNREACHABLE', `lost the connection to ${connection.url}`, { hint });
@@ -53,13 +59,11 @@ export class RemoteStreams {
     const isFeed = isRecord(options) && options['since'] !== undefined;
     /** While a feed is paused because its buffer is full, the cursor from which it will resume. */
     let resumeCursor: unknown;
-    /** If the buffer of a watch overflows, the caller can resume from this cursor. */
-    let startCursor: string | undefined;
     const onEnd = (): void => {
       this.#buffers.delete(buffer);
-      stop();
+      run.stop();
     };
-    const buffer = new StreamBuffer<StreamItem>(() => onEnd, { getCursor: () => startCursor });
+    const buffer = new StreamBuffer<StreamItem>(() => onEnd);
     const receive = (item: StreamItem): void => {
       if ('error' in item) {
         buffer.fail(this.#connection.parseError(item['error']));
@@ -68,20 +72,18 @@ export class RemoteStreams {
       buffer.push(item, measureItem(item));
       if (!isFeed || buffer.bytes <= MAX_FEED_BUFFER_BYTES) return;
       resumeCursor = item['cursor'] ?? item['partialCursor'];
-      if (resumeCursor) stop();
+      if (resumeCursor) run.stop();
     };
-    const setStartCursor = (cursor: string | undefined): void => {
-      startCursor = cursor;
-    };
-    const start = (startOptions: unknown): (() => void) =>
-      this.#start(name, args, startOptions, buffer, receive, setStartCursor);
-    let stop = start(options);
+    const start = (startOptions: unknown): StreamRun =>
+      this.#start(name, args, startOptions, buffer, receive);
+    let run = start(options);
     this.#buffers.add(buffer);
     return {
+      started: run.started,
       next: () => {
         const hasCaughtUp = resumeCursor !== undefined && buffer.bytes === 0;
         if (hasCaughtUp && this.#buffers.has(buffer)) {
-          stop = start({ ...(options as object), since: resumeCursor });
+          run = start({ ...(options as object), since: resumeCursor });
           resumeCursor = undefined;
         }
         return buffer.next();
@@ -91,15 +93,13 @@ export class RemoteStreams {
     };
   }
 
-  /** Starts a stream at the peer. Returns the function that stops it, which may be called at any time. */
   #start(
     name: StreamName,
     args: ArgsOf<StreamName>,
     options: unknown,
     buffer: StreamBuffer<StreamItem>,
     receive: (item: StreamItem) => void,
-    setStartCursor: (cursor: string | undefined) => void,
-  ): () => void {
+  ): StreamRun {
     let id: string | undefined;
     let isStopped = false;
     const stop = (): void => {
@@ -112,24 +112,28 @@ export class RemoteStreams {
       // The event is `unwatch` or `unsubscribe`.
       this.#connection.call(`un${name}`, id).catch(() => undefined);
     };
-    const onStarted = ({ value: started }: ReplyOf<StreamName>): void => {
-      id = started.id;
+    const onStarted = ({ value }: ReplyOf<StreamName>): undefined => {
+      id = value.id;
       this.#receivers.set(id, receive);
-      setStartCursor(started.cursor);
       if (isStopped) stop();
       for (const event of this.#early) {
         // Any event may stop the stream, which removes its receiver.
         if (event.id === id && this.#receivers.has(id)) this.#receive(event);
       }
     };
+    const onFailed = (thrown: unknown): RumeurError => {
+      const error = toRumeurError(thrown);
+      buffer.fail(error);
+      return error;
+    };
     this.#starting++;
-    void this.#call(name, args, options)
-      .then(onStarted, (thrown: unknown) => buffer.fail(toRumeurError(thrown)))
+    const started = this.#call(name, args, options)
+      .then(onStarted, onFailed)
       .finally(() => {
         this.#starting--;
         if (this.#starting === 0) this.#early = [];
       });
-    return stop;
+    return { started, stop };
   }
 }
 

@@ -46,11 +46,18 @@ import type {
   SetOptions,
   SetResult,
   SiblingValues,
+  StreamOptions,
   WriteOptions,
 } from './types/options.js';
 import type { InputOf, OutputOf, StandardSchema } from './types/standard-schema.js';
 import type { TokenOptions } from './types/tokens.js';
 import type { AtomicOperation, Transaction, TransactionOptions } from './types/transaction-builders.js';
+
+/** The messages of the topics that match a pattern. */
+export interface Subscription<T> extends AsyncStream<Message<T>> {
+  /** Resolves when the subscription is active at its peer. Rejects if it cannot start. */
+  readonly ready: Promise<void>;
+}
 
 /**
  * A stream of items to read with `for await`. The stream ends when you exit the loop, or at the end of an
@@ -541,17 +548,18 @@ export interface Database extends KeyValueStore, Admin {
    */
   buckets(options?: AbortOption): Promise<Record<string, Pick<BucketInfo, 'policy'> & Partial<BucketInfo>>>;
   /**
-   * Sends a message to the current subscribers of a topic, at all peers. Delivery is at most once.
+   * Sends a message to the current subscribers of a topic, at all peers. Delivery is at most once, and in
+   * the order of the calls. The call waits while a link to another peer is full.
    * @param message JSON or a `Uint8Array`
-   * @throws `KEY_INVALID`, `VALUE_INVALID`, `TOO_LARGE`
+   * @throws `KEY_INVALID`, `VALUE_INVALID`, `TOO_LARGE`, `OVERLOADED`
    */
   publish<T>(topic: string, message: T & AsValue<T>): Promise<void>;
   /**
-   * Streams the messages published from now on to matching topics.
+   * Streams the messages published from now on to matching topics. `onStatus` reports missed messages.
    * @param pattern `*` matches any characters
    * @throws `WATCH_OVERFLOW` if more than 64 MiB of messages are unread
    */
-  subscribe<T = Json>(pattern: string, options?: AbortOption): AsyncStream<Message<T>>;
+  subscribe<T = Json>(pattern: string, options?: StreamOptions): Subscription<T>;
   /**
    * Returns a token for the writes of the last ten minutes that this session has made or read. The token is
    * opaque, safe in a cookie or a header, and shorter than 2 KB. If it lacks room, it omits the oldest reads, and

@@ -5,6 +5,7 @@
  * Names, arguments, options and replies follow `OperationMap`. Values are passed as stored text
  * (`encodeValue`). A call to an embedded peer needs no other serialisation.
  */
+import type { RumeurError } from '../model/base/errors.js';
 import type { ValueLimits } from './json-validation.js';
 import type { MaybePromise } from './maybe-promise.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from './operations/operation-map.js';
@@ -24,10 +25,12 @@ export interface CallKind {
   readonly isPinned?: boolean;
 }
 
-/** The payload of a `change` or `message` event, without its `id` field. */
+/** The payload of a `change` or `message` event, without its `id` field; or a `StreamStatus` in the field `status`. */
 export type StreamItem = Readonly<Record<string, unknown>>;
 
 export interface StreamSource extends AsyncIterator<StreamItem, unknown> {
+  /** Present if the stream starts later than its call. It resolves to the error, if the start has failed. */
+  readonly started?: Promise<RumeurError | undefined>;
   /** Ends the stream without an error. Buffered items can still be read. */
   end(): void;
 }

@@ -1,3 +1,4 @@
+import { Fifo } from '../model/base/collections.js';
 import { RumeurError } from '../model/base/errors.js';
 
 /**
@@ -30,13 +31,7 @@ interface Buffered<T> {
  * `WATCH_OVERFLOW` instead of exhausting the process's memory.
  */
 export class StreamBuffer<T> implements AsyncIterableIterator<T> {
-  /** New items, newest last. */
-  #incoming: Buffered<T>[] = [];
-  /**
-   * The next items to read. They are stored in reverse order so that reading can use `pop`, because `shift`
-   * on a long array moves every element.
-   */
-  #outgoing: Buffered<T>[] = [];
+  #items = new Fifo<Buffered<T>>();
   #bufferedBytes = 0;
   readonly #capacityMib: number;
   readonly #getCursor: (() => string | undefined) | undefined;
@@ -69,7 +64,7 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
       this.fail(createOverflowError(message, this.#getCursor?.()));
       return;
     }
-    this.#incoming.push({ item, bytes });
+    this.#items.push({ item, bytes });
     this.#bufferedBytes += bytes;
   }
 
@@ -91,11 +86,7 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   }
 
   next(): Promise<IteratorResult<T>> {
-    if (this.#outgoing.length === 0) {
-      this.#outgoing = this.#incoming.reverse();
-      this.#incoming = [];
-    }
-    const next = this.#outgoing.pop();
+    const next = this.#items.shift();
     if (next) {
       this.#bufferedBytes -= next.bytes;
       return Promise.resolve({ value: next.item, done: false });
@@ -110,8 +101,7 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   }
 
   return(): Promise<IteratorResult<T>> {
-    this.#incoming = [];
-    this.#outgoing = [];
+    this.#items = new Fifo();
     this.#bufferedBytes = 0;
     this.end();
     return Promise.resolve({ value: undefined, done: true });

@@ -139,7 +139,11 @@ function openWatch(watch: RoutedWatch): StreamSource {
 function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
   const buffer = new StreamBuffer<StreamItem>((push): (() => void) => {
     const onMessage = (event: TopicMessage): void => push({ ...event }, event.message.length);
-    return pubsub.subscribe(pattern, onMessage, (error) => buffer.fail(error));
+    return pubsub.subscribe(pattern, {
+      onMessage,
+      onGap: () => push({ status: 'gap' }, 0),
+      onEnd: (error) => buffer.fail(error),
+    });
   });
   return buffer;
 }

@@ -7,7 +7,7 @@ import { loadConfig } from '../config/load-config.js';
 import type { Database, KeyReader } from '../contract/database.js';
 import { pickOptions } from '../contract/shared-options.js';
 import type { AbortOption, BackupOptions, OpenOptions } from '../contract/types/options.js';
-import { toRumeurError } from '../model/base/errors.js';
+import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
@@ -103,10 +103,16 @@ export const Peer = {
   },
 };
 
+function logWarning({ logger, services }: PeerNode, warning: RumeurError): void {
+  const { code, message, hint } = warning;
+  if (code === 'MESSAGES_LOST') logger.warn({ event: 'messages-lost', hint }, message);
+  else services.sessions.reportDrop(warning);
+}
+
 function createPeer(node: PeerNode): Peer {
   const { dispatcher, services } = node;
   const close = (): Promise<void> => node.close();
-  const lifetime = new Lifetime(undefined, undefined, services.sessions.reportDrop);
+  const lifetime = new Lifetime(undefined, undefined, (warning) => logWarning(node, warning));
   const guard = new CallGuard(createLocalInvoker(dispatcher, close), lifetime);
   /**
    * Runs a method that bypasses the dispatcher. Checks the options and the abort signal as for any other

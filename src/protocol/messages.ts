@@ -326,7 +326,7 @@ export const MESSAGE_TABLE = {
     28,
     record({ id: uint, partialViewPeers: uint, addresses: listOf(address, MAX_SHUFFLE_ADDRESSES) }),
   ],
-  topic: [29, record({ ...transientHeader, topic: key, message: content })],
+  topic: [29, record({ ...transientHeader, seq, topic: key, message: content })],
   ackRequest: [30, record({ ...transientHeader, writes: requestedWrites, timeoutMs: uint })],
   ackResponse: [31, record({ to: session, peer, buckets: vectors })],
   seenSeqs: [
@@ -394,6 +394,7 @@ export const MESSAGE_TABLE = {
     63,
     record({ vectors: withWriterIds((idField) => listOf(vectorField(idField), MAX_BUCKETS)) }),
   ],
+  topicSeqs: [64, record({ senders: listOf(record({ sender: session, seq, ageMs: uint }), MAX_SENDERS) })],
 } satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
 type Table = typeof MESSAGE_TABLE;
@@ -478,4 +479,6 @@ export type PastWritersMessage = MessageOfType<'pastWriters'>;
 /** A writer id that no peer uses. None of its writes is later than `stamp`. */
 export type IdleWriter = FieldValue<typeof idleWriter>;
 export type WriterTransfer = MessageOfType<'writerTransfer'>;
+export type Topic = MessageOfType<'topic'>;
+export type TopicSeqs = MessageOfType<'topicSeqs'>;
 export type TransientHeader = Pick<AckRequest, keyof typeof transientHeader>;

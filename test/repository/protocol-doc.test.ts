@@ -87,6 +87,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   writerRequest: 54,
   writerTransfer: 55,
   vectorPart: 63,
+  topicSeqs: 64,
 };
 
 const page = readPage('docs/internals/protocol.md');

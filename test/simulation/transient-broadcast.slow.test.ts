@@ -42,7 +42,7 @@ function startCluster(seed: number, count: number, fullMeshMaxPeers = 50): SimPe
 }
 
 const publish = (peer: SimPeer | undefined, message: string): void =>
-  peer?.take({ kind: 'publish', topic: 'news', message });
+  peer?.take({ kind: 'publish', request: 0, topic: 'news', message });
 const getReceived = (peer: SimPeer): readonly string[] => received.get(peer) ?? [];
 const topicsSent = (): number => world.network.sent.get('topic') ?? 0;
 
@@ -276,6 +276,7 @@ test('a flood of messages with forged senders causes no duplicate delivery and n
     sender: `made-up-${String(n).padStart(13, '0')}` as PeerSessionId,
     n: 1,
     hops: 2,
+    seq: 1,
     topic: 'news',
     message: String(n),
   });

@@ -1,11 +1,15 @@
 /**
  * A watch, feed or subscription that continues at another endpoint when its connection closes. A watch or
- * feed resumes from its last cursor. A subscription misses the messages that are published in between.
+ * feed resumes from its last cursor. A subscription misses the messages that are published in between, and
+ * reports that gap. An outage of any length ends no stream.
  */
+import { sleep } from '../../contract/abort.js';
 import type { StreamItem, StreamSource } from '../../contract/invoker.js';
 import { StreamBuffer } from '../../contract/stream-buffer.js';
-import { type ErrorCode, toRumeurError } from '../../model/base/errors.js';
+import { type ErrorCode, type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
+import type { StreamStatus } from '../../contract/types/options.js';
+import { REDIAL_INTERVAL_MS } from '../client-limits.js';
 import { isRecord } from '../connection-errors.js';
 import { MAX_FEED_BUFFER_BYTES, measureItem } from '../remote-streams.js';
 import { createLatch, type Latch } from './latch.js';
@@ -23,7 +27,11 @@ export interface StartedStream {
   readonly marker: StreamItem;
 }
 
+type StartStream = (options: unknown) => Promise<StartedStream>;
+
 export class ResumingStream implements StreamSource {
+  readonly started: Promise<RumeurError | undefined>;
+  readonly #firstStart = createLatch();
   readonly #buffer: StreamBuffer<StreamItem>;
   readonly #isFeed: boolean;
   #source: StreamSource | undefined;
@@ -36,10 +44,11 @@ export class ResumingStream implements StreamSource {
   /** Present while a feed waits for its reader. */
   #pause: Latch | undefined;
   #hasBeenUpToDate = false;
+  #isDisconnected = false;
   #isEnded = false;
 
   /** @param start starts the stream at some endpoint. It is called at once, and again for each failover. */
-  constructor(options: unknown, start: (options: unknown) => Promise<StartedStream>) {
+  constructor(options: unknown, start: StartStream) {
     this.#isFeed = isRecord(options) && options['since'] !== undefined;
     const onEnd = (): void => {
       this.#isEnded = true;
@@ -47,25 +56,64 @@ export class ResumingStream implements StreamSource {
       this.#pause?.release();
     };
     this.#buffer = new StreamBuffer(() => onEnd, { getCursor: () => this.#cursor });
-    this.#run(options, start).catch((thrown: unknown) => this.#buffer.fail(toRumeurError(thrown)));
+    const ended = this.#run(options, start).catch((thrown: unknown) => {
+      const error = toRumeurError(thrown);
+      this.#buffer.fail(error);
+      return error;
+    });
+    this.started = Promise.race([this.#firstStart.promise.then(() => undefined), ended]);
   }
 
-  async #run(options: unknown, start: (options: unknown) => Promise<StartedStream>): Promise<void> {
+  async #run(options: unknown, start: StartStream): Promise<undefined> {
     while (!this.#isEnded) {
-      const { endpoint, source, marker } = await start(this.#addCursor(options));
+      const started = await start(this.#addCursor(options)).catch((thrown: unknown) =>
+        this.#waitToRetry(thrown),
+      );
+      if (!started) continue;
+      const { endpoint, source, marker } = started;
       this.#source = source;
       this.#cursor = marker['cursor'] as string | undefined;
+      this.#reportStart();
       endpoint.openStreams++;
       try {
         await this.#forward(source);
       } catch (error) {
         if (!RESUMABLE.includes(toRumeurError(error).code)) throw error;
         this.#repeatable = new Map(this.#recent);
+        this.#reportDisconnection();
       } finally {
         endpoint.openStreams--;
         void source.return?.();
       }
     }
+  }
+
+  /** @throws the error of a failed start, unless an outage has caused it */
+  async #waitToRetry(thrown: unknown): Promise<undefined> {
+    const { code, retryable } = toRumeurError(thrown);
+    // After an outage, a peer may refuse the stream until it has caught up.
+    const isTemporary = code === 'PEER_UNREACHABLE' || (this.#isDisconnected && retryable);
+    if (!isTemporary) throw thrown;
+    this.#reportDisconnection();
+    await sleep(REDIAL_INTERVAL_MS);
+  }
+
+  #reportDisconnection(): void {
+    if (!this.#isDisconnected) this.#report('disconnected');
+    this.#isDisconnected = true;
+  }
+
+  #reportStart(): void {
+    this.#firstStart.release();
+    if (!this.#isDisconnected) return;
+    this.#isDisconnected = false;
+    this.#report('reconnected');
+    // Only a subscription has no cursor.
+    if (this.#cursor === undefined) this.#report('gap');
+  }
+
+  #report(status: StreamStatus): void {
+    this.#buffer.push({ status }, 0);
   }
 
   #addCursor(options: unknown): unknown {
@@ -96,7 +144,7 @@ export class ResumingStream implements StreamSource {
 
   #receive(item: StreamItem): void {
     const bytes = measureItem(item);
-    if ('topic' in item) {
+    if ('topic' in item || 'status' in item) {
       this.#buffer.push(item, bytes);
       return;
     }

@@ -324,8 +324,24 @@ export interface Message<T = Json> {
   readonly from: PeerRef;
 }
 
+/**
+ * - `disconnected`: a cluster client or `openShared` has lost the stream's peer, and looks for another.
+ * - `reconnected`: the stream continues.
+ * - `gap`: a subscription may have missed messages, and continues.
+ */
+export type StreamStatus = 'disconnected' | 'reconnected' | 'gap';
+
+/** The options of `subscribe`, which `changes` and `watch` have too. */
+export interface StreamOptions extends AbortOption {
+  /**
+   * Called between two items, when the reader reaches the position of the event. If it throws, the stream ends
+   * with that error. By default, a gap causes the warning `MESSAGES_LOST`.
+   */
+  readonly onStatus?: ((status: StreamStatus) => void) | undefined;
+}
+
 /** The options of `changes` and `watch`. */
-export interface FeedOptions extends BucketOption {
+export interface FeedOptions extends BucketOption, StreamOptions {
   /** Only keys that start with this text. */
   readonly prefix?: string | undefined;
   /** Where to start: `now`, `start`, or the `cursor` of an item from any peer. Default `now`. */

@@ -245,7 +245,8 @@ export class AdapterGroup {
   }
 
   #subscribe(): Promise<void> {
-    const stream = this.#db.subscribe<Envelope | null>(this.#options.name);
+    // The ordered stream fills a gap, so it needs no warning.
+    const stream = this.#db.subscribe<Envelope | null>(this.#options.name, { onStatus: () => undefined });
     this.#isSubscribed = false;
     this.#publish({});
     return this.#read(stream, ({ message }) => {

@@ -27,3 +27,31 @@ export function lowerBound(length: number, predicate: (i: number) => boolean): n
   }
   return low;
 }
+
+/** A first-in, first-out queue. `Array.shift` would move every element of a long array. */
+export class Fifo<T> {
+  /** New items, newest last. */
+  #incoming: T[] = [];
+  /** The next items, in reverse order. */
+  #outgoing: T[] = [];
+
+  get length(): number {
+    return this.#incoming.length + this.#outgoing.length;
+  }
+
+  push(item: T): void {
+    this.#incoming.push(item);
+  }
+
+  peek(): T | undefined {
+    return this.#outgoing.length > 0 ? this.#outgoing.at(-1) : this.#incoming[0];
+  }
+
+  shift(): T | undefined {
+    if (this.#outgoing.length === 0 && this.#incoming.length > 0) {
+      this.#outgoing = this.#incoming.reverse();
+      this.#incoming = [];
+    }
+    return this.#outgoing.pop();
+  }
+}

@@ -101,8 +101,8 @@ export type ReplicaInput =
       readonly wanted: Quorum;
       readonly withinMs: number;
     }
-  /** Sends a transient message to the subscribers on all peers. */
-  | { readonly kind: 'publish'; readonly topic: string; readonly message: string }
+  /** Sends a transient message to the subscribers on all peers. Replies when the links have taken it. */
+  | { readonly kind: 'publish'; readonly request: number; readonly topic: string; readonly message: string }
   /** Sends bytes of forwarded calls to a neighbour. */
   | { readonly kind: 'relay'; readonly link: LinkId; readonly payload: Uint8Array }
   /** The bytes that a neighbour has relayed are malformed. */
@@ -251,6 +251,12 @@ interface PublishedMessage {
   readonly from: PeerId;
 }
 
+/** This peer has missed messages of unknown topics. */
+interface MessageGap {
+  /** The monotonic time at which the last of them was published, or a later time. */
+  readonly lostAt: number;
+}
+
 /** A heartbeat from a host of ephemeral keys. */
 interface HostHeartbeat {
   readonly host: string;
@@ -270,6 +276,7 @@ interface OverdueTransaction {
 /** A payload for a service. The replica carries most of them between peers without interpreting them. */
 export type Delivery =
   | PublishedMessage
+  | MessageGap
   | HostHeartbeat
   | RelayedBytes
   | StatusRequest

@@ -18,6 +18,7 @@ const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
   'ackRequest',
   'ackResponse',
   'seenSeqs',
+  'topicSeqs',
   'subscribeSender',
   'voterHello',
   'bootstrapQuery',

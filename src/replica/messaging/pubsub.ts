@@ -1,31 +1,102 @@
 import { isJson } from '../../model/base/is-json.js';
-import type { ReplicaCore } from '../core/replica-core.js';
-import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
+import type { Link } from '../../protocol/link-state.js';
+import type { Topic } from '../../protocol/messages.js';
+import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import type { MessageHandlers, InputHandlers, Component, EventListeners } from '../core/component.js';
+import type { Turn } from '../core/turn.js';
+import { TopicGaps } from './topic-gaps.js';
+import { TopicQueue } from './topic-queue.js';
 import type { TransientBroadcast } from './transient-broadcast.js';
 
-/** Delivers topic messages to the current subscribers on all peers, at most once and without storing them. */
+/**
+ * Delivers topic messages to the current subscribers on all peers, at most once and without storing them. The
+ * messages of one peer arrive in order, or their loss is reported. See docs/internals/gossip.md.
+ */
 export class PubSub implements Component {
   readonly name = 'pubsub';
-  readonly handlers: MessageHandlers;
-  readonly inputs: InputHandlers;
+  readonly #core: ReplicaCore;
+  readonly #transient: TransientBroadcast;
+  readonly #queue: TopicQueue;
+  readonly #gaps = new TopicGaps();
+  #lastSeq = 0;
+  /** Whether the queue has refused a received message, which the neighbours do not know yet. */
+  #hasDropped = false;
+
+  readonly handlers: MessageHandlers = {
+    topic: (turn, link, message) => this.#receive(turn, link, message),
+    topicSeqs: (turn, _link, message) => this.#gaps.onAnnouncement(turn, message),
+  };
+
+  readonly inputs: InputHandlers = {
+    publish: (turn, { request, topic, message }) => this.#publish(turn, request, topic, message),
+  };
+
+  readonly on: EventListeners = {
+    linked: (turn, { link }) => this.#announce(turn, [link]),
+    resumed: (turn, { link }) => this.#announce(turn, [link]),
+  };
 
   constructor(core: ReplicaCore, transient: TransientBroadcast) {
-    this.handlers = {
-      topic: (turn, link, message) => {
-        if (!transient.accept(turn, link, message)) return;
-        if (!isJson(message.message)) {
-          turn.reportViolation(link, 'topic message is not valid JSON');
-          return;
-        }
-        turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
-        transient.forward(turn, message, link);
-      },
-    };
-    this.inputs = {
-      publish: (turn, { topic, message }) => {
-        turn.deliver({ topic, message, from: core.self.peer });
-        transient.forward(turn, { type: 'topic', ...transient.nextHeader(), topic, message });
-      },
-    };
+    this.#core = core;
+    this.#transient = transient;
+    this.#queue = new TopicQueue(core, transient);
+  }
+
+  #publish(turn: Turn, request: number, topic: string, text: string): void {
+    const { refusal } = this.#queue;
+    if (refusal) {
+      turn.reply(request, refusal);
+      return;
+    }
+    this.#lastSeq++;
+    const header = this.#transient.nextHeader();
+    const message: Topic = { type: 'topic', ...header, seq: this.#lastSeq, topic, message: text };
+    this.#deliver(turn, message);
+    this.#queue.add(message, request);
+  }
+
+  #receive(turn: Turn, link: Link, message: Topic): void {
+    if (!this.#transient.accept(turn, link, message)) return;
+    if (!isJson(message.message)) {
+      turn.reportViolation(link, 'topic message is not valid JSON');
+      return;
+    }
+    this.#deliver(turn, message);
+    if (this.#queue.refusal) this.#hasDropped = true;
+    else this.#queue.add(message, link);
+  }
+
+  #deliver(turn: Turn, message: Topic): void {
+    const isInOrder = this.#gaps.accept(turn, message);
+    if (isInOrder) turn.deliver({ topic: message.topic, message: message.message, from: message.peer });
+  }
+
+  /** Lets neighbours that may have missed messages find out which. */
+  #announce(turn: Turn, links: readonly Link[]): void {
+    if (links.length === 0) return;
+    const senders = this.#gaps.listLastMessages(turn);
+    if (senders.length === 0) return;
+    for (const link of links) {
+      if (!link.closing) turn.send(link, { type: 'topicSeqs', senders });
+    }
+  }
+
+  wake(turn: Turn): void {
+    this.#queue.wake(turn);
+    const hasLostMessages = this.#gaps.reportOverdue(turn);
+    // The peers that get their messages through this one have missed them too.
+    if (hasLostMessages) this.#announce(turn, activeLinks(this.#core));
+  }
+
+  end(turn: Turn): void {
+    this.#announce(turn, this.#queue.takeRecoveredLinks());
+    this.#queue.send(turn);
+    if (!this.#hasDropped || this.#queue.refusal) return;
+    this.#hasDropped = false;
+    this.#announce(turn, activeLinks(this.#core));
+  }
+
+  nextWakeAt(): number {
+    return Math.min(this.#queue.nextWakeAt(), this.#gaps.nextWakeAt());
   }
 }

@@ -54,6 +54,8 @@ interface Sender {
   readonly wanted: Map<Link, boolean>;
 }
 
+type TransientMessage = Extract<PeerMessage, TransientHeader>;
+
 const createSender = (at: number): Sender => ({
   numbers: NO_INTERVALS,
   last: 0,
@@ -204,21 +206,30 @@ export class TransientBroadcast implements Component {
    * Forwards a received message, or sends a local one.
    * @param from the link that delivered the message
    */
-  forward(turn: Turn, message: Extract<PeerMessage, TransientHeader>, from?: Link): void {
+  forward(turn: Turn, message: TransientMessage, from?: Link): void {
+    this.send(turn, message, from, this.listTargets(turn, message, from));
+  }
+
+  /** Lists the links on which a message must travel next. */
+  listTargets(turn: Turn, message: TransientMessage, from: Link | undefined): Link[] {
     const wanted = this.#get(turn, message.sender)?.wanted;
     // In a full mesh, every peer gets the message directly from the sender.
     const hasReachedAll = from !== undefined && message.hops <= 1 && this.#isFullMesh();
     const isWantedByDefault = !hasReachedAll;
+    return activeLinks(this.#core).filter(
+      (link) => link !== from && (wanted?.get(link) ?? isWantedByDefault),
+    );
+  }
+
+  /** Sends a message on the links from `listTargets`. It skips those that are full. */
+  send(turn: Turn, message: TransientMessage, from: Link | undefined, targets: readonly Link[]): void {
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
     // A host sends its own heartbeats even on a congested link. Skipping them would hide its keys.
     const isUrgent = !from && message.type === 'hostAlive';
     const needsQuota = from !== undefined && message.type === 'ackRequest';
     let bytes: Uint8Array | undefined;
-    for (const link of activeLinks(this.#core)) {
-      if (link === from) continue;
-      const isWanted = wanted?.get(link) ?? isWantedByDefault;
-      if (!isWanted) continue;
+    for (const link of targets) {
       if (!isUrgent && !canPush(link)) continue;
       if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
       bytes ??= encodeMessage({ ...message, hops });

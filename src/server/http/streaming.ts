@@ -185,7 +185,11 @@ export function sendTopics(
         const text = isSse ? `data: ${line}\n\n` : `${line}\n`;
         push(text, line.length);
       };
-      const stop = services.pubsub.subscribe(pattern, onMessage, (error) => texts.fail(error));
+      const stop = services.pubsub.subscribe(pattern, {
+        onMessage,
+        onGap: () => push(isSse ? 'event: gap\ndata: {}\n\n' : '{"gap":true}\n', 1),
+        onEnd: (error) => texts.fail(error),
+      });
       const heartbeat = setInterval(() => push(getHeartbeat(isSse), 1), HEARTBEAT_MS).unref();
       return () => {
         clearInterval(heartbeat);

@@ -110,6 +110,7 @@ export class ClientConnection implements FullCaller {
       },
       change: (body) => this.#emitStreamEvent('change', body),
       message: (body) => this.#emitStreamEvent('message', body),
+      gap: (body) => this.#emitStreamEvent('gap', body),
       failed: (body) => this.#emitStreamEvent('failed', body),
       internalError: (thrown, event, id) =>
         this.#emitStreamEvent('failed', { event, id, error: this.#errorBody(thrown, event) }),

@@ -40,6 +40,7 @@ const SERVER_EVENTS = {
   message: z
     .strictObject({ id: z.string(), topic: z.string(), message: z.unknown(), from: peerRef })
     .describe('a message that was published to a topic'),
+  gap: z.strictObject({ id: z.string() }).describe('a subscription may have missed messages, and continues'),
   failed: z
     .strictObject({ event: z.string(), id: z.string().exactOptional(), error })
     .describe('an event without an ack has failed, or a watch has ended'),

@@ -37,8 +37,8 @@ export const PUBSUB_OPERATIONS: readonly Operation[] = [
     resource: 'topic',
     http: { method: 'POST', path: '/topics/{topic}' },
     uses: ['pubsub'],
-    handler: ({ services }, [topic, message]) => {
-      services.pubsub.publish(topic, message);
+    handler: async (caller, [topic, message]) => {
+      await caller.trackWrite(message.length, () => caller.services.pubsub.publish(topic, message));
       return { value: null };
     },
   }),

@@ -6,10 +6,18 @@ import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
 
-interface Subscriber {
-  readonly matches: (topic: string) => boolean;
-  readonly listener: (message: TopicMessage) => void;
+interface TopicListener {
+  readonly onMessage: (message: TopicMessage) => void;
+  /** This peer has missed messages. Their topics are unknown, so they may not match the subscription. */
+  readonly onGap: () => void;
+  /** Called if this peer ends the subscription. */
   readonly onEnd: (error: RumeurError) => void;
+}
+
+interface Subscriber extends TopicListener {
+  readonly matches: (topic: string) => boolean;
+  /** A `performance.now()` value. */
+  readonly startedAt: number;
 }
 
 /**
@@ -27,25 +35,25 @@ export class PubSubService implements EngineListener {
   }
 
   /**
+   * Resolves when the links to the other peers have taken the message.
    * @param message the message, encoded like a stored value
    * @throws the engine's failure, such as `DISK_FAILED`; `READ_ONLY` at a peer that leaves the cluster
    */
-  publish(topic: string, message: string): void {
+  publish(topic: string, message: string): Promise<unknown> {
     const error = this.#engine.failure ?? this.#engine.writeRefusal;
     if (error) throw error;
-    this.#engine.enqueue({ kind: 'publish', topic, message });
+    return this.#engine.request({ kind: 'publish', topic, message });
   }
 
   /**
    * @param pattern a topic, in which `*` matches any characters
-   * @param onEnd called if this peer ends the subscription
    * @returns a function that unsubscribes
    * @throws RumeurError `OVERLOADED`; `READ_ONLY` at a decommissioned peer
    */
-  subscribe(pattern: string, listener: Subscriber['listener'], onEnd: Subscriber['onEnd']): () => void {
+  subscribe(pattern: string, listener: TopicListener): () => void {
     if (this.#refusal) throw this.#refusal;
     checkWatchCount(this.#subscribers.size);
-    const subscriber = { matches: createMatcher(pattern), listener, onEnd };
+    const subscriber = { ...listener, matches: createMatcher(pattern), startedAt: performance.now() };
     this.#subscribers.add(subscriber);
     return () => this.#subscribers.delete(subscriber);
   }
@@ -57,11 +65,18 @@ export class PubSubService implements EngineListener {
     this.#subscribers.clear();
   }
 
+  #reportGap(lostAt: number): void {
+    for (const { startedAt, onGap } of this.#subscribers) {
+      if (startedAt <= lostAt) onGap();
+    }
+  }
+
   onDelivery(delivery: Delivery): void {
+    if ('lostAt' in delivery) this.#reportGap(delivery.lostAt);
     if (!('topic' in delivery)) return;
-    for (const { matches, listener } of this.#subscribers) {
+    for (const { matches, onMessage } of this.#subscribers) {
       if (matches(delivery.topic)) {
-        listener({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
+        onMessage({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
       }
     }
   }

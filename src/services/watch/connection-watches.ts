@@ -37,6 +37,7 @@ export interface WatchListener {
   readonly backlog: number;
   change(body: object): void;
   message(body: object): void;
+  gap(body: { id: string }): void;
   failed(body: { event: string; id?: string; error: ErrorBody }): void;
   /** Like `failed`, for an internal error. It also logs the error. */
   internalError(thrown: unknown, event: string, id: string): void;
@@ -168,11 +169,11 @@ export class ConnectionWatches {
   subscribe(pattern: string, raw: boolean): string {
     const { pubsub } = this.#client.services;
     const startSubscription = (id: string) =>
-      pubsub.subscribe(
-        pattern,
-        (event) => this.#deliverMessage(id, event, raw),
-        (error) => this.#fail(id, error),
-      );
+      pubsub.subscribe(pattern, {
+        onMessage: (event) => this.#deliverMessage(id, event, raw),
+        onGap: () => this.#listener.gap({ id }),
+        onEnd: (error) => this.#fail(id, error),
+      });
     const id = this.#add(startSubscription);
     if (this.#client.isClusterClient) this.#listener.message({ id });
     return id;

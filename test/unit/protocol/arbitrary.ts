@@ -275,7 +275,15 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   shuffle: messageOf('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
   shuffled: messageOf('shuffled', { id: count, partialViewPeers: count, addresses }),
   probed: messageOf('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
-  topic: messageOf('topic', { ...transientHeader, topic: key, message: fc.string({ unit: anyCharacter }) }),
+  topicSeqs: messageOf('topicSeqs', {
+    senders: fc.array(fc.record({ sender: peerSession, seq, ageMs: count }), { maxLength: 3 }),
+  }),
+  topic: messageOf('topic', {
+    ...transientHeader,
+    seq,
+    topic: key,
+    message: fc.string({ unit: anyCharacter }),
+  }),
   ackRequest: messageOf('ackRequest', { ...transientHeader, writes: requestedWrites, timeoutMs: count }),
   vectorPart: messageOf('vectorPart', { vectors: fc.array(vector, { maxLength: 3 }) }),
   ackResponse: messageOf('ackResponse', { to: peerSession, peer, buckets: rows(vector) }),

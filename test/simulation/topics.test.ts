@@ -1,0 +1,83 @@
+import { expect, test } from '@jest/globals';
+import type { SimPeer } from '../../simulator/sim-peer.js';
+import { World } from '../../simulator/world.js';
+
+const PADDING = 'x'.repeat(100_000);
+const BURST = Array.from({ length: 100 }, (_, number) => number);
+
+/** Starts three peers. In a chain, the last one is linked only to the second. */
+function start(topology: 'mesh' | 'chain') {
+  const world = new World(1, { network: { delayMs: [1, 5] } });
+  const settings = { discovery: topology === 'mesh' };
+  const publisher = world.addPeer({ settings });
+  const second = world.addPeer({ settings, peers: [publisher.url] });
+  const third = world.addPeer({ settings, peers: [second.url] });
+  const received = new Map(world.peers.map((peer): [SimPeer, unknown[]] => [peer, []]));
+  world.observer.handled = (peer, _input, { deliveries = [] }) => {
+    for (const delivery of deliveries) {
+      if ('lostAt' in delivery) received.get(peer)?.push('gap');
+      if ('topic' in delivery) received.get(peer)?.push(Number(delivery.topic));
+    }
+  };
+  const run = (ms: number): boolean => world.run(world.now + ms);
+  const publish = (numbers: readonly number[]): void => {
+    for (const request of numbers) {
+      publisher.take({ kind: 'publish', request, topic: String(request), message: `"${PADDING}"` });
+    }
+  };
+  run(10_000);
+  return { world, publisher, second, third, received, run, publish };
+}
+
+test.each(['mesh', 'chain'] as const)('a burst arrives in order in a %s', (topology) => {
+  const { third, received, run, publish } = start(topology);
+  publish(BURST);
+  run(5_000);
+  expect(received.get(third)).toEqual(BURST);
+});
+
+test('a frozen peer delays the others once, by less than a second, and then learns of its gap', () => {
+  const { second, third, received, run, publish } = start('mesh');
+  third.stop(2_000);
+  publish(BURST);
+  run(1_000);
+  expect(received.get(second)).toEqual(BURST);
+  publish([100]);
+  run(20);
+  expect(received.get(second)?.at(-1)).toBe(100);
+  run(10_000);
+  expect(received.get(third)?.at(-1)).toBe('gap');
+});
+
+test('a thin link does not set the pace of the others', () => {
+  const { world, second, third, received, run, publish } = start('mesh');
+  world.network.getBytesPerMs = (_from, to) => (to === third ? 125 : Infinity);
+  publish(BURST);
+  run(1_000);
+  expect(received.get(second)).toEqual(BURST);
+});
+
+test('after a partition, each peer behind it reports one gap, although no further message follows', () => {
+  const { world, publisher, second, third, received, run, publish } = start('chain');
+  publish([0]);
+  run(100);
+  world.network.partition(publisher, second);
+  publish([1]);
+  run(1_000);
+  world.heal();
+  run(20_000);
+  expect(received.get(third)).toEqual([0, 'gap']);
+  publish([2]);
+  run(100);
+  expect(received.get(second)).toEqual([0, 'gap', 2]);
+});
+
+test('a reconnection that loses nothing reports no gap', () => {
+  const { world, publisher, second, received, run, publish } = start('chain');
+  publish([0]);
+  run(100);
+  world.network.partition(publisher, second);
+  world.heal();
+  run(20_000);
+  expect(received.get(second)).toEqual([0]);
+});
