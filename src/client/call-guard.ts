@@ -271,7 +271,7 @@ export class CallGuard {
           `option "bucket" is not allowed here: this object is bound to bucket '${this.#scope.bucket}'`,
         );
       }
-      options[name] = userOptions[name];
+      options[name] = copyList(userOptions[name]);
     }
     return Object.assign(options, own);
   }
@@ -287,6 +287,14 @@ async function readItem(
     if (result.done || !('status' in result.value)) return result;
     onStatus(result.value['status'] as StreamStatus);
   }
+}
+
+/** A call may start later, when its caller has changed a list such as `tags`. */
+const copyList = (value: unknown): unknown => (Array.isArray(value) ? value.slice() : value);
+
+/** Copies an item of a batch or a transaction, for the same reason. */
+export function copyItem<T extends object>(item: T): T {
+  return 'tags' in item ? { ...item, tags: copyList(item.tags) } : { ...item };
 }
 
 const getValue = ({ value }: Reply): unknown => value;

@@ -12,6 +12,12 @@ export const REDIAL_INTERVAL_MS = 250;
 /** How long `close` waits for the replies to calls in flight, in milliseconds. */
 export const CLOSE_GRACE_MS = 1_000;
 
+/** A client starts a call while fewer calls and bytes than this are in flight. Both are below a peer's limits. */
+export const MAX_IN_FLIGHT = { calls: 1_000, bytes: 4_194_304 };
+/** The memory for the calls that wait for their turn, and what each one takes besides its arguments. */
+export const MAX_WAITING_BYTES = 268_435_456;
+export const WAITING_CALL_BYTES = 1_024;
+
 /** The bytes that a packet adds to a lone call. */
 export const PACKET_OVERHEAD = 16;
 /**
@@ -29,7 +35,7 @@ export const MAX_QUOTED_KEY_LENGTH = 64;
  * of its calls would otherwise wait first at an endpoint that is behind.
  */
 export const SESSION_AFFINITY_MS = 5_000;
-export const MAX_PENDING_CALLS = 100_000;
+export const MAX_PENDING_CALLS = 250_000;
 
 /** How long writes wait for a new leader after the leader has announced its shutdown, in milliseconds. */
 export const MAX_STEP_DOWN_MS = 5_000;

@@ -20,7 +20,7 @@ import { decodeValue, encodeValue, checkItem, parseList } from '../contract/key-
 import type { BucketSchema } from '../contract/value-codec.js';
 import { createAsyncStream } from './async-stream.js';
 import { applySchema } from './bucket-schema.js';
-import { type CallGuard, type CallOptions, LONG_WRITE, READ, WRITE } from './call-guard.js';
+import { type CallGuard, type CallOptions, copyItem, LONG_WRITE, READ, WRITE } from './call-guard.js';
 import { isRecord } from './connection-errors.js';
 import { createGetOrSet, discardLoads } from './get-or-set.js';
 import type { LockRequester } from './locks/locks.js';
@@ -180,8 +180,9 @@ function createWriter(
   };
   const encodeChange =
     (options: unknown) =>
-    (change: KeyChange, i: number): MaybePromise<KeyChange> => {
-      if (!isRecord(change)) return change;
+    (item: KeyChange, i: number): MaybePromise<KeyChange> => {
+      if (!isRecord(item)) return item;
+      const change = copyItem(item);
       if (change.deleted) discardLoads(guard, options, change.key);
       if (change.value === undefined) return change;
       return andThen(validate(change.key, change.value), (valid) => ({

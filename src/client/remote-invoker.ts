@@ -16,7 +16,9 @@ import { checkInput } from './request-checks.js';
 import type { PlainSession } from './sessions/plain-session.js';
 import { waitAtMost, sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
-import { REDIAL_INTERVAL_MS, CLOSE_GRACE_MS } from './client-limits.js';
+import { REDIAL_INTERVAL_MS, CLOSE_GRACE_MS, MAX_IN_FLIGHT } from './client-limits.js';
+import { CallScheduler } from './flow/call-scheduler.js';
+import { getRemainingMs, measureArguments } from './flow/call-window.js';
 
 export class RemoteInvoker implements Invoker {
   readonly #connection: Connection;
@@ -24,6 +26,10 @@ export class RemoteInvoker implements Invoker {
   readonly #session: PlainSession;
   readonly #streams: RemoteStreams;
   readonly #reconnectListeners = new Set<() => void>();
+  readonly #scheduler = new CallScheduler(
+    MAX_IN_FLIGHT,
+    (bucket) => this.limits.orderedBuckets?.includes(bucket) ?? false,
+  );
   #inFlight = 0;
   #onIdle: (() => void) | undefined;
   #opening: Promise<void> | undefined;
@@ -115,7 +121,11 @@ export class RemoteInvoker implements Invoker {
     try {
       if (this.#opening !== undefined || !this.#connection.isOpen) await this.open();
       signal?.throwIfAborted();
-      return await this.#session.call(this.#connection, timeoutMs, name, args, options);
+      const deadline = performance.now() + timeoutMs;
+      const call = { name, args, options, isWrite, signal, deadline, bytes: measureArguments(args) };
+      return await this.#scheduler.run(call, () =>
+        this.#session.call(this.#connection, getRemainingMs(deadline), name, args, options),
+      );
     } catch (cause) {
       if (!isWrite || !isUnanswered(cause)) throw cause;
       throw new RumeurError('OUTCOME_UNKNOWN', `${name} may or may not have been applied: ${cause.message}`, {

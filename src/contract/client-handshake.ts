@@ -17,6 +17,8 @@ export interface LibraryLimits extends ValueLimits {
   readonly messageBytes: number;
   /** The maximum number of calls in one packet. Absent if the peer does not support pipelining. */
   readonly packetCalls?: number;
+  /** The buckets in which the peer runs the reads and writes of a key in the order of their arrival. */
+  readonly orderedBuckets?: readonly string[];
 }
 
 /**

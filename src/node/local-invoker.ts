@@ -18,6 +18,10 @@ import { CursorCache } from '../services/watch/cursor-cache.js';
 import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/routed-streams.js';
 import type { Subscriptions } from '../services/define-operation.js';
 import { assert } from '../model/base/errors.js';
+import { CallScheduler } from '../client/flow/call-scheduler.js';
+import { measureArguments } from '../client/flow/call-window.js';
+import { pollUntil } from '../contract/poll-until.js';
+import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 
 /**
  * The page size for embedded peers. Small pages keep the event loop responsive, and extra pages are cheap
@@ -59,6 +63,48 @@ export function createLocalInvoker(
       return deferSource(started.then(() => watches.source));
     },
     close,
+  };
+}
+
+/** The share of the peer's limits on pending writes that its own application may fill. */
+const WINDOW_SHARE = 1 / 4;
+/** The limits of leader buckets and forwarded calls are not configurable, and are above this. */
+const MAX_EMBEDDED_CALLS = 5_000;
+/** An embedded peer has no option `timeoutMs`, but a call must not start long after its caller has given up. */
+const MAX_QUEUE_WAIT_MS = 60_000;
+const CLOSE_POLL = { intervalMs: 5, timeoutMs: 30_000 };
+
+/**
+ * Keeps the calls of a key in order, and makes a burst wait. `close` first lets the waiting calls start.
+ * @param pendingWrites the setting `limits.pendingWrites`
+ */
+export function scheduleCalls(invoker: Invoker, { placement }: Services, pendingWrites: number): Invoker {
+  const calls = Math.min(MAX_EMBEDDED_CALLS, WINDOW_SHARE * pendingWrites);
+  const orderedBuckets = new Set(placement.listOrderedBuckets());
+  const scheduler = new CallScheduler({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, (bucket) =>
+    orderedBuckets.has(bucket),
+  );
+  return {
+    ...invoker,
+    call(name, args, options, kind, signal) {
+      const { isWrite } = kind;
+      // A local read needs no room in the window, and the scheduler would add much to its cost.
+      if (!isWrite && scheduler.isInOrder(options)) return invoker.call(name, args, options, kind, signal);
+      const call = {
+        name,
+        args,
+        options,
+        isWrite,
+        signal,
+        deadline: performance.now() + MAX_QUEUE_WAIT_MS,
+        bytes: measureArguments(args),
+      };
+      return scheduler.run(call, () => invoker.call(name, args, options, kind, signal));
+    },
+    async close() {
+      if (scheduler.hasWaitingCalls) await pollUntil(() => !scheduler.hasWaitingCalls, CLOSE_POLL);
+      await invoker.close();
+    },
   };
 }
 

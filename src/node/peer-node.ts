@@ -189,7 +189,10 @@ export class PeerNode {
       node.#unregister = unregister;
       const { trustedServer } = environment;
       if (trustedServer) {
-        node.#trustedSocketIo = attachSocketIo(trustedServer, node.dispatcher, node.#getClientOptions());
+        const options = node.#getClientOptions();
+        // Like an embedded peer, a process of `openShared` may use all watches of the peer.
+        const limits = { ...options.limits, watchesPerClient: Infinity };
+        node.#trustedSocketIo = attachSocketIo(trustedServer, node.dispatcher, { ...options, limits });
       }
       return node;
     } catch (error) {

@@ -11,7 +11,7 @@ import { type RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { PeerId } from '../model/base/ids.js';
 import { validateOptions } from '../services/dispatcher.js';
 import type { Services } from '../services/services.js';
-import { createLocalInvoker } from './local-invoker.js';
+import { createLocalInvoker, scheduleCalls } from './local-invoker.js';
 import { PeerNode } from './peer-node.js';
 import type { AttachedServerConfig } from './attached-server-config.js';
 import { extractServer } from './extract-server.js';
@@ -113,7 +113,11 @@ function createPeer(node: PeerNode): Peer {
   const { dispatcher, services } = node;
   const close = (): Promise<void> => node.close();
   const lifetime = new Lifetime(undefined, undefined, (warning) => logWarning(node, warning));
-  const guard = new CallGuard(createLocalInvoker(dispatcher, close), lifetime);
+  const localInvoker = createLocalInvoker(dispatcher, close);
+  const guard = new CallGuard(
+    scheduleCalls(localInvoker, services, node.config.limits.pendingWrites),
+    lifetime,
+  );
   /**
    * Runs a method that bypasses the dispatcher. Checks the options and the abort signal as for any other
    * call.

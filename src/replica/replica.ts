@@ -341,6 +341,7 @@ function openCore(
     members: NO_MEMBERS,
     memory: 'ok',
     isDiskStalled: false,
+    isEvicted: false,
     liveHosts: new Set(),
     isPartialView: false,
     flushes: 0,

@@ -69,6 +69,11 @@ export interface Engine {
   setWriteCauses(bucket: BucketName, causes: readonly Cause[] | undefined): void;
   /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
   whenApplied(): Promise<void> | undefined;
+  /**
+   * Like `whenApplied`, for a read. If the read runs as soon as the promise resolves, it sees no later write of
+   * these keys.
+   */
+  whenReadable(keys: readonly string[]): Promise<void> | undefined;
   /** Resolves when all readable writes are on disk. Rejects if `failure` is set, or the store fails. */
   whenFlushed(): Promise<void>;
   /** Like `whenFlushed`, but the writes need only survive a crash of the process. */

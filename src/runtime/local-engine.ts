@@ -180,6 +180,10 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.loop?.whenApplied();
   }
 
+  whenReadable(keys: readonly string[]): Promise<void> | undefined {
+    return this.supervisor.incarnation.loop?.whenReadable(keys);
+  }
+
   async whenWritten(): Promise<void> {
     // A store that has failed has no loop, and may have lost its last writes.
     if (this.state.error) throw this.state.error;

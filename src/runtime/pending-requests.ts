@@ -57,6 +57,8 @@ export class WriteGroup {
    * writes are readable or have failed.
    */
   readers: (() => void)[] | undefined = [];
+  /** Whether any callback was added to `readers`. */
+  hasReaders = false;
   resolve: () => void = () => undefined;
   reject: (error: RumeurError) => void = () => undefined;
 
@@ -92,6 +94,10 @@ export class PendingRequests {
   /** @param maxWrites the limit on pending writes; further writes fail with `OVERLOADED` */
   constructor(maxWrites: number) {
     this.#maxWrites = maxWrites;
+  }
+
+  get hasUnappliedWrites(): boolean {
+    return this.#groups.at(-1)?.readers !== undefined;
   }
 
   registerTables(tables: TableRegistry): void {
@@ -148,8 +154,10 @@ export class PendingRequests {
    * write is pending.
    */
   whenApplied(): Promise<void> | undefined {
-    const readers = this.#groups.at(-1)?.readers;
+    const group = this.#groups.at(-1);
+    const readers = group?.readers;
     if (!readers) return undefined;
+    group.hasReaders = true;
     return new Promise((resolve) => {
       readers.push(resolve);
     });

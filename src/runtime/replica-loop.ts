@@ -88,6 +88,10 @@ export class ReplicaLoop {
     pause: (link) => this.#transport?.pause(link),
     resume: (link) => this.#transport?.resume(link),
   });
+  /** The keys of the reads that wait for the newest group of writes. */
+  readonly #awaitedKeys = new Set<string>();
+  /** Whether the last turn has woken reads. They run when the loop yields, and must precede the next writes. */
+  #hasWokenReads = false;
   #scheduled = false;
   /** Whether the loop is waiting for the store to catch up. */
   #paused = false;
@@ -166,7 +170,11 @@ export class ReplicaLoop {
     for (const op of ops) bytes += estimateOpSize(op);
     const rejection = this.#failure ?? this.#stalled?.error ?? this.#requests.checkCapacity(bytes);
     if (rejection) return Promise.reject(rejection);
+    const hasWaitingReads = this.#awaitedKeys.size > 0;
+    // An earlier read of the key must not see this write.
+    if (hasWaitingReads && ops.some(({ key }) => this.#awaitedKeys.has(key))) this.#inbox.endTurn();
     const isFirst = this.#inbox.write({ bucket, ops }, bytes);
+    if (hasWaitingReads && isFirst) this.#awaitedKeys.clear();
     this.#schedule();
     return this.#requests.write(isFirst, bytes, map);
   }
@@ -177,6 +185,14 @@ export class ReplicaLoop {
    */
   whenApplied(): Promise<void> | undefined {
     return this.#requests.whenApplied();
+  }
+
+  /** See `Engine.whenReadable`. */
+  whenReadable(keys: readonly string[]): Promise<void> | undefined {
+    const applied = this.whenApplied();
+    if (!applied) return undefined;
+    for (const key of keys) this.#awaitedKeys.add(key);
+    return applied;
   }
 
   whenWritten(): Promise<void> {
@@ -237,6 +253,7 @@ export class ReplicaLoop {
     const shareMs = SLICE_SHARE * (mono - (this.#yieldedAt ?? mono));
     const isShortSlice = shareMs <= MIN_SLICE_MS;
     const until = mono + (isShortSlice ? MIN_SLICE_MS : Math.min(shareMs, MAX_SLICE_MS));
+    this.#hasWokenReads = false;
     while (!this.#failure && !this.#paused) {
       // Validating a chunk takes a slice of its own.
       if (isShortSlice && this.#replica.decodeAhead(this.#inbox.peek())) {
@@ -256,7 +273,7 @@ export class ReplicaLoop {
       // flow-control credits and stop sending.
       if (this.#backlog.mustWait()) this.#paused = true;
       mono = performance.now();
-      if (mono > until) break;
+      if (mono > until || this.#mustYieldToReads()) break;
     }
     // An input can arrive between the last turn and the end of `leave`. A stopped loop never takes it, so
     // scheduling a turn for it would repeat for ever, and keep the process alive.
@@ -288,6 +305,10 @@ export class ReplicaLoop {
     if (!this.#isDue(now)) return undefined;
     this.#wokenAt = now;
     return WAKE;
+  }
+
+  #mustYieldToReads(): boolean {
+    return this.#hasWokenReads && this.#requests.hasUnappliedWrites;
   }
 
   #isDue(now: number): boolean {
@@ -353,6 +374,7 @@ export class ReplicaLoop {
   #acknowledge(written: readonly WriteOutcome[]): void {
     const group = this.#requests.recordOutcomes(written);
     if (!group) return;
+    if (group.hasReaders) this.#hasWokenReads = true;
     const { durability } = this.#options;
     if (durability === 'memory') {
       this.#requests.settle(group);

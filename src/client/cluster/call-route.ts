@@ -3,10 +3,8 @@ import type { CallKind } from '../../contract/invoker.js';
 import { isRecord } from '../connection-errors.js';
 import { getRouting, type OperationRouting } from '../../contract/operations/operation-routing.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getItemKey } from '../../model/base/sessions/session-state.js';
-
-/** Calls with the same access to a key run concurrently, except for `write`. */
-export type KeyAccess = 'read' | 'increment' | 'write';
+import { listCallKeys } from '../flow/call-keys.js';
+import type { KeyAccess } from '../flow/call-order.js';
 
 export interface CallRoute extends CallKind {
   readonly name: OperationName;
@@ -21,7 +19,7 @@ export interface CallRoute extends CallKind {
   readonly target: 'balanced' | 'leader' | 'pinned' | 'first-available' | 'first';
   /** `undefined` for a lock request that names no bucket. */
   readonly bucket: string | undefined;
-  /** The keys that the call names, each after the name of the bucket and a space. */
+  /** From `listCallKeys`. */
   readonly keys: readonly string[];
   readonly access: KeyAccess;
   readonly options: Readonly<Record<string, unknown>>;
@@ -40,7 +38,8 @@ export function describeCall(
   // The peer chooses the default bucket of a lock.
   const defaultBucket = subject === 'lock' ? undefined : 'default';
   let bucket = typeof options['bucket'] === 'string' ? options['bucket'] : defaultBucket;
-  const keys = listKeys(subject, args[0], bucket);
+  // All messages share one key, which keeps them in order.
+  const keys = subject === 'message' ? [''] : listCallKeys(name, args[0], options);
   // A transaction goes to the leader of its first bucket by name, which records the decision.
   if (subject === 'transaction') {
     // Each key has the form `<bucket> <key>`.
@@ -56,7 +55,8 @@ export function describeCall(
     target: findTarget(subject, kind, options),
     bucket,
     keys,
-    access: routing.access ?? (isWrite ? 'write' : 'read'),
+    // Two writes may go to different peers, or be retried, so they must not overlap.
+    access: routing.access ?? (isWrite ? 'exclusive' : 'read'),
     options,
   };
 }
@@ -72,24 +72,6 @@ function findTarget(
   if (subject === 'lock' || subject === 'transaction') return 'leader';
   const needsLeader = isWrite || options['consistency'] === 'linearizable';
   return needsLeader ? 'leader' : 'balanced';
-}
-
-function listKeys(
-  subject: OperationRouting['subject'],
-  argument: unknown,
-  bucket: string | undefined,
-): string[] {
-  // All messages share one key, which keeps them in order.
-  if (subject === 'message') return [''];
-  if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
-  if (subject !== 'keyList' && subject !== 'transaction') return [];
-  if (!Array.isArray(argument)) return [];
-  const keys = argument.filter(getItemKey).map((item: { bucket?: unknown }) => {
-    // An item of a transaction may name its own bucket.
-    const itemBucket = typeof item.bucket === 'string' ? item.bucket : bucket;
-    return `${itemBucket} ${getItemKey(item)}`;
-  });
-  return [...new Set(keys)];
 }
 
 /** Whether a watch or a subscription can report the effect of the call. */

@@ -9,7 +9,8 @@ import type { CallKind, CallSession, Invoker, StreamSource } from '../../contrac
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../call-guard.js';
 import { checkInput } from '../request-checks.js';
-import { type CallGroup, CallOrder } from './call-order.js';
+import { CallOrder, type OrderTicket } from '../flow/call-order.js';
+import { CallWindow, measureArguments, type QueuedCall } from '../flow/call-window.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
@@ -28,10 +29,12 @@ import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { createLatch, type Latch } from './latch.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { CLOSE_GRACE_MS, SESSION_AFFINITY_MS, MAX_PENDING_CALLS } from '../client-limits.js';
+import { CLOSE_GRACE_MS, SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
+/** The result of an attempt that has failed, or has found no endpoint. */
+const TRY_AGAIN = Symbol();
 
 /** What the invoker remembers about one session. */
 interface SessionRouting {
@@ -41,13 +44,11 @@ interface SessionRouting {
 }
 
 /** The state of one call, across its attempts. */
-interface PendingCall<T> {
+interface PendingCall<T> extends QueuedCall {
   readonly route: CallRoute;
-  readonly signal: AbortSignal | undefined;
   readonly startedAt: number;
-  readonly deadline: number;
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
-  groups: readonly CallGroup[];
+  readonly ticket: OrderTicket;
   /** How often a peer has rejected the call as expired. */
   expirations: number;
   /** The last failed attempt. */
@@ -69,6 +70,7 @@ export class ClusterInvoker implements Invoker {
   readonly #timeoutMs: number;
   readonly #expectsOwnCopy: OwnCopyHint | undefined;
   readonly #order = new CallOrder();
+  readonly #window = new CallWindow(MAX_IN_FLIGHT);
   /** The streams that are starting. Later writes wait for them, so that the streams see their effects. */
   readonly #starting = new Set<Promise<unknown>>();
   /** By `CallSession.owner`. This invoker is the owner of the plain client's calls. */
@@ -109,7 +111,7 @@ export class ClusterInvoker implements Invoker {
     const expires = kind.isWrite && hasValidOptions && !isMessage && !isAdminCall(route);
     const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
-      if (isMessage) this.#leaveOrder(call);
+      if (isMessage) this.#order.leave(call.ticket);
       const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
@@ -123,7 +125,7 @@ export class ClusterInvoker implements Invoker {
     const waitsForStreams = this.#starting.size > 0 && isVisibleToStreams(route);
     const streams = waitsForStreams ? Promise.all(this.#starting) : undefined;
     const routing = this.#getRouting(session?.owner ?? this);
-    return this.#run(route, signal, attempt, streams, routing);
+    return this.#run(route, measureArguments(args), signal, attempt, streams, routing);
   }
 
   #chooseCondition<T>(endpoint: ClusterEndpoint, call: PendingCall<T>): ReplayCondition | undefined {
@@ -146,6 +148,7 @@ export class ClusterInvoker implements Invoker {
 
   async #run<T>(
     route: CallRoute,
+    bytes: number,
     signal: AbortSignal | undefined,
     attempt: PendingCall<T>['attempt'],
     streams?: Promise<unknown>,
@@ -162,61 +165,70 @@ export class ClusterInvoker implements Invoker {
     const startedAt = performance.now();
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
-    const groups = this.#order.enter(listOrderKeys(route, session), route.access);
-    const call: PendingCall<T> = { route, signal, startedAt, deadline, attempt, groups, expirations: 0 };
+    const ticket = this.#order.enter(listOrderKeys(route, session), route.access);
+    const { name } = route;
+    const call: PendingCall<T> = {
+      name,
+      bytes,
+      route,
+      signal,
+      startedAt,
+      deadline,
+      attempt,
+      ticket,
+      expirations: 0,
+    };
     this.#pending++;
     try {
-      const earlier = this.#order.whenFree(groups);
-      const mustWait = earlier !== undefined || streams !== undefined;
-      if (mustWait) await this.#waitForEarlierCalls(call, Promise.all([earlier, streams]));
+      if (!ticket.isFree || streams) await this.#waitForEarlierCalls(call, streams);
       for (;;) {
-        this.#throwIfEnded(call);
-        const affinity = session?.affinity;
-        const preferred = affinity && startedAt < affinity.until ? affinity.endpoint : undefined;
-        const endpoint = this.#pool.select(route, call.tried, preferred);
-        if (!endpoint) {
-          await this.#waitForEndpoint(call);
-        } else if (call.tried?.has(endpoint)) {
-          await this.#backOff(call);
-        } else {
-          try {
-            const result = await attempt(endpoint, call);
-            if (session && call.failure?.error.code === 'SESSION_BEHIND') {
-              session.affinity = { endpoint, until: performance.now() + SESSION_AFFINITY_MS };
-            }
-            return result;
-          } catch (thrown) {
-            this.#recordFailure(call, endpoint, toRumeurError(thrown));
-          }
-        }
+        let pause: Promise<void> | undefined;
+        // The endpoint is selected only when the window has room. A pause takes no room.
+        const result = await this.#window.run(call, () => {
+          this.#throwIfEnded(call);
+          const affinity = session?.affinity;
+          const preferred = affinity && startedAt < affinity.until ? affinity.endpoint : undefined;
+          const endpoint = this.#pool.select(route, call.tried, preferred);
+          if (endpoint && !call.tried?.has(endpoint)) return this.#attempt(call, endpoint, session);
+          pause = endpoint ? this.#backOff(call) : this.#waitForEndpoint(call);
+          return TRY_AGAIN;
+        });
+        if (result !== TRY_AGAIN) return result;
+        await pause;
       }
     } catch (thrown) {
       throw call.mayBeApplied ? toUnknownOutcome(route.name, toRumeurError(thrown)) : thrown;
     } finally {
-      this.#leaveOrder(call);
+      this.#order.leave(ticket);
       this.#pending--;
       if (this.#pending === 0) this.#idle?.release();
     }
   }
 
-  #leaveOrder(call: Pick<PendingCall<unknown>, 'groups'>): void {
-    this.#order.leave(call.groups);
-    call.groups = [];
+  async #attempt<T>(
+    call: PendingCall<T>,
+    endpoint: ClusterEndpoint,
+    session: SessionRouting | undefined,
+  ): Promise<T | typeof TRY_AGAIN> {
+    try {
+      const result = await call.attempt(endpoint, call);
+      if (session && call.failure?.error.code === 'SESSION_BEHIND') {
+        session.affinity = { endpoint, until: performance.now() + SESSION_AFFINITY_MS };
+      }
+      return result;
+    } catch (thrown) {
+      this.#recordFailure(call, endpoint, toRumeurError(thrown));
+      return TRY_AGAIN;
+    }
   }
 
-  async #waitForEarlierCalls<T>(
-    { route, deadline }: PendingCall<T>,
-    earlier: Promise<unknown[]>,
-  ): Promise<void> {
-    const settledInTime = await waitAtMost(earlier, getRemainingMs(deadline));
-    if (settledInTime) return;
-    throw new RumeurError(
-      'TIMEOUT',
-      `${route.name} was not sent, because earlier calls did not end in time`,
-      {
-        hint: 'calls of one key run in order. Make fewer calls, or raise the "timeoutMs" option of connect()',
-      },
-    );
+  #waitForEarlierCalls<T>(call: PendingCall<T>, streams: Promise<unknown> | undefined): Promise<void> {
+    const { ticket } = call;
+    const enqueue = (resume: () => void): void => {
+      ticket.onFree = streams ? () => void streams.then(resume) : resume;
+      if (ticket.isFree) ticket.onFree();
+    };
+    return this.#window.wait(call, enqueue, () => undefined);
   }
 
   /** @throws if the call is aborted or past its deadline, or if the client is closed */
@@ -274,7 +286,7 @@ export class ClusterInvoker implements Invoker {
     checkInput([...args, userOptions]);
     return new ResumingStream(userOptions, (options) => {
       const route = describeCall(name, args, options, READ);
-      const started = this.#run(route, undefined, async (endpoint): Promise<StartedStream> => {
+      const started = this.#run(route, 0, undefined, async (endpoint): Promise<StartedStream> => {
         const source = endpoint.openStream(name, args, options);
         const first = await source.next();
         return { endpoint, source, marker: first.value as StartedStream['marker'] };

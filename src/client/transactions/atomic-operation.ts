@@ -1,7 +1,7 @@
 import { encodeValue } from '../../contract/key-value-validation.js';
 import type { AtomicOperation } from '../../contract/types/transaction-builders.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type CallGuard, WRITE } from '../call-guard.js';
+import { type CallGuard, copyItem, WRITE } from '../call-guard.js';
 import { discardLoads } from '../get-or-set.js';
 import type { TransactionItem } from '../../contract/types/transactions.js';
 
@@ -14,7 +14,7 @@ export function createAtomicOperation(guard: CallGuard): AtomicOperation {
     throw new RumeurError('INVALID_STATE', 'commit was already called');
   };
   const add = (item: TransactionItem): AtomicOperation => {
-    getItems().push(item);
+    getItems().push(copyItem(item));
     return operation;
   };
   const operation: AtomicOperation = {

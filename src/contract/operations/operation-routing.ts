@@ -12,8 +12,8 @@ export interface OperationRouting {
    * - `admin`: the cluster, or one peer's view of it.
    */
   readonly subject: 'key' | 'keyList' | 'transaction' | 'range' | 'lock' | 'message' | 'peer' | 'admin';
-  /** Increments of one key have the same effect in any order, so they need not wait for each other. */
-  readonly access?: 'increment';
+  /** Calls with the same access have the same effect in any order, so they need not wait for each other. */
+  readonly access?: 'increment' | 'clear';
   /** The write is safe to repeat without an idempotency key. */
   readonly isIdempotent?: true;
   /** Outside a leader bucket, the write may take several commits, and fail after the first. */
@@ -43,7 +43,7 @@ const ROUTING: Partial<Record<OperationName, OperationRouting>> = {
   txn: { subject: 'transaction' },
   keys: { subject: 'range' },
   entries: { subject: 'range' },
-  clear: { subject: 'range' },
+  clear: { subject: 'range', access: 'clear' },
   invalidate: { subject: 'range' },
   watch: { subject: 'range' },
   subscribe: { subject: 'range' },

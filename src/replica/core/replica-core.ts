@@ -211,6 +211,8 @@ export interface ReplicaCore {
   /** How full the heap is, as the runtime last reported it. */
   memory: MemoryState;
   isDiskStalled: boolean;
+  /** Whether a neighbour has closed its link because this peer was evicted, and no link has opened since. */
+  isEvicted: boolean;
   /** The hosts whose ephemeral keys are visible, as the runtime last reported them. */
   liveHosts: ReadonlySet<string>;
   /** Whether the cluster is too large for a full mesh. */

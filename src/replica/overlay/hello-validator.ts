@@ -25,7 +25,7 @@ const rejectRemoved = (name: string): LinkRejection => ({
 });
 
 const EVICTED: LinkRejection = {
-  code: 'PEER_REFUSED',
+  code: 'EVICTED',
   reason: "this peer's key was evicted from the cluster, or the key that admitted this peer was evicted",
 };
 /**
@@ -109,7 +109,7 @@ export class HelloValidator {
     }
     if (members.isBanned(hello.peer)) {
       turn.emit({ kind: 'banEnforced', peer: hello.peer });
-      return rejectRemoved(this.#core.options.name);
+      return { ...rejectRemoved(this.#core.options.name), code: 'EVICTED' };
     }
     if (addresses.isRemoved(hello.url, hello.peer)) return rejectRemoved(this.#core.options.name);
     const banMs = this.#banList.getRemainingBanMs(link, hello.peer, addresses, turn.now);

@@ -191,13 +191,7 @@ export class Overlay implements Component {
     this.#forgetPeer(peer);
     for (const link of this.#core.links.values()) {
       if (link.hello?.peer === peer && !link.closing) {
-        this.#refuse(
-          turn,
-          link,
-          'PEER_REFUSED',
-          'this peer was evicted; call addPeer to readmit it',
-          'debug',
-        );
+        this.#refuse(turn, link, 'EVICTED', 'this peer was evicted; call addPeer to readmit it', 'debug');
       }
     }
   }
@@ -280,6 +274,8 @@ export class Overlay implements Component {
     }
     if (link.direction === 'out') this.#dialer.succeeded();
     this.#heartbeat.ping(turn, link);
+    // A peer that still refuses this one follows its `hello` with a `goodbye`.
+    this.#core.isEvicted = false;
     turn.emit({ kind: 'linked', link, hello });
     this.#discovery.share(turn, link, hello);
   }
@@ -310,6 +306,7 @@ export class Overlay implements Component {
     // processes have the same id.
     if (code === 'REPLACED' && link.hello) throw createDuplicateIdError();
     link.goodbye = code;
+    if (code === 'EVICTED' && link.hello) this.#core.isEvicted = true;
     const advice = this.#recordGoodbye(link, code, reason);
     const level = this.#isUsualGoodbye(code)
       ? 'debug'

@@ -121,6 +121,12 @@ export class ReplicaInspector {
     return this.#replica.core.memory;
   }
 
+  /** Whether this peer has learned of its own eviction, and has no neighbour left. */
+  get isEvicted(): boolean {
+    const { core } = this.#replica;
+    return core.isEvicted && activeLinks(core).length === 0;
+  }
+
   get writerId(): WriterId {
     return this.#replica.core.writerId;
   }

@@ -2,6 +2,7 @@ import type { Server as HttpServer } from 'node:http';
 import type { Writable } from 'node:stream';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
+import { FairShare } from '../../model/base/fair-share.js';
 import { createWebSocketEngine } from '../../net/websocket-engine.js';
 import { failOnStalledPackets } from '../../net/fake-timers.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
@@ -73,6 +74,7 @@ export function attachSocketIo(
     outboxes,
     subjectOutboxes: new Outboxes(limits.unreadBytes / 2, reportBacklog),
     clusterClients: new ClusterClients(),
+    heldBytes: new FairShare(limits.pendingWriteBytes),
     requests: 0,
     bytes: 0,
     stopping: false,

@@ -13,6 +13,9 @@ import {
   ConnectionWatches,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
+import type { FairShare } from '../../model/base/fair-share.js';
+import { SOME_KEY } from '../../model/security/grant.js';
+import { HeldCalls } from './held-calls.js';
 import { pingOwner } from './owner-pings.js';
 import { createCallListError, isCallList, isPipelinedCall, parseCall } from './parse-call.js';
 import { ReplyQueue } from './reply-queue.js';
@@ -45,6 +48,8 @@ export interface ServerState {
   /** The clients with a JWT. They are also in `outboxes`, and may fill half of it. */
   readonly subjectOutboxes: Outboxes;
   readonly clusterClients: ClusterClients;
+  /** The size of the `HeldCalls` of all connections. */
+  readonly heldBytes: FairShare;
   /** The number of pending requests of all connections. */
   requests: number;
   /** Called whenever the last pending request ends. */
@@ -83,6 +88,7 @@ export class ClientConnection implements FullCaller {
   readonly #disconnected = new AbortController();
   /** Present for a library client. */
   readonly #replies: ReplyQueue | undefined;
+  readonly #held: HeldCalls | undefined;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
   #owner: LocalOwner | undefined;
@@ -117,6 +123,7 @@ export class ClientConnection implements FullCaller {
     });
     socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
+      this.#held?.runAll();
       this.watches.stopAll();
       this.#disconnected.abort();
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
@@ -127,6 +134,9 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
+    const host = { isBusy: () => this.#isBusy(), run: (call: unknown[]) => this.#runCall(call) };
+    this.#held = new HeldCalls(host, shared.heldBytes, auth.callerId ?? socket.id);
+    const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
     const { valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
     socket.emit(
@@ -136,6 +146,7 @@ export class ClientConnection implements FullCaller {
         valueDepth,
         messageBytes,
         packetCalls: MAX_PACKET_CALLS,
+        orderedBuckets: this.services.placement.listOrderedBuckets().filter(mayRead),
       } satisfies LibraryLimits,
       this.services.status.reporter.identity,
     );
@@ -166,11 +177,7 @@ export class ClientConnection implements FullCaller {
   }
 
   async trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T> {
-    const max = computeShare(
-      this.limits.clientBufferBytes,
-      this.limits.pendingWriteBytes,
-      this.#shared.bytes,
-    );
+    const max = this.#maxWriteBytes;
     // A write that exceeds the client's limit on pending bytes is still allowed if it is the client's only
     // pending write.
     if (this.#bytes > 0 && this.#bytes + bytes > max) {
@@ -219,14 +226,37 @@ export class ClientConnection implements FullCaller {
     this.services.status.countPacket(calls.length);
     for (const call of calls) {
       if (isPipelinedCall(call)) {
-        const [id, event] = call;
-        this.#receive(event, call.slice(2), (body) => replies.add(id, body));
+        const [, event] = call;
+        // A probe must show that the peer is alive, however busy the connection is.
+        const isHeld = event !== PROBE_EVENT && this.#held?.tryHold(call);
+        if (!isHeld) this.#runCall(call);
       } else {
         // No reply can name a call without an id, so it fails like a malformed packet.
         this.#receive(CALLS_EVENT, [], undefined);
       }
     }
     replies.flush();
+  }
+
+  #runCall(call: readonly unknown[]): void {
+    const [id, event] = call;
+    this.#receive(event, call.slice(2), (body) => this.#replies?.add(id as number, body));
+  }
+
+  get #maxRequests(): number {
+    return computeShare(this.limits.requestsPerClient, this.limits.pendingWrites, this.#shared.requests);
+  }
+
+  get #maxWriteBytes(): number {
+    return computeShare(this.limits.clientBufferBytes, this.limits.pendingWriteBytes, this.#shared.bytes);
+  }
+
+  #isBusy(): boolean {
+    if (this.#shared.stopping) return false;
+    // The other half is for the streams, which end if the buffer is full.
+    if (this.#outbox.size > this.limits.clientBufferBytes / 2) return true;
+    if (this.#bytes > 0 && this.#bytes + this.limits.valueBytes > this.#maxWriteBytes) return true;
+    return this.#requests >= this.#maxRequests;
   }
 
   #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined): void {
@@ -327,7 +357,7 @@ export class ClientConnection implements FullCaller {
 
   /** @throws `OVERLOADED` */
   #admit(): void {
-    const { requestsPerClient, pendingWrites, clientBufferBytes } = this.limits;
+    const { clientBufferBytes } = this.limits;
     const backlog = this.#outbox.size;
     // Disconnect a client that never reads. Rejecting its requests is not enough, because the error responses
     // would pile up too.
@@ -338,8 +368,7 @@ export class ClientConnection implements FullCaller {
         'read the responses before sending more requests',
       );
     }
-    const max = computeShare(requestsPerClient, pendingWrites, this.#shared.requests);
-    if (this.#requests >= max) {
+    if (this.#requests >= this.#maxRequests) {
       const message = `this client has ${this.#requests} pending requests, which is its current limit`;
       throw overloaded(message, 'wait for some acks before sending more');
     }

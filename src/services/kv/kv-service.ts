@@ -119,6 +119,7 @@ export class KvService implements Reads, EngineListener {
     const bucket = this.#engine.bucket(name);
     return this.#readKey(
       bucket,
+      key,
       this.#charge(budget, () => this.#reads.reader.read(bucket, key)),
     );
   }
@@ -133,6 +134,7 @@ export class KvService implements Reads, EngineListener {
     return this.#readWhole(
       bucket,
       this.#charge(budget, (current: BucketState) => this.#reads.reader.readMany(current, keys)),
+      keys,
     );
   }
 
@@ -140,6 +142,7 @@ export class KvService implements Reads, EngineListener {
     const bucket = this.#engine.bucket(name);
     return this.#readKey(
       bucket,
+      key,
       this.#charge(budget, () => this.#reads.reader.entry(bucket, key)),
     );
   }
@@ -184,12 +187,18 @@ export class KvService implements Reads, EngineListener {
   }
 
   /** A set consists of several stored keys. */
-  #readKey<T>(bucket: BucketState, read: () => MaybePromise<T>): MaybePromise<T> {
-    return bucket.policy.storesSetMembers ? this.#readWhole(bucket, read) : this.whenReadable(bucket, read);
+  #readKey<T>(bucket: BucketState, key: string, read: () => MaybePromise<T>): MaybePromise<T> {
+    return bucket.policy.storesSetMembers
+      ? this.#readWhole(bucket, read)
+      : this.whenReadable(bucket, read, [key]);
   }
 
   /** Runs a read of several keys once it cannot show part of a batch. @throws `CATCHING_UP` */
-  #readWhole<T>(bucket: BucketState, read: (current: BucketState) => MaybePromise<T>): MaybePromise<T> {
+  #readWhole<T>(
+    bucket: BucketState,
+    read: (current: BucketState) => MaybePromise<T>,
+    keys?: readonly string[],
+  ): MaybePromise<T> {
     if (bucket.policy.usesConsensus) return this.whenReadable(bucket, () => read(bucket));
     const attempt = (): MaybePromise<T> => {
       // The store may have been reopened during the wait.
@@ -198,12 +207,19 @@ export class KvService implements Reads, EngineListener {
       if (error) throw error;
       return read(current);
     };
-    return retryWhileCatchingUp(() => this.whenReadable(bucket, attempt));
+    return retryWhileCatchingUp(() => this.whenReadable(bucket, attempt, keys));
   }
 
-  /** Runs `read` once all earlier writes to the bucket are visible to reads. */
-  whenReadable<T>(bucket: BucketState, read: () => MaybePromise<T>): MaybePromise<T> {
-    return this.#getBucketEngine(bucket).whenReadable(read);
+  /**
+   * Runs `read` once all earlier writes to the bucket are visible to reads.
+   * @param keys the keys whose later writes the read must not see
+   */
+  whenReadable<T>(
+    bucket: BucketState,
+    read: () => MaybePromise<T>,
+    keys?: readonly string[],
+  ): MaybePromise<T> {
+    return this.#getBucketEngine(bucket).whenReadable(read, keys);
   }
 
   readBarrier(bucket: string, keys?: readonly string[]): Promise<unknown> {
@@ -458,8 +474,8 @@ class GossipEngine implements BucketEngine {
     this.#latency = latency;
   }
 
-  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T> {
-    const applied = this.#engine.whenApplied();
+  whenReadable<T>(read: () => MaybePromise<T>, keys: readonly string[] = []): MaybePromise<T> {
+    const applied = this.#engine.whenReadable(keys);
     return applied ? applied.then(read) : read();
   }
 

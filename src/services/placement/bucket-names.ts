@@ -52,6 +52,20 @@ export class BucketNames {
     return this.#engine.placement.isPlain(name);
   }
 
+  /**
+   * Whether this peer runs the reads and writes of a key in the order of their arrival. In other buckets, a call
+   * may wait for a holder, a leader or a causal context, or take several turns.
+   */
+  #keepsCallOrder(name: string): boolean {
+    if (!this.isPlain(name)) return false;
+    const { policy } = this.#engine.bucket(name);
+    return !policy.usesConsensus && !policy.storesSetMembers && !policy.keepsSiblings;
+  }
+
+  listOrderedBuckets(): string[] {
+    return Object.keys(this.#configured).filter((name) => this.#keepsCallOrder(name));
+  }
+
   /** Lists all buckets: those of the config first, and then the others by name. */
   list(): ResolvedBucket[] {
     const defined = this.#engine.placement.catalog.list().map(({ name }) => name);

@@ -49,9 +49,8 @@ export function commitTransaction(
       try {
         const outcome = await run.start(plan);
         const value = toResult(outcome, items, options);
-        if (options.session === undefined) return { value };
-        const sessionField = await run.extendSession(value.ok);
-        return { value, ...sessionField };
+        if (value.ok) await run.whenFinished();
+        return options.session === undefined ? { value } : { value, ...run.extendSession() };
       } catch (thrown) {
         // A backup must only delay a commit. The refused attempt has written nothing.
         const isDelayed = run.wasPaused && toRumeurError(thrown).retryable;
@@ -188,15 +187,19 @@ class CoordinatorRun {
     return sent.reply;
   }
 
-  /** Returns a token that covers all writes. @throws `OUTCOME_UNKNOWN` if a bucket cannot confirm them */
-  async extendSession(isCommitted: boolean): Promise<Pick<Reply, 'session'>> {
-    if (isCommitted) await Promise.all(this.#unfinished.map((bucket) => this.#waitForRecovery(bucket)));
+  /** Waits until a commit has taken effect in every bucket. @throws `OUTCOME_UNKNOWN` if one cannot confirm it */
+  async whenFinished(): Promise<void> {
+    await Promise.all(this.#unfinished.map((bucket) => this.#waitForRecovery(bucket)));
+  }
+
+  /** Returns a token that covers all writes. */
+  extendSession(): Pick<Reply, 'session'> {
     return this.#caller.services.sessions.merge(this.#caller, this.#options, this.#tokens);
   }
 
   /** A linearizable scan waits until recovery has finished the transaction in this bucket. */
   async #waitForRecovery(bucket: BucketName): Promise<void> {
-    const { session = '' } = this.#options;
+    const { session = NEW_SESSION_TOKEN } = this.#options;
     const options = { bucket, session, limit: 1, consistency: 'linearizable' } as const;
     try {
       const reply = await this.#caller.router.run(LIST_KEYS, this.#caller, [], options);
@@ -204,7 +207,7 @@ class CoordinatorRun {
     } catch (thrown) {
       throw new RumeurError(
         'OUTCOME_UNKNOWN',
-        `the transaction is committed, but bucket '${toUserName(bucket)}' has not confirmed its writes, so the session may not see them yet`,
+        `the transaction is committed, but bucket '${toUserName(bucket)}' has not confirmed its writes, so reads may not see them yet`,
         { hint: 'retry with the same idempotency key, and never without one', cause: toRumeurError(thrown) },
       );
     }

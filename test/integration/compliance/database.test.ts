@@ -19,6 +19,7 @@ import {
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { BAD_INPUT, LIMITS } from './database.bad-input.js';
+import { describeFlowControl } from './flow-control.suite.js';
 import { describeGetOrSet } from './get-or-set.suite.js';
 
 const FOLDER = mkdtempSync(join(tmpdir(), 'rumeur-database-'));
@@ -309,6 +310,7 @@ describe.each(IMPLEMENTATIONS)('the %s database', (_name, open) => {
     });
   });
 
+  describeFlowControl(() => db);
   describeGetOrSet(
     () => db,
     () => connect(peer.url),

@@ -9,6 +9,7 @@ function createUnreadLinks(count: number): { send(): void; getBacklog(): number;
   const closed: string[] = [];
   const owner = {
     firstMessage: () => undefined,
+    receiving: () => undefined,
     received: () => undefined,
     closed: (_: LinkId, reason: string) => closed.push(reason),
   };

@@ -124,7 +124,8 @@ export class BackupScheduler {
     const { store, sync } = status.health();
     // A peer that has not caught up may lack both data and the record of the last backup.
     const isReady = store === undefined && sync === undefined;
-    if (!isReady || !isDue(records, this.#self, engine.now())) {
+    // The backups of an evicted peer would displace those of the cluster.
+    if (!isReady || engine.inspector.isEvicted || !isDue(records, this.#self, engine.now())) {
       this.#dueSince = undefined;
       return false;
     }
@@ -142,7 +143,7 @@ export class BackupScheduler {
     await renew();
     await sleep(TICK_MS, undefined, { signal: this.#closing.signal, ref: false });
     // The lease of another peer may have replaced this one during the wait.
-    if (!isDue(this.#read(), this.#self, engine.now())) return;
+    if (engine.inspector.isEvicted || !isDue(this.#read(), this.#self, engine.now())) return;
     // A lease that cannot be renewed or released expires. At worst, that causes one additional backup.
     const renewInBackground = (): void => void renew().catch(() => undefined);
     const timer = setInterval(renewInBackground, leaseMs / RENEWALS_PER_LEASE).unref();

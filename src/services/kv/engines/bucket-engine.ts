@@ -27,7 +27,7 @@ export interface BucketEngine {
    * Runs `read` once all earlier writes are visible to reads. If no write is pending, `read` runs
    * synchronously.
    */
-  whenReadable<T>(read: () => MaybePromise<T>): MaybePromise<T>;
+  whenReadable<T>(read: () => MaybePromise<T>, keys?: readonly string[]): MaybePromise<T>;
   /** Writes the ops as one atomic commit, and returns one result for each op. */
   write(ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]>;
   /** Required for the feature `counters`. */

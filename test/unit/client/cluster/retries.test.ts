@@ -1,6 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
 import { LONG_WRITE, READ, WRITE } from '../../../../src/client/call-guard.js';
-import { CallOrder } from '../../../../src/client/cluster/call-order.js';
 import { describeCall } from '../../../../src/client/cluster/call-route.js';
 import {
   canReplay,
@@ -112,36 +111,5 @@ test('a transaction goes to the leader of its first bucket, and is ordered with 
     bucket: 'eu',
     keys: ['eu a', 'us b'],
     access: 'write',
-  });
-});
-
-describe('the order of calls', () => {
-  test('lets reads and increments of one key overlap, but no other calls', () => {
-    const order = new CallOrder();
-    // Each check enters a call that never leaves, so it affects the later checks of its key.
-    const isFree = (key: string, access: 'read' | 'increment' | 'write'): boolean =>
-      order.whenFree(order.enter([key], access)) === undefined;
-    expect(isFree('a', 'read')).toBe(true);
-    expect(isFree('a', 'read')).toBe(true);
-    expect(isFree('a', 'write')).toBe(false);
-    expect(isFree('a', 'read')).toBe(false);
-    expect(isFree('b', 'increment')).toBe(true);
-    expect(isFree('b', 'increment')).toBe(true);
-    expect(isFree('c', 'write')).toBe(true);
-    expect(isFree('c', 'write')).toBe(false);
-  });
-
-  test('holds a call back until all earlier calls have left, even if one stopped waiting', async () => {
-    const order = new CallOrder();
-    const first = order.enter(['a'], 'write');
-    const second = order.enter(['a', 'b'], 'write');
-    const third = order.enter(['a'], 'write');
-    const free = order.whenFree(third);
-    order.leave(second);
-    expect(order.whenFree(third)).toBeDefined();
-    order.leave(first);
-    await free;
-    order.leave(third);
-    expect(order.size).toBe(0);
   });
 });

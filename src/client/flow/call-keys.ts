@@ -1,0 +1,23 @@
+import { getRouting } from '../../contract/operations/operation-routing.js';
+import type { OperationName } from '../../contract/operations/operation-map.js';
+import { getItemKey } from '../../model/base/sessions/session-state.js';
+import { isRecord } from '../connection-errors.js';
+
+/** Returns a string option. The options need not be valid, because the peer validates them. */
+export function getTextOption(options: unknown, name: string): string | undefined {
+  const value = isRecord(options) ? options[name] : undefined;
+  return typeof value === 'string' ? value : undefined;
+}
+
+/** Lists the distinct keys that a call names, or the prefix of a `clear`, each after its bucket and a space. */
+export function listCallKeys(name: OperationName, argument: unknown, options: unknown): string[] {
+  const { subject } = getRouting(name);
+  const bucket = getTextOption(options, 'bucket') ?? 'default';
+  if (name === 'clear') return [`${bucket} ${getTextOption(options, 'prefix') ?? ''}`];
+  if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
+  if (subject !== 'keyList' && subject !== 'transaction') return [];
+  if (!Array.isArray(argument)) return [];
+  // An item of a transaction may name its own bucket.
+  const toKey = (item: unknown): string => `${getTextOption(item, 'bucket') ?? bucket} ${getItemKey(item)}`;
+  return [...new Set(argument.filter(getItemKey).map(toKey))];
+}

@@ -1,0 +1,74 @@
+/**
+ * Decides when the calls of an embedded peer, or of the client of one peer, start. A call first waits for the
+ * earlier calls of its keys, and then for room in the window. The cluster client uses the same two steps, but
+ * repeats the second for each attempt.
+ */
+import type { MaybePromise } from '../../contract/maybe-promise.js';
+import type { OperationName } from '../../contract/operations/operation-map.js';
+import { getTextOption, listCallKeys } from './call-keys.js';
+import { CallOrder, type KeyAccess } from './call-order.js';
+import { CallWindow, type QueuedCall, type WindowSize } from './call-window.js';
+
+interface ScheduledCall extends QueuedCall {
+  readonly args: readonly unknown[];
+  readonly options: unknown;
+  readonly isWrite: boolean;
+}
+
+/** These calls take several steps, so no peer keeps them in order with later calls. */
+const MULTI_STEP_ACCESS: Partial<Record<OperationName, KeyAccess>> = { clear: 'clear', txn: 'exclusive' };
+
+export class CallScheduler {
+  readonly #order = new CallOrder();
+  readonly #window: CallWindow;
+  readonly #isOrderedByPeer: (bucket: string) => boolean;
+
+  /**
+   * @param isOrderedByPeer whether the peer runs the reads and writes of a bucket in the order of their arrival.
+   *   In any other bucket, it does so only for consecutive writes.
+   */
+  constructor(size: WindowSize, isOrderedByPeer: (bucket: string) => boolean) {
+    this.#window = new CallWindow(size);
+    this.#isOrderedByPeer = isOrderedByPeer;
+  }
+
+  get hasWaitingCalls(): boolean {
+    return this.#window.hasWaitingCalls;
+  }
+
+  /** Whether a call with these options would keep its order even if it started now, without this scheduler. */
+  isInOrder(options: unknown): boolean {
+    if (this.#order.size > 0 || this.hasWaitingCalls) return false;
+    return this.#isOrderedByPeer(getTextOption(options, 'bucket') ?? 'default');
+  }
+
+  /** Returns or throws synchronously if the call need not wait, and `start` does so. */
+  run<T>(call: ScheduledCall, start: () => MaybePromise<T>): MaybePromise<T> {
+    const keys = this.#listOrderedKeys(call);
+    if (!keys) return this.#window.run(call, start);
+    const access = MULTI_STEP_ACCESS[call.name] ?? (call.isWrite ? 'write' : 'read');
+    const ticket = this.#order.enter(keys, access);
+    const enterWindow = (): MaybePromise<T> => this.#window.run(call, start);
+    const enqueue = (resume: () => void): void => {
+      ticket.onFree = resume;
+    };
+    const leave = (): void => this.#order.leave(ticket);
+    let result: MaybePromise<T> | undefined;
+    try {
+      result = ticket.isFree ? enterWindow() : this.#window.wait(call, enqueue, enterWindow);
+      return result;
+    } finally {
+      if (result instanceof Promise) result.then(leave, leave);
+      else leave();
+    }
+  }
+
+  /** Returns `undefined` if the peer keeps the call in order. */
+  #listOrderedKeys({ name, args, options }: ScheduledCall): string[] | undefined {
+    const bucket = getTextOption(options, 'bucket') ?? 'default';
+    const needsOrder = name in MULTI_STEP_ACCESS || !this.#isOrderedByPeer(bucket);
+    if (!needsOrder && this.#order.size === 0) return undefined;
+    const keys = listCallKeys(name, args[0], options);
+    return needsOrder || keys.some((key) => this.#order.has(key)) ? keys : undefined;
+  }
+}

@@ -1,0 +1,85 @@
+import { Fifo } from '../../model/base/collections.js';
+import type { FairShare } from '../../model/base/fair-share.js';
+
+/** The memory of a held call, besides its text. */
+const HELD_CALL_BYTES = 128;
+const POLL_MS = 5;
+/** A connection that can start no call for this long is overloaded, and not merely in a burst. */
+const MAX_BUSY_MS = 5_000;
+
+interface HeldCallsHost {
+  /** Whether a call would be refused now, because earlier calls or replies fill a limit. */
+  isBusy(): boolean;
+  run(call: unknown[]): void;
+}
+
+/**
+ * Delays the pipelined calls of one library client while its connection is busy. The client's window cannot
+ * prevent that state, because it knows neither the size of the replies nor the load of other clients.
+ */
+export class HeldCalls {
+  readonly #host: HeldCallsHost;
+  readonly #memory: FairShare;
+  readonly #callerId: string;
+  /** The calls as JSON, whose size is known. */
+  readonly #calls = new Fifo<string>();
+  #timer: NodeJS.Timeout | undefined;
+  /** Counts polls instead of time, so that a pause of this process does not end the wait. */
+  #busyMs = 0;
+
+  /** @param memory the size of the held calls of all connections */
+  constructor(host: HeldCallsHost, memory: FairShare, callerId: string) {
+    this.#host = host;
+    this.#memory = memory;
+    this.#callerId = callerId;
+  }
+
+  /** Returns `false` if the caller must run the call now. No earlier call is then held. */
+  tryHold(call: readonly unknown[]): boolean {
+    if (this.#calls.length === 0 && !this.#host.isBusy()) {
+      this.#busyMs = 0;
+      return false;
+    }
+    if (this.#busyMs >= MAX_BUSY_MS) return false;
+    const text = stringify(call);
+    if (text === undefined || !this.#memory.hasRoom(this.#callerId, text.length + HELD_CALL_BYTES)) {
+      this.runAll();
+      return false;
+    }
+    this.#memory.charge(this.#callerId, text.length + HELD_CALL_BYTES);
+    this.#calls.push(text);
+    this.#timer ??= setInterval(() => this.#poll(), POLL_MS);
+    return true;
+  }
+
+  #poll(): void {
+    this.#busyMs += POLL_MS;
+    while (this.#calls.length > 0 && !this.#host.isBusy()) {
+      this.#busyMs = 0;
+      this.#runNext();
+    }
+    if (this.#calls.length === 0 || this.#busyMs >= MAX_BUSY_MS) this.runAll();
+  }
+
+  /** Stops waiting. The host refuses the calls for which it has no room. */
+  runAll(): void {
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+    while (this.#calls.length > 0) this.#runNext();
+  }
+
+  #runNext(): void {
+    const text = this.#calls.shift() as string;
+    this.#memory.charge(this.#callerId, -(text.length + HELD_CALL_BYTES));
+    this.#host.run(JSON.parse(text) as unknown[]);
+  }
+}
+
+function stringify(call: readonly unknown[]): string | undefined {
+  try {
+    return JSON.stringify(call);
+  } catch {
+    // The call is nested too deeply, so the dispatcher will reject it.
+    return undefined;
+  }
+}
