@@ -34,6 +34,7 @@ const PROGRAMS = {
       'dist/bench/scenarios/zones.js',
       'copies of a write that cross between 3 simulated zones of 10 peers',
     ],
+    'thin-links': ['dist/bench/scenarios/thin-links.js', 'a join at 64 kbit/s and at 1 Mbit/s'],
     ageing: [
       'dist/bench/scenarios/ageing/main.js',
       'a store after two years of churn, compared with a new one',

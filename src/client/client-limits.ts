@@ -9,7 +9,7 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 export const EPHEMERAL_SYNC_MS = 1_000;
 /** Minimum time between two attempts to connect, in milliseconds. */
 export const REDIAL_INTERVAL_MS = 250;
-/** How long `close` waits for the replies to calls in flight, in milliseconds. */
+/** How long `close` waits for the next reply to a pending call, in milliseconds. */
 export const CLOSE_GRACE_MS = 1_000;
 
 /** A client starts a call while fewer calls and bytes than this are in flight. Both are below a peer's limits. */

@@ -14,11 +14,11 @@ import { isPeerNotReady, isRecord } from './connection-errors.js';
 import { RemoteStreams } from './remote-streams.js';
 import { checkInput } from './request-checks.js';
 import type { PlainSession } from './sessions/plain-session.js';
-import { waitAtMost, sleep } from '../contract/abort.js';
+import { sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
-import { REDIAL_INTERVAL_MS, CLOSE_GRACE_MS, MAX_IN_FLIGHT } from './client-limits.js';
+import { REDIAL_INTERVAL_MS, MAX_IN_FLIGHT } from './client-limits.js';
 import { CallScheduler } from './flow/call-scheduler.js';
-import { getRemainingMs, measureArguments } from './flow/call-window.js';
+import { drainCalls, getRemainingMs, measureArguments } from './flow/call-window.js';
 
 export class RemoteInvoker implements Invoker {
   readonly #connection: Connection;
@@ -150,7 +150,7 @@ export class RemoteInvoker implements Invoker {
   }
 
   close(): Promise<void> {
-    this.#closing ??= waitAtMost(this.#whenIdle(), CLOSE_GRACE_MS).then(() => this.#connection.close());
+    this.#closing ??= drainCalls(this.#whenIdle(), () => this.#inFlight).then(() => this.#connection.close());
     return this.#closing;
   }
 }

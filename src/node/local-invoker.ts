@@ -89,7 +89,7 @@ export function scheduleCalls(invoker: Invoker, { placement }: Services, pending
     call(name, args, options, kind, signal) {
       const { isWrite } = kind;
       // A local read needs no room in the window, and the scheduler would add much to its cost.
-      if (!isWrite && scheduler.isInOrder(options)) return invoker.call(name, args, options, kind, signal);
+      if (!isWrite && scheduler.mayBypass(options)) return invoker.call(name, args, options, kind, signal);
       const call = {
         name,
         args,

@@ -49,6 +49,26 @@ test('a frozen peer delays the others once, by less than a second, and then lear
   expect(received.get(third)?.at(-1)).toBe('gap');
 });
 
+test('heartbeats that overtake waiting messages do not make them look like duplicates', () => {
+  const { publisher, second, third, received, run, publish } = start('mesh');
+  const numbers = Array.from({ length: 130 }, (_, number) => number);
+  third.stop(2_000);
+  for (const number of numbers) {
+    publish([number]);
+    publisher.take({ kind: 'hostAlive', host: 'host' });
+  }
+  run(1_500);
+  expect(received.get(second)).toEqual(numbers);
+});
+
+test('a peer that is cut off only from the publisher learns of its gap from a neighbour', () => {
+  const { world, publisher, third, received, run, publish } = start('mesh');
+  world.network.partition(publisher, third);
+  publish([0]);
+  run(10_000);
+  expect(received.get(third)).toEqual(['gap']);
+});
+
 test('a thin link does not set the pace of the others', () => {
   const { world, second, third, received, run, publish } = start('mesh');
   world.network.getBytesPerMs = (_from, to) => (to === third ? 125 : Infinity);

@@ -10,7 +10,13 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { READ } from '../call-guard.js';
 import { checkInput } from '../request-checks.js';
 import { CallOrder, type OrderTicket } from '../flow/call-order.js';
-import { CallWindow, measureArguments, type QueuedCall } from '../flow/call-window.js';
+import {
+  CallWindow,
+  drainCalls,
+  getRemainingMs,
+  measureArguments,
+  type QueuedCall,
+} from '../flow/call-window.js';
 import { type CallRoute, describeCall, isAdminCall, isVisibleToStreams } from './call-route.js';
 import type { ClusterEndpoint } from './cluster-endpoint.js';
 import type { EndpointPool } from './endpoint-pool.js';
@@ -28,13 +34,12 @@ import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
 import { createLatch, type Latch } from './latch.js';
-import { MAX_TIMER_MS } from '../../contract/limits.js';
-import { CLOSE_GRACE_MS, SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
+import { SESSION_AFFINITY_MS, MAX_IN_FLIGHT, MAX_PENDING_CALLS } from '../client-limits.js';
 
 /** The pause after a call has failed at every endpoint that it may use. */
 const RETRY_BACKOFF = { firstMs: 25, maxMs: 400 };
-/** The result of an attempt that has failed, or has found no endpoint. */
-const TRY_AGAIN = Symbol();
+
+type AttemptResult<T> = { readonly value: T } | 'failed' | 'no-endpoint' | 'all-tried';
 
 /** What the invoker remembers about one session. */
 interface SessionRouting {
@@ -166,9 +171,9 @@ export class ClusterInvoker implements Invoker {
     const extraMs = typeof timeoutMs === 'number' ? Math.max(0, timeoutMs) : 0;
     const deadline = startedAt + this.#timeoutMs + extraMs;
     const ticket = this.#order.enter(listOrderKeys(route, session), route.access);
-    const { name } = route;
     const call: PendingCall<T> = {
-      name,
+      name: route.name,
+      options: route.options,
       bytes,
       route,
       signal,
@@ -182,19 +187,11 @@ export class ClusterInvoker implements Invoker {
     try {
       if (!ticket.isFree || streams) await this.#waitForEarlierCalls(call, streams);
       for (;;) {
-        let pause: Promise<void> | undefined;
         // The endpoint is selected only when the window has room. A pause takes no room.
-        const result = await this.#window.run(call, () => {
-          this.#throwIfEnded(call);
-          const affinity = session?.affinity;
-          const preferred = affinity && startedAt < affinity.until ? affinity.endpoint : undefined;
-          const endpoint = this.#pool.select(route, call.tried, preferred);
-          if (endpoint && !call.tried?.has(endpoint)) return this.#attempt(call, endpoint, session);
-          pause = endpoint ? this.#backOff(call) : this.#waitForEndpoint(call);
-          return TRY_AGAIN;
-        });
-        if (result !== TRY_AGAIN) return result;
-        await pause;
+        const result = await this.#window.run(call, () => this.#attempt(call, session));
+        if (typeof result === 'object') return result.value;
+        if (result === 'no-endpoint') await this.#waitForEndpoint(call);
+        if (result === 'all-tried') await this.#backOff(call);
       }
     } catch (thrown) {
       throw call.mayBeApplied ? toUnknownOutcome(route.name, toRumeurError(thrown)) : thrown;
@@ -205,20 +202,22 @@ export class ClusterInvoker implements Invoker {
     }
   }
 
-  async #attempt<T>(
-    call: PendingCall<T>,
-    endpoint: ClusterEndpoint,
-    session: SessionRouting | undefined,
-  ): Promise<T | typeof TRY_AGAIN> {
+  async #attempt<T>(call: PendingCall<T>, session: SessionRouting | undefined): Promise<AttemptResult<T>> {
+    this.#throwIfEnded(call);
+    const affinity = session?.affinity;
+    const preferred = affinity && call.startedAt < affinity.until ? affinity.endpoint : undefined;
+    const endpoint = this.#pool.select(call.route, call.tried, preferred);
+    if (!endpoint) return 'no-endpoint';
+    if (call.tried?.has(endpoint)) return 'all-tried';
     try {
-      const result = await call.attempt(endpoint, call);
+      const value = await call.attempt(endpoint, call);
       if (session && call.failure?.error.code === 'SESSION_BEHIND') {
         session.affinity = { endpoint, until: performance.now() + SESSION_AFFINITY_MS };
       }
-      return result;
+      return { value };
     } catch (thrown) {
       this.#recordFailure(call, endpoint, toRumeurError(thrown));
-      return TRY_AGAIN;
+      return 'failed';
     }
   }
 
@@ -243,6 +242,7 @@ export class ClusterInvoker implements Invoker {
   }
 
   #waitForEndpoint<T>(call: PendingCall<T>): Promise<void> {
+    this.#throwIfEnded(call);
     if (this.#pool.isRefused) throw this.#pool.explainOutage();
     return waitAtMost(this.#pool.whenChanged(), getRemainingMs(call.deadline));
   }
@@ -284,16 +284,17 @@ export class ClusterInvoker implements Invoker {
 
   stream(name: StreamName, args: ArgsOf<StreamName>, userOptions: unknown = {}): StreamSource {
     checkInput([...args, userOptions]);
-    return new ResumingStream(userOptions, (options) => {
+    return new ResumingStream(userOptions, (options, isResuming) => {
       const route = describeCall(name, args, options, READ);
       const started = this.#run(route, 0, undefined, async (endpoint): Promise<StartedStream> => {
         const source = endpoint.openStream(name, args, options);
         const first = await source.next();
         return { endpoint, source, marker: first.value as StartedStream['marker'] };
       });
-      // A stream that starts from a cursor misses no write, however late it starts.
+      // A stream that starts from a cursor misses no write, however late it starts. One that resumes without
+      // a cursor reports a gap.
       const since = route.options['since'] ?? 'now';
-      if (since !== 'now') return started;
+      if (since !== 'now' || isResuming) return started;
       const settled: Promise<unknown> = Promise.allSettled([started]).then(() =>
         this.#starting.delete(settled),
       );
@@ -311,12 +312,10 @@ export class ClusterInvoker implements Invoker {
   close(): Promise<void> {
     if (this.#pending > 0) this.#idle ??= createLatch();
     const whenIdle = this.#idle?.promise ?? Promise.resolve();
-    this.#closing ??= waitAtMost(whenIdle, CLOSE_GRACE_MS).then(() => this.#pool.close());
+    this.#closing ??= drainCalls(whenIdle, () => this.#pending).then(() => this.#pool.close());
     return this.#closing;
   }
 }
-
-const getRemainingMs = (deadline: number): number => Math.min(MAX_TIMER_MS, deadline - performance.now());
 
 /**
  * Returns the keys under which a call waits for earlier calls. Each session has its own order, so a session

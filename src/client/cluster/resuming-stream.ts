@@ -1,7 +1,7 @@
 /**
  * A watch, feed or subscription that continues at another endpoint when its connection closes. A watch or
  * feed resumes from its last cursor. A subscription misses the messages that are published in between, and
- * reports that gap. An outage of any length ends no stream.
+ * reports that gap. An outage of any length ends no stream that has started.
  */
 import { sleep } from '../../contract/abort.js';
 import type { StreamItem, StreamSource } from '../../contract/invoker.js';
@@ -27,7 +27,7 @@ export interface StartedStream {
   readonly marker: StreamItem;
 }
 
-type StartStream = (options: unknown) => Promise<StartedStream>;
+type StartStream = (options: unknown, isResuming: boolean) => Promise<StartedStream>;
 
 export class ResumingStream implements StreamSource {
   readonly started: Promise<RumeurError | undefined>;
@@ -66,7 +66,7 @@ export class ResumingStream implements StreamSource {
 
   async #run(options: unknown, start: StartStream): Promise<undefined> {
     while (!this.#isEnded) {
-      const started = await start(this.#addCursor(options)).catch((thrown: unknown) =>
+      const started = await start(this.#addCursor(options), this.#isDisconnected).catch((thrown: unknown) =>
         this.#waitToRetry(thrown),
       );
       if (!started) continue;
@@ -80,7 +80,8 @@ export class ResumingStream implements StreamSource {
       } catch (error) {
         if (!RESUMABLE.includes(toRumeurError(error).code)) throw error;
         this.#repeatable = new Map(this.#recent);
-        this.#reportDisconnection();
+        this.#isDisconnected = true;
+        this.#report('disconnected');
       } finally {
         endpoint.openStreams--;
         void source.return?.();
@@ -88,19 +89,12 @@ export class ResumingStream implements StreamSource {
     }
   }
 
-  /** @throws the error of a failed start, unless an outage has caused it */
+  /** @throws the error of a failed start, unless the stream is resuming and a retry may succeed */
   async #waitToRetry(thrown: unknown): Promise<undefined> {
     const { code, retryable } = toRumeurError(thrown);
-    // After an outage, a peer may refuse the stream until it has caught up.
-    const isTemporary = code === 'PEER_UNREACHABLE' || (this.#isDisconnected && retryable);
-    if (!isTemporary) throw thrown;
-    this.#reportDisconnection();
+    const isTemporary = retryable || RESUMABLE.includes(code);
+    if (!this.#isDisconnected || !isTemporary) throw thrown;
     await sleep(REDIAL_INTERVAL_MS);
-  }
-
-  #reportDisconnection(): void {
-    if (!this.#isDisconnected) this.#report('disconnected');
-    this.#isDisconnected = true;
   }
 
   #reportStart(): void {

@@ -4,15 +4,17 @@ import { getItemKey } from '../../model/base/sessions/session-state.js';
 import { isRecord } from '../connection-errors.js';
 
 /** Returns a string option. The options need not be valid, because the peer validates them. */
-export function getTextOption(options: unknown, name: string): string | undefined {
+function getTextOption(options: unknown, name: string): string | undefined {
   const value = isRecord(options) ? options[name] : undefined;
   return typeof value === 'string' ? value : undefined;
 }
 
+export const getBucketOption = (options: unknown): string => getTextOption(options, 'bucket') ?? 'default';
+
 /** Lists the distinct keys that a call names, or the prefix of a `clear`, each after its bucket and a space. */
 export function listCallKeys(name: OperationName, argument: unknown, options: unknown): string[] {
   const { subject } = getRouting(name);
-  const bucket = getTextOption(options, 'bucket') ?? 'default';
+  const bucket = getBucketOption(options);
   if (name === 'clear') return [`${bucket} ${getTextOption(options, 'prefix') ?? ''}`];
   if (subject === 'key') return [`${bucket} ${getItemKey(argument)}`];
   if (subject !== 'keyList' && subject !== 'transaction') return [];

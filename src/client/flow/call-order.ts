@@ -13,7 +13,7 @@ export interface OrderTicket {
   /** The number of earlier calls and groups that it still waits for. */
   blockers: number;
   isFree: boolean;
-  /** Set it if the ticket is not free. It runs before any later call of these keys becomes free. */
+  /** The caller's callback for a ticket that must wait. It runs before any later call of these keys becomes free. */
   onFree: (() => void) | undefined;
 }
 
@@ -40,6 +40,12 @@ export class CallOrder {
   /** Whether an unsettled call acts on the key. */
   has(key: string): boolean {
     return this.#newest.has(key) || [...this.#prefixes.values()].some((prefix) => key.startsWith(prefix));
+  }
+
+  /** Lists the keys with a prefix whose newest call still waits. */
+  listWaitingKeys(prefix: string): string[] {
+    const groups = [...this.#newest.values()];
+    return groups.filter(({ key, last }) => !last.isFree && key.startsWith(prefix)).map(({ key }) => key);
   }
 
   /**

@@ -5,18 +5,19 @@
  */
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getTextOption, listCallKeys } from './call-keys.js';
+import { getBucketOption, listCallKeys } from './call-keys.js';
 import { CallOrder, type KeyAccess } from './call-order.js';
 import { CallWindow, type QueuedCall, type WindowSize } from './call-window.js';
 
 interface ScheduledCall extends QueuedCall {
   readonly args: readonly unknown[];
-  readonly options: unknown;
   readonly isWrite: boolean;
 }
 
 /** These calls take several steps, so no peer keeps them in order with later calls. */
 const MULTI_STEP_ACCESS: Partial<Record<OperationName, KeyAccess>> = { clear: 'clear', txn: 'exclusive' };
+/** These calls name no keys, but must not overtake a write that waits for an earlier call of its key. */
+const RANGE_CALLS: readonly OperationName[] = ['invalidate', 'keys', 'entries'];
 
 export class CallScheduler {
   readonly #order = new CallOrder();
@@ -37,12 +38,12 @@ export class CallScheduler {
   }
 
   /** Whether a call with these options would keep its order even if it started now, without this scheduler. */
-  isInOrder(options: unknown): boolean {
+  mayBypass(options: unknown): boolean {
     if (this.#order.size > 0 || this.hasWaitingCalls) return false;
-    return this.#isOrderedByPeer(getTextOption(options, 'bucket') ?? 'default');
+    return this.#isOrderedByPeer(getBucketOption(options));
   }
 
-  /** Returns or throws synchronously if the call need not wait, and `start` does so. */
+  /** If the call need not wait, `start` runs at once, and its result or exception is passed on unchanged. */
   run<T>(call: ScheduledCall, start: () => MaybePromise<T>): MaybePromise<T> {
     const keys = this.#listOrderedKeys(call);
     if (!keys) return this.#window.run(call, start);
@@ -65,7 +66,8 @@ export class CallScheduler {
 
   /** Returns `undefined` if the peer keeps the call in order. */
   #listOrderedKeys({ name, args, options }: ScheduledCall): string[] | undefined {
-    const bucket = getTextOption(options, 'bucket') ?? 'default';
+    const bucket = getBucketOption(options);
+    if (this.hasWaitingCalls && RANGE_CALLS.includes(name)) return this.#order.listWaitingKeys(`${bucket} `);
     const needsOrder = name in MULTI_STEP_ACCESS || !this.#isOrderedByPeer(bucket);
     if (!needsOrder && this.#order.size === 0) return undefined;
     const keys = listCallKeys(name, args[0], options);

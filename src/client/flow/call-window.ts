@@ -1,20 +1,28 @@
 /** Limits the calls in flight, so that a burst waits at its caller instead of overloading the peer. */
+import { waitAtMost } from '../../contract/abort.js';
 import { MAX_TIMER_MS } from '../../contract/limits.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { Fifo } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
+import { CLOSE_GRACE_MS, MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
+import { getBucketOption } from './call-keys.js';
 
-/** A call starts while fewer calls and bytes than this are in flight. */
 export interface WindowSize {
-  readonly calls: number;
-  readonly bytes: number;
+  calls: number;
+  bytes: number;
+}
+
+/** The calls of one bucket. Its size counts those in flight. */
+interface BucketQueue extends WindowSize {
+  readonly name: string;
+  readonly waiting: Fifo<() => void>;
 }
 
 export interface QueuedCall {
   readonly name: OperationName;
+  readonly options: unknown;
   /** From `measureArguments`. */
   readonly bytes: number;
   /** A `performance.now()` value, or `Infinity`. */
@@ -32,13 +40,24 @@ export function measureArguments(input: unknown, depth = 0): number {
   return bytes;
 }
 
+/** Returns `undefined` for a call that never waits. No bucket name starts with `@`. */
+function findQueueName({ name, options }: QueuedCall): string | undefined {
+  const { subject } = getRouting(name);
+  // A burst must delay neither the renewal of a lock nor an operator.
+  if (subject === 'lock' || subject === 'admin' || subject === 'peer') return undefined;
+  if (subject === 'message' || name === 'subscribe') return '@topics';
+  return subject === 'transaction' ? '@transactions' : getBucketOption(options);
+}
+
+/** Each bucket has its own queue, so that a bucket without a leader or a holder cannot stop the others. */
 export class CallWindow {
   readonly #size: WindowSize;
-  readonly #waiting = new Fifo<() => void>();
-  #calls = 0;
-  #bytes = 0;
+  /** The buckets that have calls in flight. */
+  readonly #queues = new Map<string, BucketQueue>();
+  readonly #total = { calls: 0, bytes: 0 };
   #waitingBytes = 0;
 
+  /** @param size the limit for a lone bucket. All buckets together get about twice as much. */
   constructor(size: WindowSize) {
     this.#size = size;
   }
@@ -48,31 +67,43 @@ export class CallWindow {
     return this.#waitingBytes > 0;
   }
 
-  get #hasRoom(): boolean {
-    return this.#calls < this.#size.calls && this.#bytes < this.#size.bytes;
-  }
-
-  /** Starts a call when there is room, in the order of the calls. @throws the errors of `wait` */
-  run<T>(call: QueuedCall, start: () => MaybePromise<T>): MaybePromise<T> {
-    // A burst must not delay the renewal of a lock, and the waiters of a lock must not block its release.
-    if (getRouting(call.name).subject === 'lock') return start();
-    if (this.#hasRoom && this.#waiting.length === 0) return this.#start(call, start);
-    return this.wait(
-      call,
-      (resume) => this.#waiting.push(resume),
-      () => this.#start(call, start),
+  /** Applies the dynamic threshold of `FairShare`. An idle bucket may always start a call. */
+  #hasRoom({ calls, bytes }: BucketQueue): boolean {
+    if (calls === 0) return true;
+    return (
+      calls + this.#total.calls < 2 * this.#size.calls && bytes + this.#total.bytes < 2 * this.#size.bytes
     );
   }
 
-  #start<T>({ bytes }: QueuedCall, start: () => MaybePromise<T>): MaybePromise<T> {
+  /** Starts a call when there is room, after the earlier calls of its bucket. @throws the errors of `wait` */
+  run<T>(call: QueuedCall, start: () => MaybePromise<T>): MaybePromise<T> {
+    const name = findQueueName(call);
+    if (name === undefined) return start();
+    const queue = this.#queues.get(name) ?? { name, calls: 0, bytes: 0, waiting: new Fifo() };
+    if (queue.waiting.length === 0 && this.#hasRoom(queue)) return this.#start(queue, call, start);
+    return this.wait(
+      call,
+      (resume) => queue.waiting.push(resume),
+      () => this.#start(queue, call, start),
+    );
+  }
+
+  #count(queue: BucketQueue, calls: number, bytes: number): void {
+    queue.calls += calls;
+    queue.bytes += bytes;
+    this.#total.calls += calls;
+    this.#total.bytes += bytes;
+  }
+
+  #start<T>(queue: BucketQueue, { bytes }: QueuedCall, start: () => MaybePromise<T>): MaybePromise<T> {
     const result = start();
     if (!(result instanceof Promise)) return result;
-    this.#calls++;
-    this.#bytes += bytes;
+    if (queue.calls === 0) this.#queues.set(queue.name, queue);
+    this.#count(queue, 1, bytes);
     const onSettled = (): void => {
-      this.#calls--;
-      this.#bytes -= bytes;
-      while (this.#waiting.length > 0 && this.#hasRoom) this.#waiting.shift()?.();
+      this.#count(queue, -1, -bytes);
+      while (queue.waiting.length > 0 && this.#hasRoom(queue)) queue.waiting.shift()?.();
+      if (queue.calls === 0) this.#queues.delete(queue.name);
     };
     result.then(onSettled, onSettled);
     return result;
@@ -107,10 +138,11 @@ export class CallWindow {
         signal?.throwIfAborted();
         return start();
       };
-      const timer = setTimeout(onTimeout, Math.min(MAX_TIMER_MS, getRemainingMs(deadline)));
+      const timer = setTimeout(onTimeout, getRemainingMs(deadline));
       this.#waitingBytes += bytes;
       enqueue(() => {
-        if (!isWaiting) return;
+        // If the deadline has passed, the timer is about to fire.
+        if (!isWaiting || getRemainingMs(deadline) === 0) return;
         stopWaiting();
         resolve(startUnlessAborted());
       });
@@ -118,5 +150,17 @@ export class CallWindow {
   }
 }
 
-export const getRemainingMs = (deadline: number): number =>
-  Math.max(0, Math.ceil(deadline - performance.now()));
+/** The result is a valid delay for a timer. */
+export function getRemainingMs(deadline: number): number {
+  const remainingMs = Math.ceil(deadline - performance.now());
+  return Math.min(MAX_TIMER_MS, Math.max(0, remainingMs));
+}
+
+/** Waits for the pending calls of a closing client, until none has settled for `CLOSE_GRACE_MS`. */
+export async function drainCalls(whenIdle: Promise<void>, countPending: () => number): Promise<void> {
+  let pending;
+  do {
+    pending = countPending();
+    await waitAtMost(whenIdle, CLOSE_GRACE_MS);
+  } while (countPending() < pending);
+}

@@ -53,7 +53,12 @@ const fetchHello = (url: string, options: DialOptions): Promise<Hello | undefine
           resolve(hello);
         };
         const timer = setTimeout(finish, options.timeoutMs);
-        return { received: (bytes) => finish(parseHello(bytes)), ended: () => undefined, closed: finish };
+        return {
+          received: (bytes) => finish(parseHello(bytes)),
+          receiving: () => undefined,
+          ended: () => undefined,
+          closed: finish,
+        };
       },
     });
   });

@@ -122,6 +122,7 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
       try {
         const source = shared.stream(...args);
         return {
+          started: Promise.resolve(source.started).then((error) => error && toOwnError(error)),
           next: () => source.next().catch(rethrowAsOwn),
           async return() {
             if (source.return) return source.return();
@@ -141,9 +142,13 @@ function createHandleInvoker(shared: Invoker, release: () => Promise<void>): Inv
 }
 
 /** Converts the `RumeurError` of another copy of the package, so that `instanceof` works for the caller. */
-function rethrowAsOwn(thrown: unknown): never {
-  if (thrown instanceof RumeurError) throw thrown;
+function toOwnError<E>(thrown: E): E | RumeurError {
+  if (thrown instanceof RumeurError) return thrown;
   const { name, code, message, hint, details } = Object(thrown) as RumeurError;
-  if (name !== 'RumeurError') throw thrown;
-  throw new RumeurError(code, message, { ...(hint !== undefined && { hint }), details, cause: thrown });
+  if (name !== 'RumeurError') return thrown;
+  return new RumeurError(code, message, { ...(hint !== undefined && { hint }), details, cause: thrown });
+}
+
+function rethrowAsOwn(thrown: unknown): never {
+  throw toOwnError(thrown);
 }

@@ -64,7 +64,7 @@ export class Retirement {
 
   /** A neighbour that refuses this peer has applied its eviction. */
   onUnlinked(turn: Turn, { goodbye }: Link): void {
-    if (this.#request === undefined || goodbye !== 'PEER_REFUSED') return;
+    if (this.#request === undefined || goodbye !== 'EVICTED') return;
     turn.reply(this.#request, { kind: 'done' });
     this.#request = undefined;
   }

@@ -146,11 +146,11 @@ export class TombstoneCollector {
     const dots = limits.reduce((all, vector) => all.intersect(vector), bucket.vector.clone());
     // The cursor of a slow consumer can have so many gaps that the GC watermark would not fit in a message.
     if (holds.length > 0 && isFragmented(dots)) return undefined;
-    const lacksConsent = hasNoMembers || this.#awaitsFirstPeer();
+    const mayMissHolders = hasNoMembers || this.#awaitsFirstPeer();
     return {
       dots,
       heldAfter: Math.min(...holds.map(({ expiredUpTo }) => expiredUpTo)),
-      upTo: lacksConsent ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
+      upTo: mayMissHolders ? createStamp(turn.wall - this.#core.options.evictAfterMs) : undefined,
     };
   }
 

@@ -25,6 +25,10 @@ export class PubSub implements Component {
   readonly handlers: MessageHandlers = {
     topic: (turn, link, message) => this.#receive(turn, link, message),
     topicSeqs: (turn, _link, message) => this.#gaps.onAnnouncement(turn, message),
+    // A neighbour subscribes when it has lost its path to a sender.
+    subscribeSender: (turn, link, { wanted }) => {
+      if (wanted) this.#announce(turn, [link]);
+    },
   };
 
   readonly inputs: InputHandlers = {
@@ -49,7 +53,9 @@ export class PubSub implements Component {
       return;
     }
     this.#lastSeq++;
-    const header = this.#transient.nextHeader();
+    const { peer, session } = this.#core.self;
+    // The queue sets `n` when it sends the message.
+    const header = { peer, sender: session, n: 0, hops: 1 };
     const message: Topic = { type: 'topic', ...header, seq: this.#lastSeq, topic, message: text };
     this.#deliver(turn, message);
     this.#queue.add(message, request);

@@ -68,7 +68,9 @@ export class TopicQueue {
       if (targets.some((link) => this.#stalls.has(link))) return;
       this.#queue.shift();
       this.#bytes -= measure(message);
-      this.#transient.send(turn, message, from, targets);
+      // Other transient messages overtake the queue, and a receiver ignores numbers that come far too late.
+      const numbered = from ? message : { ...message, ...this.#transient.nextHeader() };
+      this.#transient.send(turn, numbered, from, targets);
       if (typeof source === 'number') turn.reply(source, { kind: 'done' });
     }
   }

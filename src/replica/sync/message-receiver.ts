@@ -23,7 +23,7 @@ const LARGE_MESSAGE_BYTES = 32 * 2 ** 10;
 
 /**
  * A peer acknowledges a steady stream at this interval, because the sender's pings and heartbeats may wait
- * behind it. The rate is half of the slowest supported link, so lighter traffic cannot have filled a link.
+ * behind it. A stream counts from half the rate of the slowest supported link.
  */
 const PROGRESS_ACK = { intervalMs: 250, minBytesPerMs: 4 };
 

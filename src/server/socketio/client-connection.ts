@@ -15,6 +15,8 @@ import {
 import type { WriteResult } from '../../contract/types/rows.js';
 import type { FairShare } from '../../model/base/fair-share.js';
 import { SOME_KEY } from '../../model/security/grant.js';
+import type { OperationName } from '../../contract/operations/operation-map.js';
+import { getRouting } from '../../contract/operations/operation-routing.js';
 import { HeldCalls } from './held-calls.js';
 import { pingOwner } from './owner-pings.js';
 import { createCallListError, isCallList, isPipelinedCall, parseCall } from './parse-call.js';
@@ -123,7 +125,7 @@ export class ClientConnection implements FullCaller {
     });
     socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
-      this.#held?.runAll();
+      this.#held?.releaseAll();
       this.watches.stopAll();
       this.#disconnected.abort();
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
@@ -134,7 +136,7 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const host = { isBusy: () => this.#isBusy(), run: (call: unknown[]) => this.#runCall(call) };
+    const host = { isFull: () => this.#isFull(), run: (call: unknown[]) => this.#runCall(call) };
     this.#held = new HeldCalls(host, shared.heldBytes, auth.callerId ?? socket.id);
     const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
     const { valueBytes, valueDepth } = this.limits;
@@ -227,8 +229,7 @@ export class ClientConnection implements FullCaller {
     for (const call of calls) {
       if (isPipelinedCall(call)) {
         const [, event] = call;
-        // A probe must show that the peer is alive, however busy the connection is.
-        const isHeld = event !== PROBE_EVENT && this.#held?.tryHold(call);
+        const isHeld = !isUrgent(event) && this.#held?.tryHold(call);
         if (!isHeld) this.#runCall(call);
       } else {
         // No reply can name a call without an id, so it fails like a malformed packet.
@@ -251,7 +252,7 @@ export class ClientConnection implements FullCaller {
     return computeShare(this.limits.clientBufferBytes, this.limits.pendingWriteBytes, this.#shared.bytes);
   }
 
-  #isBusy(): boolean {
+  #isFull(): boolean {
     if (this.#shared.stopping) return false;
     // The other half is for the streams, which end if the buffer is full.
     if (this.#outbox.size > this.limits.clientBufferBytes / 2) return true;
@@ -411,6 +412,12 @@ export class ClientConnection implements FullCaller {
     if (error.code === 'INTERNAL') this.#shared.report(error, event);
     return this.auth.redactError(error).toBody();
   }
+}
+
+/** A probe must show that the peer is alive, and a lock must not expire, however many calls are held. */
+function isUrgent(event: unknown): boolean {
+  if (typeof event !== 'string') return false;
+  return event === PROBE_EVENT || getRouting(event as OperationName).subject === 'lock';
 }
 
 function describeEvent(event: unknown): string {

@@ -3,18 +3,20 @@ import type { FairShare } from '../../model/base/fair-share.js';
 
 /** The memory of a held call, besides its text. */
 const HELD_CALL_BYTES = 128;
+/** Twice what the window of a client allows, which leaves room for calls that have timed out. */
+const MAX_HELD_CALLS = 4_000;
 const POLL_MS = 5;
 /** A connection that can start no call for this long is overloaded, and not merely in a burst. */
-const MAX_BUSY_MS = 5_000;
+const MAX_HOLD_STALL_MS = 5_000;
 
 interface HeldCallsHost {
   /** Whether a call would be refused now, because earlier calls or replies fill a limit. */
-  isBusy(): boolean;
+  isFull(): boolean;
   run(call: unknown[]): void;
 }
 
 /**
- * Delays the pipelined calls of one library client while its connection is busy. The client's window cannot
+ * Delays the pipelined calls of one library client while its connection is full. The client's window cannot
  * prevent that state, because it knows neither the size of the replies nor the load of other clients.
  */
 export class HeldCalls {
@@ -25,7 +27,7 @@ export class HeldCalls {
   readonly #calls = new Fifo<string>();
   #timer: NodeJS.Timeout | undefined;
   /** Counts polls instead of time, so that a pause of this process does not end the wait. */
-  #busyMs = 0;
+  #stalledMs = 0;
 
   /** @param memory the size of the held calls of all connections */
   constructor(host: HeldCallsHost, memory: FairShare, callerId: string) {
@@ -36,14 +38,14 @@ export class HeldCalls {
 
   /** Returns `false` if the caller must run the call now. No earlier call is then held. */
   tryHold(call: readonly unknown[]): boolean {
-    if (this.#calls.length === 0 && !this.#host.isBusy()) {
-      this.#busyMs = 0;
+    if (this.#calls.length === 0 && !this.#host.isFull()) {
+      this.#stalledMs = 0;
       return false;
     }
-    if (this.#busyMs >= MAX_BUSY_MS) return false;
+    if (this.#stalledMs >= MAX_HOLD_STALL_MS) return false;
     const text = stringify(call);
-    if (text === undefined || !this.#memory.hasRoom(this.#callerId, text.length + HELD_CALL_BYTES)) {
-      this.runAll();
+    if (text === undefined || !this.#hasRoom(text)) {
+      this.releaseAll();
       return false;
     }
     this.#memory.charge(this.#callerId, text.length + HELD_CALL_BYTES);
@@ -52,17 +54,22 @@ export class HeldCalls {
     return true;
   }
 
-  #poll(): void {
-    this.#busyMs += POLL_MS;
-    while (this.#calls.length > 0 && !this.#host.isBusy()) {
-      this.#busyMs = 0;
-      this.#runNext();
-    }
-    if (this.#calls.length === 0 || this.#busyMs >= MAX_BUSY_MS) this.runAll();
+  #hasRoom(text: string): boolean {
+    if (this.#calls.length >= MAX_HELD_CALLS) return false;
+    return this.#memory.hasRoom(this.#callerId, text.length + HELD_CALL_BYTES);
   }
 
-  /** Stops waiting. The host refuses the calls for which it has no room. */
-  runAll(): void {
+  #poll(): void {
+    this.#stalledMs += POLL_MS;
+    while (this.#calls.length > 0 && !this.#host.isFull()) {
+      this.#stalledMs = 0;
+      this.#runNext();
+    }
+    if (this.#calls.length === 0 || this.#stalledMs >= MAX_HOLD_STALL_MS) this.releaseAll();
+  }
+
+  /** Passes all calls to the host, which refuses them if it is still full, and drops them if the client has left. */
+  releaseAll(): void {
     clearInterval(this.#timer);
     this.#timer = undefined;
     while (this.#calls.length > 0) this.#runNext();

@@ -134,7 +134,10 @@ test('the leaders abort a transaction whose coordinator has stopped before the d
   expect(await readBoth('stopped')).toEqual([0, 0]);
 });
 
-test('if the last step is lost, recovery applies the commit before a session gets its reply', async () => {
+test.each([
+  ['in-session', { session: 'new' }],
+  ['plain', {}],
+])('if the last step is lost, recovery applies the commit before the reply: %s', async (key, options) => {
   let hasLostOne = false;
   interceptCommands((command) => {
     if (command.do !== 'finish' || !command.commit) return undefined;
@@ -142,8 +145,8 @@ test('if the last step is lost, recovery applies the commit before a session get
     hasLostOne = true;
     return Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost'));
   });
-  expect(await commit(atOffice, transfer('lost'), { session: 'new' })).toMatchObject({ value: { ok: true } });
-  expect(await us.bucket('us').get('lost')).toBe(5);
+  expect(await commit(atOffice, transfer(key), options)).toMatchObject({ value: { ok: true } });
+  expect(await us.bucket('us').get(key)).toBe(5);
 });
 
 test('deleting the decider unlocks the keys of the other buckets', async () => {

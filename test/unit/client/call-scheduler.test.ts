@@ -45,7 +45,7 @@ describe('the order of calls', () => {
 });
 
 describe('a full window', () => {
-  const CALL: QueuedCall = { name: 'set', bytes: 0, deadline: Infinity, signal: undefined };
+  const CALL: QueuedCall = { name: 'set', options: {}, bytes: 0, deadline: Infinity, signal: undefined };
 
   function fillWindow() {
     const window = new CallWindow({ calls: 1, bytes: 1 });
@@ -70,6 +70,10 @@ describe('a full window', () => {
     void window.run({ ...CALL, bytes: MAX_WAITING_BYTES }, () => 1);
     await expect(window.run(CALL, () => 1)).rejects.toMatchObject({ code: 'OVERLOADED' });
     release();
+  });
+
+  test('does not delay the calls of another bucket', () => {
+    expect(fillWindow().window.run({ ...CALL, options: { bucket: 'other' } }, () => 'done')).toBe('done');
   });
 
   test('does not delay the renewal of a lock', () => {

@@ -69,7 +69,7 @@ describe('defaults', () => {
         subject: {
           operationsPerSecond: 1000,
           bytesPerSecond: 2 ** 22,
-          watches: 256,
+          watches: 32,
           connections: 32,
           pendingRequests: 250,
           storedKeys: 10_000,

@@ -142,3 +142,18 @@ test('kill -9 leaves only whole backups, and a later backup removes the partial 
   await waitForSuccess(a, restartedAt);
   expect(readdirSync(to)).not.toContain(partial[0]);
 });
+
+test('an evicted peer that keeps running takes no backup', async () => {
+  const a = await cluster.start('a', { port: 0 });
+  const b = await cluster.start('b', { port: 0, peers: [a.url], backup: { to, everyMs: 1000 } });
+  await waitForSuccess(b);
+  await a.value('removePeer', b.id, { evict: true });
+  await eventually(
+    'the last backup is long overdue',
+    async () => Number((await b.status()).backup?.ageMs) > 8000,
+    {
+      everyMs: 200,
+      withinMs: 30_000,
+    },
+  );
+});

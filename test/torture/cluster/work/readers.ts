@@ -41,9 +41,10 @@ class BucketReader {
       this.#name = `${this.#kind} ${client.name} ${this.#bucket.name}`;
       let isOpen = false;
       try {
-        const items = await this.#open(client.db);
-        isOpen = true;
-        for await (const item of items) this.#apply(item);
+        for await (const item of await this.#open(client.db)) {
+          isOpen = true;
+          this.#apply(item);
+        }
         this.#onEnd('no error');
       } catch (error) {
         const isOutage = error instanceof RumeurError && error.code === 'PEER_UNREACHABLE';

@@ -110,6 +110,6 @@ test('a transaction goes to the leader of its first bucket, and is ordered with 
     target: 'leader',
     bucket: 'eu',
     keys: ['eu a', 'us b'],
-    access: 'write',
+    access: 'exclusive',
   });
 });

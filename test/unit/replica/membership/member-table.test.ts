@@ -197,7 +197,7 @@ describe('manual eviction', () => {
     subject.clear();
     expect(tryEvict(subject, id('B'))).toBeUndefined();
     expect(formatMembers(subject)).toBe('B@5!');
-    expect(subject.sent('goodbye', b)).toMatchObject([{ code: 'PEER_REFUSED' }]);
+    expect(subject.sent('goodbye', b)).toMatchObject([{ code: 'EVICTED' }]);
     const [eviction] = subject.sent('members', a);
     receiveMembers(subject, a, member('B', 6000));
     expect(formatMembers(subject)).toBe('B@6!');
@@ -205,9 +205,9 @@ describe('manual eviction', () => {
     const bystander = new TestReplica();
     const link = bystander.connect('B');
     bystander.receive(bystander.connect('A'), eviction as PeerMessage);
-    expect(bystander.sent('goodbye', link)).toMatchObject([{ code: 'PEER_REFUSED' }]);
+    expect(bystander.sent('goodbye', link)).toMatchObject([{ code: 'EVICTED' }]);
     const whileBanned = bystander.connect('B');
-    expect(bystander.sent('goodbye', whileBanned)).toMatchObject([{ code: 'PEER_REFUSED' }]);
+    expect(bystander.sent('goodbye', whileBanned)).toMatchObject([{ code: 'EVICTED' }]);
 
     subject.handle({ kind: 'linkClosed', link: b, reason: 'refused' });
     subject.handle({ kind: 'addPeer', request: 1, url: 'http://b:1' });

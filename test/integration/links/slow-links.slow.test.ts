@@ -1,0 +1,72 @@
+import { expect, test } from '@jest/globals';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '../../../src/client/connect.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
+
+const track = closeAfterEach();
+const peers = new EmbeddedPeers();
+
+async function startPair() {
+  const gossip = { discovery: false, pingMs: 1_000, pingTimeoutMs: 3_000 };
+  const listener = await peers.start('listener', { gossip });
+  const proxy = track(await Proxy.to(listener.port, { noDelay: true }));
+  const dialler = await peers.start('dialler', { gossip, peers: [proxy.port] });
+  await dialler.whenSynced();
+  return { listener, dialler, proxy };
+}
+
+test.each(['listener', 'dialler'] as const)(
+  'the %s sends a value that takes longer than the ping timeout',
+  async (sender) => {
+    const pair = await startPair();
+    pair.proxy.bytesPerSecond = 40_000;
+    await pair[sender].set('photo', 'x'.repeat(200_000));
+    const hasSpread = async (): Promise<boolean> =>
+      (await pair.listener.has('photo')) && pair.dialler.has('photo');
+    await eventually('both peers have the value', hasSpread, { withinMs: 25_000 });
+    expect(pair.proxy.connections).toBe(1);
+  },
+);
+
+test('a subscriber learns of the messages that its peer has missed in a partition', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  const warnings: string[] = [];
+  const db = track(await connect(dialler.url, { onWarning: ({ code }) => warnings.push(code) }));
+  const news = db.subscribe('news');
+  await news.ready;
+  const next = news.next();
+  proxy.partition();
+  await eventually('the link has closed', async () =>
+    (await listener.getPeers()).every(({ state }) => state !== 'connected'),
+  );
+  await listener.publish('news', 'lost');
+  proxy.heal();
+  await eventually('the gap is reported', () => warnings.includes('MESSAGES_LOST'), { withinMs: 20_000 });
+  await listener.publish('news', 'later');
+  expect(await next).toMatchObject({ value: { message: 'later' } });
+});
+
+test('the streams of a cluster client outlast an outage, and report it', async () => {
+  const timeoutMs = 2_000;
+  const peer = await peers.start('a');
+  const proxy = track(await Proxy.to(peer.port));
+  const db = track(await connect({ endpoints: [`localhost:${proxy.port}`], discover: false, timeoutMs }));
+  const statuses: string[] = [];
+  const change = db.watch().next();
+  const news = db.subscribe('news', { onStatus: (status) => statuses.push(status) });
+  const message = news.next();
+  await news.ready;
+  proxy.partition();
+  await peer.set('key', 1);
+  // The length of the outage is the subject of this test.
+  await sleep(1.5 * timeoutMs);
+  proxy.heal();
+  expect(await change).toMatchObject({ value: { key: 'key' } });
+  await eventually('the subscription has resumed', () => statuses.includes('gap'));
+  expect(statuses).toEqual(['disconnected', 'reconnected', 'gap']);
+  await peer.publish('news', 1);
+  expect(await message).toMatchObject({ value: { message: 1 } });
+});
