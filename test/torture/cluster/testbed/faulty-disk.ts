@@ -24,9 +24,11 @@ function intercept(name: 'writev' | 'fdatasync', file: string): void {
   const faulty = (...args: unknown[]): void => {
     const fault = readFault(file);
     const done = args.at(-1) as (error: Error) => void;
+    // A failed flush would count as corruption. A local file system refuses the write instead.
+    const isRefused = fault === 'full' && name === 'writev';
     if (fault === 'slow') setTimeout(original, SLOW_DISK_MS, ...args);
     else if (fault === 'hung') setTimeout(faulty, POLL_MS, ...args);
-    else if (fault === 'full') setImmediate(done, Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }));
+    else if (isRefused) setImmediate(done, Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }));
     else original(...args);
   };
   Object.assign(fs, { [name]: faulty });
