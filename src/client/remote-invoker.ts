@@ -18,7 +18,7 @@ import { sleep } from '../contract/abort.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../contract/operations/operation-map.js';
 import { REDIAL_INTERVAL_MS, MAX_IN_FLIGHT } from './client-limits.js';
 import { CallScheduler } from './flow/call-scheduler.js';
-import { drainCalls, getRemainingMs, measureArguments } from './flow/call-window.js';
+import { CallWindow, drainCalls, getRemainingMs, measureArguments } from './flow/call-window.js';
 
 export class RemoteInvoker implements Invoker {
   readonly #connection: Connection;
@@ -27,7 +27,7 @@ export class RemoteInvoker implements Invoker {
   readonly #streams: RemoteStreams;
   readonly #reconnectListeners = new Set<() => void>();
   readonly #scheduler = new CallScheduler(
-    MAX_IN_FLIGHT,
+    new CallWindow(MAX_IN_FLIGHT),
     (bucket) => this.limits.orderedBuckets?.includes(bucket) ?? false,
   );
   #inFlight = 0;

@@ -220,7 +220,7 @@ export interface KeyValueStore extends KeyReader {
    * move, the watch reports only the latest state of each changed key.
    * @throws `DISK_FULL` or `DISK_FAILED` if emitted changes may have been undone (watch again, then read the
    *   current values); `WATCH_OVERFLOW` if more than 64 MiB of changes are unread (resume from
-   *   `details.cursor`); `INTERNAL` if a faulty peer sent a value that is not JSON
+   *   `details.cursor`, if it is present); `INTERNAL` if a faulty peer sent a value that is not JSON
    */
   watch<T = Json>(options?: FeedOptions & { readonly since?: undefined }): AsyncStream<PeerChange<T>>;
   /** With the `since` option, `watch` behaves like `changes`. */

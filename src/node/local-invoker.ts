@@ -19,7 +19,9 @@ import { openFeed, RoutedWatch, type StreamScope } from '../services/watch/route
 import type { Subscriptions } from '../services/define-operation.js';
 import { assert } from '../model/base/errors.js';
 import { CallScheduler } from '../client/flow/call-scheduler.js';
-import { measureArguments } from '../client/flow/call-window.js';
+import { MAX_WAITING_BYTES } from '../client/client-limits.js';
+import { processHeap } from '../runtime/js-heap.js';
+import { CallWindow, measureArguments } from '../client/flow/call-window.js';
 import { pollUntil } from '../contract/poll-until.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 
@@ -68,6 +70,7 @@ export function createLocalInvoker(
 
 /** The share of the peer's limits on pending writes that its own application may fill. */
 const WINDOW_SHARE = 1 / 4;
+const WAITING_HEAP_SHARE = 1 / 8;
 /** The limits of leader buckets and forwarded calls are not configurable, and are above this. */
 const MAX_EMBEDDED_CALLS = 5_000;
 /** An embedded peer has no option `timeoutMs`, but a call must not start long after its caller has given up. */
@@ -81,9 +84,9 @@ const CLOSE_POLL = { intervalMs: 5, timeoutMs: 30_000 };
 export function scheduleCalls(invoker: Invoker, { placement }: Services, pendingWrites: number): Invoker {
   const calls = Math.min(MAX_EMBEDDED_CALLS, WINDOW_SHARE * pendingWrites);
   const orderedBuckets = new Set(placement.listOrderedBuckets());
-  const scheduler = new CallScheduler({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, (bucket) =>
-    orderedBuckets.has(bucket),
-  );
+  const maxWaitingBytes = Math.min(MAX_WAITING_BYTES, WAITING_HEAP_SHARE * processHeap.maxBytes);
+  const window = new CallWindow({ calls, bytes: WINDOW_SHARE * MAX_WRITE_BYTES }, maxWaitingBytes);
+  const scheduler = new CallScheduler(window, (bucket) => orderedBuckets.has(bucket));
   return {
     ...invoker,
     call(name, args, options, kind, signal) {

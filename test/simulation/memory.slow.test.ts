@@ -143,9 +143,12 @@ describe('a leader bucket', () => {
     return [cluster, leader, follower];
   }
 
-  test('rejects new keys when the leader has full memory, even if they are sent through a follower', () => {
-    const [cluster, leader, follower] = openVoters();
-    setMemory(leader, 'full');
+  test('rejects new keys when all voters have full memory, even if they are sent through a follower', () => {
+    const [cluster] = openVoters();
+    for (const voter of cluster.world.peers) setMemory(voter, 'full');
+    // The first leader steps aside.
+    cluster.within(5_000);
+    const follower = cluster.world.peers.find((peer) => !cluster.leaders.includes(peer)) as SimPeer;
     expect(cluster.execute(follower, write('new', '1'))).toMatchObject({ code: 'MEMORY_FULL' });
     expect(cluster.execute(follower, write('old', '2'))).toHaveProperty('rows');
     expect(cluster.execute(follower, write('old', null))).toHaveProperty('rows');

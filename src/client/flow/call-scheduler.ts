@@ -7,7 +7,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getBucketOption, listCallKeys } from './call-keys.js';
 import { CallOrder, type KeyAccess } from './call-order.js';
-import { CallWindow, type QueuedCall, type WindowSize } from './call-window.js';
+import type { CallWindow, QueuedCall } from './call-window.js';
 
 interface ScheduledCall extends QueuedCall {
   readonly args: readonly unknown[];
@@ -28,8 +28,8 @@ export class CallScheduler {
    * @param isOrderedByPeer whether the peer runs the reads and writes of a bucket in the order of their arrival.
    *   In any other bucket, it does so only for consecutive writes.
    */
-  constructor(size: WindowSize, isOrderedByPeer: (bucket: string) => boolean) {
-    this.#window = new CallWindow(size);
+  constructor(window: CallWindow, isOrderedByPeer: (bucket: string) => boolean) {
+    this.#window = window;
     this.#isOrderedByPeer = isOrderedByPeer;
   }
 

@@ -9,7 +9,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import { CLOSE_GRACE_MS, MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
 import { getBucketOption } from './call-keys.js';
 
-export interface WindowSize {
+interface WindowSize {
   calls: number;
   bytes: number;
 }
@@ -52,13 +52,15 @@ function findQueueName({ name, options }: QueuedCall): string | undefined {
 /** Each bucket has its own queue, so that a bucket without a leader or a holder cannot stop the others. */
 export class CallWindow {
   readonly #size: WindowSize;
+  readonly #maxWaitingBytes: number;
   /** The buckets that have calls in flight. */
   readonly #queues = new Map<string, BucketQueue>();
   readonly #total = { calls: 0, bytes: 0 };
   #waitingBytes = 0;
 
   /** @param size the limit for a lone bucket. All buckets together get about twice as much. */
-  constructor(size: WindowSize) {
+  constructor(size: WindowSize, maxWaitingBytes = MAX_WAITING_BYTES) {
+    this.#maxWaitingBytes = maxWaitingBytes;
     this.#size = size;
   }
 
@@ -123,7 +125,10 @@ export class CallWindow {
         hint: 'wait for some calls to settle before making more',
       });
     return new Promise((resolve, reject) => {
-      if (this.#waitingBytes > MAX_WAITING_BYTES) throw refuse('OVERLOADED', 'too many calls are waiting');
+      // Asking for twice the size leaves room for small calls during a flood of large ones.
+      if (this.#waitingBytes + 2 * call.bytes > this.#maxWaitingBytes && this.hasWaitingCalls) {
+        throw refuse('OVERLOADED', 'too many calls are waiting');
+      }
       let isWaiting = true;
       const stopWaiting = (): void => {
         isWaiting = false;

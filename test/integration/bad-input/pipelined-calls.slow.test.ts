@@ -120,11 +120,11 @@ test('the replies to the first calls of a packet count against the bandwidth of 
   expect(new Set(codes)).toEqual(new Set(['OK', 'RATE_LIMITED']));
 });
 
-test('a packet cannot fill the backlog beyond its limit', async () => {
+test('the calls of a packet wait while their replies fill the backlog', async () => {
   const { peer, socket } = await start({ limits: { token: { bytesPerSecond: 2 ** 40 } } });
   await peer.set('web/1', 'x'.repeat(1_000_000));
   const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
-  expect(new Set(codes)).toEqual(new Set(['OK', 'OVERLOADED']));
+  expect(new Set(codes)).toEqual(new Set(['OK']));
 });
 
 test('a call that waits for the disk does not delay the reply to a later one', async () => {

@@ -201,17 +201,17 @@ test('a stalled client, and peers that are all silent, lose no connection', asyn
   expect(await write).toMatchObject({ code: 'KEY_INVALID' });
 });
 
-test('calls, long calls and streams end when no peer responds', async () => {
+test('calls and long calls end when no peer responds, and a stream reports it', async () => {
   const { proxies, db } = await openProxied({ timeoutMs: 3000 });
-  const watch = db.watch();
+  const status = new Promise((onStatus) => void db.watch({ onStatus }).next());
   await db.get('k');
   for (const proxy of proxies) proxy.hold('both');
-  const calls = [db.set('a', 1), db.clear({ prefix: 'b' }), db.get('c'), watch.next()];
-  const [setCode, clearCode, getCode, watchCode] = await Promise.all(calls.map(getOutcomeCode));
+  const calls = [db.set('a', 1), db.clear({ prefix: 'b' }), db.get('c')];
+  const [setCode, clearCode, getCode] = await Promise.all(calls.map(getOutcomeCode));
   expect(setCode).toBe('OUTCOME_UNKNOWN');
   expect(clearCode).toBe('OUTCOME_UNKNOWN');
   expect(getCode).toMatch(/TIMEOUT|PEER_UNREACHABLE/);
-  expect(watchCode).toBe('PEER_UNREACHABLE');
+  expect(await status).toBe('disconnected');
 });
 
 test('messages stay in order on one connection, and a stopping peer passes on its last write', async () => {

@@ -88,7 +88,7 @@ describe('when the connection drops', () => {
   });
 });
 
-test('a slow reader loses no feed items, and can resume a watch that overflowed', async () => {
+test('a slow reader loses no feed items, and a watch that overflows offers no stale cursor', async () => {
   const peer = await openPeer();
   const db = track(await connect(peer.url));
   const feed = db.changes();
@@ -100,10 +100,9 @@ test('a slow reader loses no feed items, and can resume a watch that overflowed'
     if (key !== undefined) seen.add(key);
     if (seen.size === keys.length) break;
   }
-  const error = (await watch.toArray().catch((thrown: unknown) => thrown)) as { details: { cursor: string } };
+  const error = await watch.toArray().catch((thrown: unknown) => thrown);
   expect(error).toMatchObject({ code: 'WATCH_OVERFLOW' });
-  const resumed = db.changes({ since: error.details.cursor });
-  expect((await resumed.next()).value).toHaveProperty('key');
+  expect(error).not.toHaveProperty('details.cursor');
 }, 60_000);
 
 test('a batch above the message limit is rejected, and the connection stays open', async () => {

@@ -16,8 +16,8 @@ const peer = await Peer.open({
   log: { level: 'silent' },
 });
 const value = 'x'.repeat(Number(valueBytes));
-/** The number of writes issued per event loop turn. It deliberately exceeds the `pendingWrites` limit. */
-const WRITES_PER_TURN = 300;
+/** The number of writes issued per event loop turn. It deliberately exceeds the memory for waiting calls. */
+const WRITES_PER_TURN = 500;
 const codes = {};
 let written = 0;
 let inFlight = 0;

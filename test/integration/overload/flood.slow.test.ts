@@ -25,6 +25,7 @@ test.each(DURABILITIES)(
     const folder = mkdtempSync(join(tmpdir(), 'rumeur-flood-'));
     try {
       const { stdout } = await promisify(execFile)(process.execPath, [
+        '--max-old-space-size=192',
         CHILD,
         folder,
         durability,
@@ -34,11 +35,10 @@ test.each(DURABILITIES)(
       const { written, codes, peakBytes, slowestMs } = JSON.parse(stdout) as FloodResult;
       expect(written).toBeGreaterThan(0);
       expect(Object.keys(codes)).toEqual(['OVERLOADED']);
-      // Up to 20 MB of writes may be queued for the replica, and 8 MiB for the disk. The rest of the limit
+      // Up to 30 MB of writes may wait for the replica, and 8 MiB for the disk. The rest of the limit
       // allows for garbage that has not been collected yet.
       expect(peakBytes).toBeLessThan(200e6);
-      // The limit is generous to allow for busy machines. It still fails if a read has to wait for all
-      // pending writes.
+      // The limit is generous to allow for busy machines.
       expect(slowestMs).toBeLessThan(3000);
     } finally {
       rmSync(folder, { recursive: true });

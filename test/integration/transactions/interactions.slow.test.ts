@@ -28,7 +28,9 @@ test('an embedded commit replies only after it has unlocked its keys', async () 
   const onReply = jest.fn();
   const committed = peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit().then(onReply);
   await reached;
-  await expect(peer.set('bob', 2, us)).rejects.toMatchObject({ code: 'KEY_LOCKED' });
+  // A write through `peer` would wait for the commit.
+  const refusal = await fetch(`${peer.url}/key/bob?bucket=us`, { method: 'PUT', body: '2' });
+  expect(await refusal.json()).toMatchObject({ code: 'KEY_LOCKED' });
   expect(onReply).not.toHaveBeenCalled();
   release();
   await committed;

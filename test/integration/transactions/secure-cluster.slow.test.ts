@@ -46,7 +46,7 @@ test('a peer finishes a transaction in a bucket that has moved to it without the
   interceptCommands((command) =>
     command.do === 'finish' ? Promise.reject(new RumeurError('OUTCOME_UNKNOWN', 'lost')) : undefined,
   );
-  expect((await write(hq, 'pending', 'ledger', 'moved')).value).toMatchObject({ ok: true });
+  expect((await write(hq, 'pending', 'ledger', 'moved')).error).toMatchObject({ code: 'OUTCOME_UNKNOWN' });
   await hq.updateBucket('moved', { on: ['shop=lyon'] });
   await waitForHolders(hq, 'moved', ['shop']);
   jest.restoreAllMocks();

@@ -227,7 +227,7 @@ test('a linearizable getMany does not show a write without the transaction that 
     .mockImplementationOnce(async () => {
       committed = commit(atOffice, transfer('cause'));
       await reached;
-      await us.bucket('us').set('effect', 1);
+      await call(atUs, 'set', 'effect', 1, { bucket: 'us' });
     })
     .mockImplementationOnce(function (this: ConsensusBucket) {
       release();
