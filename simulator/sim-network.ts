@@ -297,8 +297,9 @@ export class SimNetwork<Peer extends NetworkPeer> {
     const queuedMs = Math.max(0, to.transmittedAt - now);
     for (let sent = SEGMENT_BYTES; sent < size; sent += SEGMENT_BYTES) {
       this.#arrive(to, distanceMs + queuedMs + sent / bytesPerMs, () => {
-        if (to.open && to.peer.incarnation === to.incarnation)
+        if (to.open && to.peer.incarnation === to.incarnation) {
           to.peer.take({ kind: 'receiving', link: to.link });
+        }
       });
     }
     to.transmittedAt = now + queuedMs + size / bytesPerMs;

@@ -216,8 +216,9 @@ export class CallGuard {
     const open = (): AsyncIterator<StreamItem, unknown> => {
       this.lifetime.check();
       const onStatus = options?.onStatus ?? ((status) => this.#warnOfGap(status));
-      if (typeof onStatus !== 'function')
+      if (typeof onStatus !== 'function') {
         throw new RumeurError('ARGUMENT_INVALID', 'option "onStatus" must be a function');
+      }
       const sentOptions = options?.onStatus ? { ...options, onStatus: undefined } : options;
       const source: StreamSource = this.invoker.stream(
         name,

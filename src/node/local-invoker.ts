@@ -22,6 +22,8 @@ import { CallScheduler } from '../client/flow/call-scheduler.js';
 import { MAX_WAITING_BYTES } from '../client/client-limits.js';
 import { processHeap } from '../runtime/js-heap.js';
 import { CallWindow, measureArguments } from '../client/flow/call-window.js';
+import type { OperationName } from '../contract/operations/operation-map.js';
+import { getRouting } from '../contract/operations/operation-routing.js';
 import { pollUntil } from '../contract/poll-until.js';
 import { MAX_WRITE_BYTES } from '../runtime/pending-requests.js';
 
@@ -68,7 +70,7 @@ export function createLocalInvoker(
   };
 }
 
-/** The share of the peer's limits on pending writes that its own application may fill. */
+/** The share of the peer's limits on pending writes that the window of its own application has. */
 const WINDOW_SHARE = 1 / 4;
 const WAITING_HEAP_SHARE = 1 / 8;
 /** The limits of leader buckets and forwarded calls are not configurable, and are above this. */
@@ -77,11 +79,20 @@ const MAX_EMBEDDED_CALLS = 5_000;
 const MAX_QUEUE_WAIT_MS = 60_000;
 const CLOSE_POLL = { intervalMs: 5, timeoutMs: 30_000 };
 
+function isKeyCall(name: OperationName): boolean {
+  const { subject } = getRouting(name);
+  return subject === 'key' || subject === 'keyList';
+}
+
 /**
  * Keeps the calls of a key in order, and makes a burst wait. `close` first lets the waiting calls start.
  * @param pendingWrites the setting `limits.pendingWrites`
  */
-export function scheduleCalls(invoker: Invoker, { placement }: Services, pendingWrites: number): Invoker {
+export function scheduleCalls(
+  invoker: Invoker,
+  { engine, placement }: Services,
+  pendingWrites: number,
+): Invoker {
   const calls = Math.min(MAX_EMBEDDED_CALLS, WINDOW_SHARE * pendingWrites);
   const orderedBuckets = new Set(placement.listOrderedBuckets());
   const maxWaitingBytes = Math.min(MAX_WAITING_BYTES, WAITING_HEAP_SHARE * processHeap.maxBytes);
@@ -91,8 +102,9 @@ export function scheduleCalls(invoker: Invoker, { placement }: Services, pending
     ...invoker,
     call(name, args, options, kind, signal) {
       const { isWrite } = kind;
-      // A local read needs no room in the window, and the scheduler would add much to its cost.
-      if (!isWrite && scheduler.mayBypass(options)) return invoker.call(name, args, options, kind, signal);
+      // The scheduler would add a fifth to the cost of a local call, so it starts only under load.
+      const hasRoom = !isWrite || (isKeyCall(name) && engine.writeLoad < WINDOW_SHARE);
+      if (hasRoom && scheduler.mayBypass(options)) return invoker.call(name, args, options, kind, signal);
       const call = {
         name,
         args,

@@ -60,6 +60,8 @@ export interface Engine {
   /** Whether this peer has already applied a write with this idempotency key. */
   hasIdempotencyRecord(bucket: BucketName, idempotencyKey: string): boolean;
 
+  /** The share of their limits that the pending writes fill, from 0 to about 1. */
+  readonly writeLoad: number;
   /**
    * Applies `ops` in one commit, and resolves when the commit has reached the configured durability.
    * @param map converts the results, so that the caller does not need to chain a second promise
@@ -67,13 +69,12 @@ export interface Engine {
   write<T>(bucket: BucketName, ops: readonly LocalOp[], map: (results: readonly OpResult[]) => T): Promise<T>;
   /** Sets the causes that all later calls of `write` record in a bucket. */
   setWriteCauses(bucket: BucketName, causes: readonly Cause[] | undefined): void;
-  /** Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued. */
-  whenApplied(): Promise<void> | undefined;
   /**
-   * Like `whenApplied`, for a read. If the read runs as soon as the promise resolves, it sees no later write of
-   * these keys.
+   * Resolves when all queued writes are readable or have failed. Returns `undefined` if none is queued.
+   * @param keys for a read: only the writes of these keys count. Their later writes wait until the callbacks of
+   *   the promise have run.
    */
-  whenReadable(keys: readonly string[]): Promise<void> | undefined;
+  whenApplied(keys?: readonly string[]): Promise<void> | undefined;
   /** Resolves when all readable writes are on disk. Rejects if `failure` is set, or the store fails. */
   whenFlushed(): Promise<void>;
   /** Like `whenFlushed`, but the writes need only survive a crash of the process. */

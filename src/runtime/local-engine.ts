@@ -102,6 +102,10 @@ export class LocalEngine implements Engine {
     return this.supervisor.incarnation.failure;
   }
 
+  get writeLoad(): number {
+    return this.supervisor.incarnation.loop?.writeLoad ?? 0;
+  }
+
   get #core(): ReplicaCore {
     return this.supervisor.incarnation.replica.core;
   }
@@ -176,12 +180,8 @@ export class LocalEngine implements Engine {
     else this.#causes.delete(bucket);
   }
 
-  whenApplied(): Promise<void> | undefined {
-    return this.supervisor.incarnation.loop?.whenApplied();
-  }
-
-  whenReadable(keys: readonly string[]): Promise<void> | undefined {
-    return this.supervisor.incarnation.loop?.whenReadable(keys);
+  whenApplied(keys?: readonly string[]): Promise<void> | undefined {
+    return this.supervisor.incarnation.loop?.whenApplied(keys);
   }
 
   async whenWritten(): Promise<void> {

@@ -1,5 +1,6 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
+import type { LocalOp } from '../model/write-op.js';
 import type {
   OpResult,
   ReplicaInput,
@@ -57,8 +58,11 @@ export class WriteGroup {
    * writes are readable or have failed.
    */
   readers: (() => void)[] | undefined = [];
-  /** Whether any callback was added to `readers`. */
-  hasReaders = false;
+  /** The keys of the reads that have waited for this group. */
+  readKeys: Set<string> | undefined;
+  /** The ops that `#writtenKeys` lacks. Only a read adds them, so that writes alone do not pay for the set. */
+  readonly unindexed: (readonly LocalOp[])[] = [];
+  #writtenKeys: Set<string> | undefined;
   resolve: () => void = () => undefined;
   reject: (error: RumeurError) => void = () => undefined;
 
@@ -69,7 +73,16 @@ export class WriteGroup {
     });
   }
 
+  writesAny(keys: readonly string[]): boolean {
+    this.#writtenKeys ??= new Set();
+    for (let ops = this.unindexed.pop(); ops; ops = this.unindexed.pop()) {
+      for (const { key } of ops) this.#writtenKeys.add(key);
+    }
+    return keys.some((key) => this.#writtenKeys?.has(key));
+  }
+
   notifyReaders(): void {
+    this.unindexed.length = 0;
     for (const notify of this.readers ?? []) notify();
     this.readers = undefined;
   }
@@ -96,8 +109,19 @@ export class PendingRequests {
     this.#maxWrites = maxWrites;
   }
 
+  /** The share of the limits that the pending writes fill, from 0 to about 1. */
+  get load(): number {
+    return Math.max(this.#writes / this.#maxWrites, this.#bytes / MAX_WRITE_BYTES);
+  }
+
   get hasUnappliedWrites(): boolean {
     return this.#groups.at(-1)?.readers !== undefined;
+  }
+
+  /** Whether a read of one of these keys waits for the newest group. */
+  hasWaitingRead(ops: readonly LocalOp[]): boolean {
+    const readKeys = this.#groups.at(-1)?.readKeys;
+    return readKeys !== undefined && ops.some(({ key }) => readKeys.has(key));
   }
 
   registerTables(tables: TableRegistry): void {
@@ -131,13 +155,19 @@ export class PendingRequests {
    * @param isFirst whether the write starts a new `ReplicaInput`, and therefore a new write group
    * @param map converts the results of the ops for the caller
    */
-  write<T>(isFirst: boolean, bytes: number, map: (results: readonly OpResult[]) => T): Promise<T> {
+  write<T>(
+    isFirst: boolean,
+    ops: readonly LocalOp[],
+    bytes: number,
+    map: (results: readonly OpResult[]) => T,
+  ): Promise<T> {
     let group = this.#groups.at(-1);
     if (isFirst || !group) {
       group = new WriteGroup();
       this.#groups.push(group);
     }
     const index = group.writes;
+    group.unindexed.push(ops);
     group.writes++;
     group.bytes += bytes;
     this.#writes++;
@@ -152,12 +182,15 @@ export class PendingRequests {
   /**
    * Resolves when every write submitted so far has been applied or has failed. Returns `undefined` if no
    * write is pending.
+   * @param keys if given, only the writes of these keys count, in any bucket
    */
-  whenApplied(): Promise<void> | undefined {
-    const group = this.#groups.at(-1);
+  whenApplied(keys?: readonly string[]): Promise<void> | undefined {
+    if (!this.hasUnappliedWrites) return undefined;
+    const group = this.#groups.findLast((pending) => !keys || (pending.readers && pending.writesAny(keys)));
     const readers = group?.readers;
     if (!readers) return undefined;
-    group.hasReaders = true;
+    group.readKeys ??= new Set();
+    for (const key of keys ?? []) group.readKeys.add(key);
     return new Promise((resolve) => {
       readers.push(resolve);
     });

@@ -88,8 +88,6 @@ export class ReplicaLoop {
     pause: (link) => this.#transport?.pause(link),
     resume: (link) => this.#transport?.resume(link),
   });
-  /** The keys of the reads that wait for the newest group of writes. */
-  readonly #awaitedKeys = new Set<string>();
   /** Whether the last turn has woken reads. They run when the loop yields, and must precede the next writes. */
   #hasWokenReads = false;
   #scheduled = false;
@@ -131,6 +129,10 @@ export class ReplicaLoop {
     return this.#failure;
   }
 
+  get writeLoad(): number {
+    return this.#requests.load;
+  }
+
   /** Set while a disk write has been pending for too long without either completing or failing. */
   get stalled(): Stall | undefined {
     return this.#stalled;
@@ -170,29 +172,16 @@ export class ReplicaLoop {
     for (const op of ops) bytes += estimateOpSize(op);
     const rejection = this.#failure ?? this.#stalled?.error ?? this.#requests.checkCapacity(bytes);
     if (rejection) return Promise.reject(rejection);
-    const hasWaitingReads = this.#awaitedKeys.size > 0;
     // An earlier read of the key must not see this write.
-    if (hasWaitingReads && ops.some(({ key }) => this.#awaitedKeys.has(key))) this.#inbox.endTurn();
+    if (this.#requests.hasWaitingRead(ops)) this.#inbox.endTurn();
     const isFirst = this.#inbox.write({ bucket, ops }, bytes);
-    if (hasWaitingReads && isFirst) this.#awaitedKeys.clear();
     this.#schedule();
-    return this.#requests.write(isFirst, bytes, map);
+    return this.#requests.write(isFirst, ops, bytes, map);
   }
 
-  /**
-   * Resolves when all writes submitted so far are readable or have failed. Returns `undefined` if no write is
-   * pending.
-   */
-  whenApplied(): Promise<void> | undefined {
-    return this.#requests.whenApplied();
-  }
-
-  /** See `Engine.whenReadable`. */
-  whenReadable(keys: readonly string[]): Promise<void> | undefined {
-    const applied = this.whenApplied();
-    if (!applied) return undefined;
-    for (const key of keys) this.#awaitedKeys.add(key);
-    return applied;
+  /** See `Engine.whenApplied`. */
+  whenApplied(keys?: readonly string[]): Promise<void> | undefined {
+    return this.#requests.whenApplied(keys);
   }
 
   whenWritten(): Promise<void> {
@@ -374,7 +363,7 @@ export class ReplicaLoop {
   #acknowledge(written: readonly WriteOutcome[]): void {
     const group = this.#requests.recordOutcomes(written);
     if (!group) return;
-    if (group.hasReaders) this.#hasWokenReads = true;
+    if (group.readKeys) this.#hasWokenReads = true;
     const { durability } = this.#options;
     if (durability === 'memory') {
       this.#requests.settle(group);

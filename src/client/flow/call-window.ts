@@ -35,8 +35,9 @@ export function measureArguments(input: unknown, depth = 0): number {
   if (typeof input === 'string') return input.length;
   if (typeof input !== 'object' || input === null || depth === MAX_INPUT_DEPTH) return 0;
   let bytes = 0;
-  for (const item of Array.isArray(input) ? input : Object.values(input))
+  for (const item of Array.isArray(input) ? input : Object.values(input)) {
     bytes += measureArguments(item, depth + 1);
+  }
   return bytes;
 }
 

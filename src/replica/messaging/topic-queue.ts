@@ -81,12 +81,14 @@ export class TopicQueue {
     const { acknowledged } = link.flow;
     const stall = this.#stalls.get(link);
     if (stall && acknowledged < stall.targetBytes) return;
-    if (canPush(link)) this.#stalls.delete(link);
-    else
+    if (canPush(link)) {
+      this.#stalls.delete(link);
+    } else {
       this.#stalls.set(link, {
         endsAt: awake + MAX_LINK_STALL_MS,
         targetBytes: acknowledged + ACK_EVERY_BYTES,
       });
+    }
   }
 
   /** Stops waiting for the links that have stayed full. */

@@ -212,7 +212,7 @@ export class KvService implements Reads, EngineListener {
 
   /**
    * Runs `read` once all earlier writes to the bucket are visible to reads.
-   * @param keys the keys whose later writes the read must not see
+   * @param keys the keys of the read, if they are known. It then sees no later write of them.
    */
   whenReadable<T>(
     bucket: BucketState,
@@ -474,8 +474,8 @@ class GossipEngine implements BucketEngine {
     this.#latency = latency;
   }
 
-  whenReadable<T>(read: () => MaybePromise<T>, keys: readonly string[] = []): MaybePromise<T> {
-    const applied = this.#engine.whenReadable(keys);
+  whenReadable<T>(read: () => MaybePromise<T>, keys?: readonly string[]): MaybePromise<T> {
+    const applied = this.#engine.whenApplied(keys);
     return applied ? applied.then(read) : read();
   }
 

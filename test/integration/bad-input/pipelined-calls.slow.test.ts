@@ -135,8 +135,10 @@ test('a call that waits for the disk does not delay the reply to a later one', a
 });
 
 test('a library client that does not pipeline gets its session update in the acknowledgement', async () => {
-  const { peer, socket } = await start();
-  expect(await call(socket, 'set', 'web/1', '1', {})).toMatchObject({ seen: { added: peer.sessionToken() } });
+  const { socket } = await start();
+  const reply = await call(socket, 'set', 'web/1', '1', {});
+  const [writerId] = (reply.value as { version: string }).version.split('.');
+  expect(reply).toMatchObject({ seen: { added: expect.stringContaining(`!default.${String(writerId)}.`) } });
 });
 
 test('a session update during a transaction cannot keep its keys locked', async () => {

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Server, type Socket } from 'socket.io';
 import { connect, type Database } from '../../../src/client/connect.js';
+import { parseSession } from '../../../src/model/base/session-token.js';
 import { CLIENTS_PATH, LIMITS_EVENT } from '../../../src/contract/client-handshake.js';
 import {
   CALLS_EVENT,
@@ -89,7 +90,7 @@ test('a reply packet has one session update, which covers all of its writes', as
   const { received } = await capturePackets(() => Promise.all([db.set('a', 1), db.set('b', 2)]));
   expect(received).toHaveLength(1);
   expect(JSON.stringify(received).match(/seen|session/g)).toEqual(['seen']);
-  expect(db.sessionToken()).toBe(peer.sessionToken());
+  expect([...parseSession(db.sessionToken()).rows.values()]).toMatchObject([{ seqs: [1, 2] }]);
 });
 
 test('a repeated write with an old version does not hide a newer write of its packet', async () => {

@@ -115,8 +115,9 @@ export const burstMessages: OperatorAction = async ({ deployment, choose }) => {
         await repeatAtOnce(count, (number) => publisher.db.publish(topic, [number, text]));
         published = count;
       } catch (error) {
-        if (recorder.isHealthy)
+        if (recorder.isHealthy) {
           recorder.fail(`failure in a healthy cluster: publish: ${describeError(error)}`);
+        }
       }
     },
     async finish() {

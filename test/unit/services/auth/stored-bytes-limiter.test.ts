@@ -16,7 +16,7 @@ test('the reads of many accounts share one limit in each turn of the event loop'
   const readAtOnce = (): void => {
     for (let account = 0; account < 100; account++) readMebibyte(account);
   };
-  expect(readAtOnce).toThrow(expect.objectContaining({ code: 'OVERLOADED' }) as unknown as Error);
+  expect(readAtOnce).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
   await nextTurn();
   expect(() => readMebibyte(0)).not.toThrow();
 });
