@@ -8,10 +8,10 @@ const result = (): OpResult[] => [{ found: false, cell: [] }];
 test('matches a write to its own result when the result of an earlier rejected write arrives late', async () => {
   const requests = new PendingRequests(100);
   const startsGroup = true;
-  const rejected = requests.write(startsGroup, 1, (results) => results);
+  const rejected = requests.write(startsGroup, [], 1, (results) => results);
   requests.rejectAll(new RumeurError('DISK_FAILED', 'the disk is slow'), 'all');
   await expect(rejected).rejects.toMatchObject({ code: 'DISK_FAILED' });
-  const later = requests.write(startsGroup, 1, (results) => results);
+  const later = requests.write(startsGroup, [], 1, (results) => results);
   const first = result();
   const second = result();
   for (const outcome of [first, second]) {
