@@ -27,6 +27,7 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'config',
     'net',
+    'contract/abort',
     'replica/core/inputs-and-effects',
     'replica/core/rate-limits',
   ],

@@ -14,7 +14,7 @@ const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 /**
  * Sends no request. The client keeps no idle connection, so the caller need not close it.
  *
- * @param timeoutMs how long one attempt waits for the headers of its response, and then for the body
+ * @param timeoutMs how long one attempt waits for the headers of its response, and then for each chunk
  * @throws RumeurError `CONFIG_INVALID` for a missing driver or an invalid endpoint
  */
 export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
@@ -106,6 +106,7 @@ async function readBody(body: Readable, timeoutMs: number): Promise<Buffer> {
   let size = 0;
   try {
     for await (const chunk of body as AsyncIterable<Buffer>) {
+      timer.refresh();
       size += chunk.length;
       if (size > MAX_RESPONSE_BYTES) throw createCodedError('ResponseTooLarge');
       chunks.push(chunk);

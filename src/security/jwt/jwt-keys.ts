@@ -1,3 +1,4 @@
+import { waitAtMost } from '../../contract/abort.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { SecurityHooks } from '../credentials.js';
 import type { KeySource } from './key-sources.js';
@@ -5,6 +6,8 @@ import type { PublicKey } from './public-keys.js';
 
 /** How many tokens may wait for one load. Further tokens are checked against the current keys. */
 const MAX_WAITING_TOKENS = 1024;
+/** Tokens wait for a load only this long after its start, because a Socket.IO client must authenticate in 5 s. */
+const MAX_LOAD_WAIT_MS = 3000;
 const MAX_ERROR_LENGTH = 200;
 
 /**
@@ -18,6 +21,7 @@ export class JwtKeys {
   #keys: readonly PublicKey[];
   #error: string | undefined;
   #loading: Promise<void> | undefined;
+  #loadedOrOverdue: Promise<void> | undefined;
   #loadedAt = -Infinity;
   #waitingTokens = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -52,14 +56,15 @@ export class JwtKeys {
     if (hasCooledDown) this.#startLoad();
     if (this.#waitingTokens >= MAX_WAITING_TOKENS) return;
     this.#waitingTokens++;
-    await this.#loading;
+    await this.#loadedOrOverdue;
     this.#waitingTokens--;
   }
 
   #startLoad(): void {
-    if (this.#closed.signal.aborted) return;
+    if (this.#closed.signal.aborted || this.#loading) return;
     clearTimeout(this.#timer);
-    this.#loading ??= this.#load();
+    this.#loading = this.#load();
+    this.#loadedOrOverdue = waitAtMost(this.#loading, MAX_LOAD_WAIT_MS);
   }
 
   async #load(): Promise<void> {

@@ -8,8 +8,8 @@ import { parseJwks, parsePemKeys, type PublicKey } from './public-keys.js';
 const FILE_RELOAD_MS = 1000;
 const SERVER_RELOAD_MS = 60_000;
 const SERVER_COOLDOWN_MS = 5000;
-/** Shorter than the time that a Socket.IO client has to authenticate. */
-const FETCH_TIMEOUT_MS = 3000;
+/** A download fails after this long without progress. DNS, TCP and TLS need several round trips of up to 1 s. */
+const STALL_MS = 10_000;
 const MAX_JWKS_BYTES = 2 ** 18;
 
 export interface KeySource {
@@ -78,14 +78,14 @@ export function createServerSource(url: string, copyPath: string): KeySource {
 
 async function download(url: string, closed: AbortSignal): Promise<string> {
   const request = new AbortController();
-  const abort = (): void => request.abort(new Error(`no response within ${FETCH_TIMEOUT_MS} ms`));
-  const timer = setTimeout(abort, FETCH_TIMEOUT_MS);
+  const abort = (): void => request.abort(new Error(`no response within ${STALL_MS} ms`));
+  const timer = setTimeout(abort, STALL_MS);
   closed.addEventListener('abort', abort);
   try {
     // A redirect could lead to an unencrypted URL.
     const response = await fetch(url, { redirect: 'manual', signal: request.signal });
     if (!response.ok) throw new Error(`HTTP ${response.status}`);
-    return await readBody(response);
+    return await readBody(response, () => timer.refresh());
   } catch (thrown) {
     // The message of `fetch` itself is only "fetch failed".
     const { message } = toRumeurError((thrown as Error).cause ?? thrown);
@@ -98,11 +98,12 @@ async function download(url: string, closed: AbortSignal): Promise<string> {
   }
 }
 
-async function readBody({ body }: Response): Promise<string> {
+async function readBody({ body }: Response, onProgress: () => void): Promise<string> {
   if (!body) return '';
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of body as AsyncIterable<Uint8Array>) {
+    onProgress();
     bytes += chunk.length;
     if (bytes > MAX_JWKS_BYTES) throw new Error(`the response exceeds ${MAX_JWKS_BYTES} bytes`);
     chunks.push(chunk);

@@ -6,6 +6,7 @@ import { createServer, type IncomingMessage, type RequestListener } from 'node:h
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { PART_BYTES, S3Target } from '../../../../src/backup/targets/s3-target.js';
 import { streamBytes } from '../../../tools/backup.js';
@@ -43,6 +44,15 @@ test.each([
 ] satisfies [string, RequestListener][])('a server that stalls %s causes an error', async (_, handle) => {
   const target = await serve(handle, 50);
   await expect(text(target.read('a'))).rejects.toThrow('ETIMEDOUT');
+});
+
+test('a download that keeps moving may take longer than the timeout', async () => {
+  const timeoutMs = 3000;
+  async function* trickle(): AsyncIterable<string> {
+    for (let i = 0; i < 12; i++) yield await sleep(timeoutMs / 10, 'a');
+  }
+  const target = await serve((_, response) => Readable.from(trickle()).pipe(response), timeoutMs);
+  expect(await text(target.read('a'))).toHaveLength(12);
 });
 
 test('retries after a reset and a server error, with a signed session token and a path-style URL', async () => {

@@ -4,6 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SignJWT } from 'jose/jwt/sign';
 import { connect } from '../../../../src/client/connect.js';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
@@ -124,6 +125,25 @@ describe('keys', () => {
     await eventually('the new key is known', isAccepted, { everyMs: 250 });
     expect(await tryToken(peer, signer.sign('ann'))).toBe('unknown-key');
   });
+
+  test('a slow download of the keys continues after a token has stopped waiting for it', async () => {
+    let finish = (): void => undefined;
+    const server = await startKeyServer((_request, response) => {
+      const timer = setInterval(() => response.write(' '), 500);
+      response.on('close', () => clearInterval(timer));
+      finish = () => {
+        clearInterval(timer);
+        response.end(JSON.stringify({ keys: [signer.jwk] }));
+      };
+    });
+    const peer = await openWith(server.url);
+    expect(await tryToken(peer, signer.sign('ann'))).toBe('unknown-key');
+    // The download must take longer in total than it may stall.
+    await sleep(8000);
+    finish();
+    await eventually('the key is loaded', async () => (await peer.status()).jwtKeys?.count === 1);
+    expect(server.requests).toBe(1);
+  }, 60_000);
 
   test.each<[string, RequestListener]>([
     ['no response', () => undefined],
