@@ -72,8 +72,8 @@ export function createServices(environment: ServiceEnvironment): Services {
   const kv = new KvService({ ...shared, limits: config.limits });
   const watch = new WatchService(shared);
   const pubsub = new PubSubService(engine, tables);
-  const status = new StatusService({ ...shared, keyring: security?.keyring, jwtKeys: security?.jwtKeys });
-  const { secureChannels, admissions } = security ?? {};
+  const { keyring, jwtKeys, secureChannels, admissions } = security ?? {};
+  const status = new StatusService({ ...shared, pubsub, keyring, jwtKeys });
   const diagnostics = new DiagnosticsService({ ...shared, kv, status, secureChannels });
   const queryPeers = () => diagnostics.monitor.queryPeers();
   const cluster = createClusterService(environment, queryPeers);

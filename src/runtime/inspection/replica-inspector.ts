@@ -21,7 +21,7 @@ import type { Generation } from '../../protocol/generation.js';
 import type { Link } from '../../protocol/link-state.js';
 import { isEvicted } from '../../protocol/member-records.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { activeLinks, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
+import { activeLinks, canStore, findLink, type ReplicaCounters } from '../../replica/core/replica-core.js';
 import { isReachableFrom } from '../../replica/core/remote-host.js';
 import { isUnjoined } from '../../replica/overlay/generation-check.js';
 import { RelayLinks } from './relay-links.js';
@@ -121,6 +121,10 @@ export class ReplicaInspector {
     return this.#replica.core.memory;
   }
 
+  get canStore(): boolean {
+    return canStore(this.#replica.core);
+  }
+
   /** Whether this peer has learned of its own eviction, and has no neighbour left. */
   get isEvicted(): boolean {
     const { core } = this.#replica;
@@ -205,6 +209,11 @@ export class ReplicaInspector {
     const { core } = this.#replica;
     if (findLink(core, id) || !this.isSuspected(id)) return false;
     return [...core.addresses.active()].some(({ record, failures }) => record.id === id && failures > 0);
+  }
+
+  /** Returns when a slow message from a neighbour last made progress, as a `performance.now()` value. */
+  getReceivingAt(id: PeerId): number {
+    return findLink(this.#replica.core, id)?.receivingAt ?? -Infinity;
   }
 
   /** Returns the cluster members that count towards write quorums. */

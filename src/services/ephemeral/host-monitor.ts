@@ -113,15 +113,24 @@ export class HostMonitor {
       const silentMs = isSendingHeartbeats ? 0 : before + TICK_MS;
       this.#silentMs.set(host, silentMs);
       if (this.isLive(host) && this.#hasTimedOut(host, silentMs)) this.#setLive(host, false);
-      if (!hasKeys && silentMs >= HOST_TIMEOUT_MS) this.#silentMs.delete(host);
+      if (!hasKeys && silentMs >= HOST_TIMEOUT_MS) this.#forget(host);
       else if (hasKeys && isHeartbeatDue) this.#observer.onSilence(host, silentMs);
     }
     if (this.size === 0) this.stop();
   }
 
+  #forget(host: string): void {
+    this.#setLive(host, false);
+    this.#silentMs.delete(host);
+  }
+
   #hasTimedOut(host: string, silentMs: number): boolean {
     if (silentMs < UNREACHABLE_TIMEOUT_MS) return false;
-    return silentMs >= HOST_TIMEOUT_MS || this.#engine.inspector.isUnreachable(getHostPeer(host));
+    const { inspector } = this.#engine;
+    const peer = getHostPeer(host);
+    // The heartbeats may be waiting behind a large value.
+    if (performance.now() - inspector.getReceivingAt(peer) < HOST_TIMEOUT_MS) return false;
+    return silentMs >= HOST_TIMEOUT_MS || inspector.isUnreachable(peer);
   }
 
   stop(): void {

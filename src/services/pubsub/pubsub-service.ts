@@ -25,6 +25,8 @@ interface Subscriber extends TopicListener {
  * stored.
  */
 export class PubSubService implements EngineListener {
+  /** How often this peer has missed messages while it had a subscriber. */
+  gaps = 0;
   readonly #engine: Engine;
   readonly #subscribers = new Set<Subscriber>();
   #refusal: RumeurError | undefined;
@@ -66,9 +68,9 @@ export class PubSubService implements EngineListener {
   }
 
   #reportGap(lostAt: number): void {
-    for (const { startedAt, onGap } of this.#subscribers) {
-      if (startedAt <= lostAt) onGap();
-    }
+    const affected = [...this.#subscribers].filter(({ startedAt }) => startedAt <= lostAt);
+    if (affected.length > 0) this.gaps++;
+    for (const { onGap } of affected) onGap();
   }
 
   onDelivery(delivery: Delivery): void {

@@ -55,12 +55,13 @@ export class HealthChecker {
     }
     const isStale = inspector.memoryState === 'critical' && inspector.isBehind();
     const leaving = this.isStopping ? 'the peer is stopping' : writeRefusal?.message;
+    const evicted = inspector.isEvicted ? 'the peer was evicted from its cluster' : undefined;
     const recovering = state.isComplete ? undefined : 'store is recovering from corruption';
     const stale = isStale ? `${MEMORY_EFFECTS.critical}: ${MEMORY_HINT}` : undefined;
     return {
       replica: isBroken ? 'the peer failed to recover from an internal error' : undefined,
       store: state.error?.message ?? recovering,
-      sync: leaving ?? stale ?? startupProblem,
+      sync: leaving ?? evicted ?? stale ?? startupProblem,
     };
   }
 

@@ -33,6 +33,7 @@ export interface StatusDependencies {
   readonly ephemeral: EphemeralService;
   readonly tables: TableRegistry;
   readonly reads: Pick<ReaderProvider, 'counters'>;
+  readonly pubsub: { readonly gaps: number };
   readonly latency: LatencyTracker;
   readonly consensus: ConsensusService;
   readonly placement: BucketNames & { show(name: string): BucketDetails };
@@ -93,7 +94,7 @@ export class StatusService {
 
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, latency, placement } = this.#dependencies;
+    const { engine, latency, placement, pubsub } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
       ...this.describeSelf(),
@@ -103,6 +104,7 @@ export class StatusService {
       counters: {
         ...engine.inspector.counters,
         ...this.callCounters,
+        topicGaps: pubsub.gaps,
         ...(backups && { backupFailures: backups.failures }),
       },
     };

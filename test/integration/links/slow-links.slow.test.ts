@@ -31,6 +31,16 @@ test.each(['listener', 'dialler'] as const)(
   },
 );
 
+test('an ephemeral key stays while the heartbeats of its host wait behind a large value', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  await listener.set('online', true, { ephemeral: true });
+  await eventually('the key has spread', () => dialler.has('online'));
+  const change = dialler.watch().next();
+  proxy.bytesPerSecond = 40_000;
+  await listener.set('photo', 'x'.repeat(240_000));
+  expect(await change).toMatchObject({ value: { key: 'photo' } });
+});
+
 test('a subscriber learns of the messages that its peer has missed in a partition', async () => {
   const { listener, dialler, proxy } = await startPair();
   const warnings: string[] = [];
@@ -45,6 +55,8 @@ test('a subscriber learns of the messages that its peer has missed in a partitio
   await listener.publish('news', 'lost');
   proxy.heal();
   await eventually('the gap is reported', () => warnings.includes('MESSAGES_LOST'), { withinMs: 20_000 });
+  const metrics = await fetch(`${dialler.url}/metrics`);
+  expect(await metrics.text()).toMatch(/^rumeur_topic_gaps_total [1-9]/m);
   await listener.publish('news', 'later');
   expect(await next).toMatchObject({ value: { message: 'later' } });
 });

@@ -97,6 +97,7 @@ export class BackupScheduler {
     return {
       peer: engine.peerId,
       isTemporary: config.temporary,
+      canStore: engine.inspector.canStore,
       startedAt: this.#startedAt,
       everyMs: schedule.everyMs,
       leaseMs: Math.max(config.gossip.pingTimeoutMs, MIN_LEASE_MS),
@@ -122,10 +123,9 @@ export class BackupScheduler {
     // After the clock was set back, every failure would seem to precede the start, and be retried at once.
     this.#startedAt = Math.min(this.#startedAt, engine.now());
     const { store, sync } = status.health();
-    // A peer that has not caught up may lack both data and the record of the last backup.
+    // A peer that has not caught up, or was evicted, may lack both data and the record of the last backup.
     const isReady = store === undefined && sync === undefined;
-    // The backups of an evicted peer would displace those of the cluster.
-    if (!isReady || engine.inspector.isEvicted || !isDue(records, this.#self, engine.now())) {
+    if (!isReady || !isDue(records, this.#self, engine.now())) {
       this.#dueSince = undefined;
       return false;
     }

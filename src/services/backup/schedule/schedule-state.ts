@@ -74,6 +74,8 @@ export function findOpenFailure({ success, failure }: ScheduleRecords): Schedule
 export interface Candidate {
   readonly peer: string;
   readonly isTemporary: boolean;
+  /** `false` while the heap is full or the disk hangs. */
+  readonly canStore: boolean;
   /** When the process started, in milliseconds since 1970. */
   readonly startedAt: number;
   readonly everyMs: number;
@@ -96,12 +98,14 @@ export function isDue({ lease, success, failure }: ScheduleRecords, self: Candid
 /**
  * Returns how long a peer waits before it takes a due backup. The peer of the last good backup goes first,
  * which keeps the backups in one directory. A peer that has just failed goes after the others, and temporary
- * peers go last.
+ * peers go after the permanent ones. A peer that cannot store goes last.
  */
 export function getDelayMs(records: ScheduleRecords, self: Candidate): number {
   let turn = goesFirst(records, self) ? 0 : 1;
   // Permanent peers use the first two turns.
   if (self.isTemporary) turn += 2;
+  // Healthy peers use the first four turns.
+  if (!self.canStore) turn += 4;
   return turn * self.leaseMs;
 }
 

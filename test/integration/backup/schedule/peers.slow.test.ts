@@ -143,7 +143,7 @@ test('kill -9 leaves only whole backups, and a later backup removes the partial 
   expect(readdirSync(to)).not.toContain(partial[0]);
 });
 
-test('an evicted peer that keeps running takes no backup', async () => {
+test('an evicted peer that keeps running takes no backup, and is not ready', async () => {
   const a = await cluster.start('a', { port: 0 });
   const b = await cluster.start('b', { port: 0, peers: [a.url], backup: { to, everyMs: 1000 } });
   await waitForSuccess(b);
@@ -156,4 +156,6 @@ test('an evicted peer that keeps running takes no backup', async () => {
       withinMs: 30_000,
     },
   );
+  expect((await fetch(`${b.url}/readyz`)).status).toBe(503);
+  expect((await fetch(`${a.url}/readyz`)).status).toBe(200);
 });

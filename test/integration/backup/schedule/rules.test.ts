@@ -12,7 +12,7 @@ import { getDelayMs, isDue, readRecords } from '../../../../src/services/backup/
 const HOUR_MS = 3_600_000;
 
 describe('the schedule', () => {
-  const self = { peer: 'a', isTemporary: false, startedAt: 0, everyMs: HOUR_MS, leaseMs: 10 };
+  const self = { peer: 'a', isTemporary: false, canStore: true, startedAt: 0, everyMs: HOUR_MS, leaseMs: 10 };
   const success = { peer: 'a', at: 100, isEmpty: false };
   const failure = { peer: 'a', at: 200, message: '' };
 
@@ -45,6 +45,11 @@ describe('the schedule', () => {
     expect(peers.map((peer) => getDelayMs({ success, failure }, peer))).toEqual([10, 0, 20]);
     const afterTemporaryPeer = { success: { ...success, peer: 'c' } };
     expect(peers.map((peer) => getDelayMs(afterTemporaryPeer, peer))).toEqual([10, 10, 20]);
+  });
+
+  test('a peer with a full heap goes after all healthy peers, even if it took the last backup', () => {
+    const lastHealthyMs = getDelayMs({ success }, { ...self, peer: 'c', isTemporary: true });
+    expect(getDelayMs({ success }, { ...self, canStore: false })).toBeGreaterThan(lastHealthyMs);
   });
 
   test('ignores malformed records and records from the future', () => {
