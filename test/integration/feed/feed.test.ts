@@ -61,6 +61,8 @@ describe('change feed', () => {
     expect(since.length).toBeLessThan(150);
     await one.set('f/b', 20);
     await one.set('f/b', 21);
+    // A peer that has only the first of these two writes would rightly report it.
+    await eventually('peer two has the overwrite', async () => (await two.get('f/b')) === 21);
     await one.delete('f/a');
     await one.set('f/d', 4);
     const [next, later] = await readUntilUpToDate(two, { prefix: 'f/', since });
