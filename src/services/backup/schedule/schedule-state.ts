@@ -95,6 +95,9 @@ export function isDue({ lease, success, failure }: ScheduleRecords, self: Candid
   return now >= failure.at + retryMs;
 }
 
+/** Two turns for permanent peers, and two for temporary ones. */
+const HEALTHY_TURNS = 4;
+
 /**
  * Returns how long a peer waits before it takes a due backup. The peer of the last good backup goes first,
  * which keeps the backups in one directory. A peer that has just failed goes after the others, and temporary
@@ -104,8 +107,7 @@ export function getDelayMs(records: ScheduleRecords, self: Candidate): number {
   let turn = goesFirst(records, self) ? 0 : 1;
   // Permanent peers use the first two turns.
   if (self.isTemporary) turn += 2;
-  // Healthy peers use the first four turns.
-  if (!self.canStore) turn += 4;
+  if (!self.canStore) turn += HEALTHY_TURNS;
   return turn * self.leaseMs;
 }
 
