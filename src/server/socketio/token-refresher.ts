@@ -8,7 +8,7 @@
  * The connection must check `isSuspended` before each request and each stream event.
  */
 import type { Socket } from 'socket.io';
-import { TOKEN_EVENT } from '../../contract/token-refresh.js';
+import { TOKEN_EVENT } from '../../contract/client-handshake.js';
 import { renderJson } from '../../contract/value-codec.js';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
