@@ -13,7 +13,7 @@ const ORDER = {
     'without-redis nextjs embed client testing buckets caching changes presence sessions idempotency locks transactions placement connectors sinks cluster security proxies kubernetes monitoring backup replace-peer upgrade troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',
   'docs/internals':
-    'architecture invariants replication gossip flow-control consensus transactions placement sessions connectors security ageing storage log-format backup-format protocol simulator robustness benchmarks decisions',
+    'architecture invariants replication gossip consensus transactions placement sessions connectors security ageing storage log-format backup-format protocol simulator robustness benchmarks decisions',
 };
 
 function buildGroup(text, folder) {
