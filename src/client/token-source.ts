@@ -1,6 +1,6 @@
 /**
  * Supplies the connections of one client with tokens from the application's function. It loads on demand. It
- * imports only types from the rest of the client, which a bundler would otherwise split into more chunks.
+ * imports only types from this folder, which a bundler would otherwise split into more chunks.
  */
 import { TOKEN_EVENT } from '../contract/client-handshake.js';
 import type { RumeurError } from '../model/base/errors.js';

@@ -27,7 +27,6 @@ const ALLOWED_IMPORTS: Readonly<Record<string, readonly string[]>> = {
     'storage',
     'config',
     'net',
-    'contract/abort',
     'replica/core/inputs-and-effects',
     'replica/core/rate-limits',
   ],

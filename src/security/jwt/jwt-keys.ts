@@ -1,4 +1,4 @@
-import { waitAtMost } from '../../contract/abort.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { toRumeurError } from '../../model/base/errors.js';
 import type { SecurityHooks } from '../credentials.js';
 import type { KeySource } from './key-sources.js';
@@ -64,7 +64,8 @@ export class JwtKeys {
     if (this.#closed.signal.aborted || this.#loading) return;
     clearTimeout(this.#timer);
     this.#loading = this.#load();
-    this.#loadedOrOverdue = waitAtMost(this.#loading, MAX_LOAD_WAIT_MS);
+    const overdue = sleep(MAX_LOAD_WAIT_MS, undefined, { ref: false });
+    this.#loadedOrOverdue = Promise.race([this.#loading, overdue]);
   }
 
   async #load(): Promise<void> {

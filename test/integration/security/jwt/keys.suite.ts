@@ -4,7 +4,6 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { SignJWT } from 'jose/jwt/sign';
 import { connect } from '../../../../src/client/connect.js';
 import { closeAfterEach } from '../../../tools/close-after-each.js';
@@ -127,20 +126,18 @@ describe('keys', () => {
   });
 
   test('a slow download of the keys continues after a token has stopped waiting for it', async () => {
-    let finish = (): void => undefined;
+    // The response takes 12 s in total, which is longer than a download may stall.
+    let remainingSeconds = 12;
     const server = await startKeyServer((_request, response) => {
-      const timer = setInterval(() => response.write(' '), 500);
+      const timer = setInterval(() => {
+        remainingSeconds--;
+        if (remainingSeconds > 0) response.write(' ');
+        if (remainingSeconds === 0) response.end(JSON.stringify({ keys: [signer.jwk] }));
+      }, 1000);
       response.on('close', () => clearInterval(timer));
-      finish = () => {
-        clearInterval(timer);
-        response.end(JSON.stringify({ keys: [signer.jwk] }));
-      };
     });
     const peer = await openWith(server.url);
     expect(await tryToken(peer, signer.sign('ann'))).toBe('unknown-key');
-    // The download must take longer in total than it may stall.
-    await sleep(8000);
-    finish();
     await eventually('the key is loaded', async () => (await peer.status()).jwtKeys?.count === 1);
     expect(server.requests).toBe(1);
   }, 60_000);
