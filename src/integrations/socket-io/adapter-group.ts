@@ -1,6 +1,6 @@
 /**
- * Connects one Socket.IO server to the others. All of its namespaces share one subscription and one ordered
- * stream. Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
+ * Connects one Socket.IO server to the others. All of its namespaces share one subscription to a topic.
+ * Each server keeps one ephemeral key, and the keys that exist are the servers of the group.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,37 +10,35 @@ import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { ExpiringMap } from './expiring-map.js';
 import { GroupRequest, type OnResponse } from './group-request.js';
 import { decodeMessage, encodeMessage, type AdapterMessage } from './message.js';
-import { type StreamFrame, StreamReceiver, StreamSender, TICK_MS } from './ordered-stream.js';
+import { type Frame, FrameReader, FrameWriter } from './frames.js';
 
+const TICK_MS = 250;
 const RETRY_MS = 500;
 /** Every message carries the id of its server, so the id is short. */
 const SERVER_ID_BYTES = 6;
-/** The limit on unacknowledged publishes. Further frames are skipped, and receivers request them later. */
-const MAX_PUBLISHES = 512;
-/** How long the position in the stream of a former server is kept, in case the server returns. */
-const FORMER_SERVER_TTL_MS = 3_600_000;
+/** How long the reader of a silent server is kept. */
+const READER_TTL_MS = 3_600_000;
 /** How long `close` waits for the delete of its key. The key is ephemeral, so it cannot stay for good. */
 const MAX_DELETE_WAIT_MS = 500;
 /**
- * A server receives its own messages from the topic (the echo). The database counts as unreachable after
- * this many ticks without an echo. The limit is in ticks, so that a stalled event loop does not exceed it.
+ * The database counts as unreachable after this many ticks without a successful `publish`. The limit is in
+ * ticks, so that a stalled event loop does not exceed it.
  */
-const MAX_TICKS_WITHOUT_ECHO = 6;
+const MAX_SILENT_TICKS = 6;
 /** The recipient of a line that every server handles. */
 const ALL_SERVERS = '';
 const EMPTY: AdapterMessage = { type: 'empty', data: {} };
 
-/** A message of the topic. Without `frame` or `resend`, it asks every server for a probe. */
-interface Envelope {
+/** A message of the topic. */
+interface Envelope extends Frame {
   readonly from: string;
-  /** The time since the sender started, in milliseconds. */
-  readonly ageMs: number;
-  readonly frame?: StreamFrame;
-  readonly resend?: ResendRequest;
 }
 
-/** Asks `server` to resend a range of frames. `end` is exclusive. */
-type ResendRequest = [server: string, start: number, end: number];
+/** Any client can publish to the topic, so a message may be malformed. */
+function isEnvelope(message: Partial<Envelope> | null): message is Envelope {
+  if (typeof message?.from !== 'string') return false;
+  return typeof message.text === 'string' && Number.isSafeInteger(message.seq);
+}
 
 export interface GroupOptions {
   readonly name: string;
@@ -69,22 +67,20 @@ export class AdapterGroup {
   readonly #listener: GroupListener;
   readonly #key: string;
   readonly #startedAt = performance.now();
-  readonly #sender = new StreamSender((frame) => this.#publish({ frame }));
-  readonly #receivers = new Map<string, StreamReceiver>();
-  readonly #formerReceivers = new ExpiringMap<string, StreamReceiver>(FORMER_SERVER_TTL_MS);
+  readonly #writer = new FrameWriter((frame) => void this.#publish(frame));
+  readonly #readers = new ExpiringMap<string, FrameReader>(READER_TTL_MS);
   readonly #requests = new Map<string, GroupRequest>();
   /** Whether the wait for the first list of servers has ended. */
   #isStarted = false;
   readonly #startWaiters: (() => void)[] = [];
-  /** The last failure to use the topic, until a message of this server has come back through it. */
+  /** The last failure to use the topic, until a `publish` succeeds. */
   #outage: RumeurError | undefined;
   readonly #streams = new Set<AsyncStream<unknown>>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
-  /** `undefined` if a message of this server has come back since its last publish. */
-  #ticksWithoutEcho: number | undefined;
+  /** `undefined` if a `publish` has succeeded since the last one began. */
+  #silentTicks: number | undefined;
   #lastRequest = 0;
-  #publishes = 0;
-  #isSubscribed = false;
+  #hasSubscribed = false;
   /** Whether this server has written its key, or is writing it. */
   #isAnnounced = false;
   #isClosing = false;
@@ -119,7 +115,7 @@ export class AdapterGroup {
       this.#fail(message, to, encoded);
       return undefined;
     }
-    this.#sender.write(`${to} ${encoded}`);
+    this.#writer.write(`${to} ${encoded}`);
     return encoded;
   }
 
@@ -137,7 +133,7 @@ export class AdapterGroup {
     const requestId = String(this.#lastRequest);
     const encoded = encodeMessage({ ...message, data: { ...message.data, requestId } });
     if (encoded instanceof RumeurError) return Promise.resolve(encoded);
-    if (!this.#isStopped) this.#sender.write(`${ALL_SERVERS} ${encoded}`);
+    if (!this.#isStopped) this.#writer.write(`${ALL_SERVERS} ${encoded}`);
     return new Promise((resolve) => {
       const timer = setTimeout(() => request.timeOut(this.#outage), timeoutMs);
       const request = new GroupRequest(onResponse, (error) => {
@@ -189,7 +185,7 @@ export class AdapterGroup {
   }
 
   #stop(): void {
-    this.#sender.flush();
+    this.#writer.flush();
     this.#isStopped = true;
     clearInterval(this.#timer);
     for (const stream of this.#streams) void stream.return();
@@ -231,83 +227,57 @@ export class AdapterGroup {
     });
   }
 
-  #publish(content: Pick<Envelope, 'frame' | 'resend'>): void {
-    if (this.#isStopped || this.#publishes >= MAX_PUBLISHES) return;
-    const envelope = { from: this.id, ageMs: Math.round(performance.now() - this.#startedAt), ...content };
-    this.#publishes++;
-    this.#ticksWithoutEcho ??= 0;
-    const onFailure = (thrown: unknown): void => {
-      this.#publishes--;
+  async #publish(frame: Frame): Promise<void> {
+    if (this.#isStopped) return;
+    this.#silentTicks ??= 0;
+    try {
+      await this.#db.publish(this.#options.name, { from: this.id, ...frame });
+      this.#outage = undefined;
+      this.#silentTicks = undefined;
+    } catch (thrown) {
       this.#outage = toRumeurError(thrown);
       this.report(thrown);
-    };
-    this.#db.publish(this.#options.name, envelope).then(() => this.#publishes--, onFailure);
-  }
-
-  #subscribe(): Promise<void> {
-    // The ordered stream fills a gap, so it needs no warning.
-    const stream = this.#db.subscribe<Envelope | null>(this.#options.name, { onStatus: () => undefined });
-    this.#isSubscribed = false;
-    this.#publish({});
-    return this.#read(stream, ({ message }) => {
-      if (message) this.#receive(message);
-    });
-  }
-
-  #receive({ from, ageMs, frame, resend }: Envelope): void {
-    // Any client can publish to the topic, so an envelope may be malformed.
-    if (typeof from !== 'string') return;
-    if (frame && !Number.isSafeInteger(frame.seq)) return;
-    if (frame && !Number.isSafeInteger(frame.oldest)) return;
-    if (Array.isArray(resend)) this.#onResendRequest(resend);
-    if (!frame && !resend) this.#sender.probe();
-    if (from === this.id) {
-      this.#onOwnMessage();
-      return;
     }
-    if (!frame) return;
-    const receiver = this.#receivers.get(from) ?? this.#addReceiver(from, ageMs, frame);
-    receiver.receive(frame);
   }
 
-  #onResendRequest([server, start, end]: ResendRequest): void {
-    if (server === this.id) this.#sender.resend(start, end);
+  async #subscribe(): Promise<void> {
+    const stream = this.#db.subscribe<Partial<Envelope> | null>(this.#options.name, {
+      onStatus: (status) => {
+        if (status === 'gap') this.#reportLoss();
+      },
+    });
+    const reading = this.#read(stream, ({ message }) => {
+      if (isEnvelope(message) && message.from !== this.id) this.#receive(message);
+    });
+    await Promise.race([stream.ready, reading]);
+    if (this.#hasSubscribed) this.#reportLoss();
+    this.#hasSubscribed = true;
+    // The server joins only now, because the others expect it to respond.
+    this.#announce();
+    await reading;
   }
 
-  /** The server joins only after it has received its own message, which proves that it can respond. */
-  #onOwnMessage(): void {
-    if (!this.#isSubscribed) this.#announce();
-    this.#isSubscribed = true;
-    this.#outage = undefined;
-    this.#ticksWithoutEcho = undefined;
+  #receive(envelope: Envelope): void {
+    const { from } = envelope;
+    const reader =
+      this.#readers.get(from) ??
+      new FrameReader({ onLine: (line) => this.#handleLine(from, line), onLoss: () => this.#reportLoss() });
+    this.#readers.set(from, reader, 0);
+    reader.read(envelope);
+  }
+
+  #reportLoss(): void {
+    const hint = 'a connection was interrupted or overloaded; have the clients reload their state';
+    this.#listener.onInterruption();
+    this.report(
+      new RumeurError('MESSAGES_LOST', 'messages of other Socket.IO servers may be lost', { hint }),
+    );
   }
 
   #announce(): void {
     if (this.#isAnnounced) return;
     this.#isAnnounced = true;
     void this.#retry(() => this.#openBucket().set(this.#key, process.pid, { ephemeral: true }));
-  }
-
-  #addReceiver(from: string, ageMs: number, { seq, starts }: StreamFrame): StreamReceiver {
-    // This server must receive the whole stream of a server that started later.
-    const hasSenderStartedLater = ageMs < performance.now() - this.#startedAt;
-    const announcedStart = starts?.[this.id] ?? seq;
-    const start = hasSenderStartedLater ? 0 : Math.min(seq, announcedStart);
-    const receiver = this.#formerReceivers.get(from) ?? this.#createReceiver(from, start);
-    this.#receivers.set(from, receiver);
-    return receiver;
-  }
-
-  #createReceiver(from: string, start: number): StreamReceiver {
-    return new StreamReceiver(start, {
-      onLine: (line) => this.#handleLine(from, line),
-      onGap: (first, end) => this.#publish({ resend: [from, first, end] }),
-      onLoss: () => {
-        const hint = 'a partition or an overload lasted too long; have the clients reload their state';
-        this.#listener.onInterruption();
-        this.report(new RumeurError('MESSAGES_LOST', `lost messages of Socket.IO server ${from}`, { hint }));
-      },
-    });
   }
 
   /** A line is the recipient, a space and the message. Other servers skip the line without decoding it. */
@@ -357,7 +327,6 @@ export class AdapterGroup {
         this.#onKeyDeleted(server);
       } else if (server !== this.id && !this.otherServers.has(server)) {
         this.otherServers.add(server);
-        this.#sender.addReceiver(server);
         this.#listener.onJoin(server);
       }
     });
@@ -377,10 +346,10 @@ export class AdapterGroup {
   }
 
   /** Notices an outage even if no call fails, as with a frozen peer, or a cluster client that retries. */
-  #checkEcho(): void {
-    if (this.#ticksWithoutEcho === undefined) return;
-    this.#ticksWithoutEcho++;
-    if (this.#ticksWithoutEcho < MAX_TICKS_WITHOUT_ECHO) return;
+  #checkSilence(): void {
+    if (this.#silentTicks === undefined) return;
+    this.#silentTicks++;
+    if (this.#silentTicks < MAX_SILENT_TICKS) return;
     this.#outage ??= new RumeurError('PEER_UNREACHABLE', 'the database does not respond');
     // No response can arrive, so a longer wait would only delay the exit of the process.
     if (this.#isClosing) {
@@ -389,19 +358,11 @@ export class AdapterGroup {
   }
 
   #tick(): void {
-    this.#checkEcho();
+    this.#checkSilence();
     // The wait for the servers must end before the first requests time out.
     if (performance.now() - this.#startedAt > this.#options.timeoutMs / 2) this.#finishStart();
-    if (this.#isSubscribed) this.#announce();
-    else this.#publish({});
-    this.#sender.tick();
-    this.#formerReceivers.sweep();
+    if (this.#hasSubscribed) this.#announce();
+    this.#readers.sweep();
     this.#listener.onTick();
-    for (const [server, receiver] of this.#receivers) {
-      const isWaitingForFrames = receiver.tick();
-      if (isWaitingForFrames || this.otherServers.has(server)) continue;
-      this.#receivers.delete(server);
-      this.#formerReceivers.set(server, receiver, 0);
-    }
   }
 }

@@ -15,10 +15,6 @@ export class ExpiringMap<K, V> {
     this.#ttlMs = ttlMs;
   }
 
-  get count(): number {
-    return this.#entries.size;
-  }
-
   get(key: K): V | undefined {
     return this.#entries.get(key)?.value;
   }

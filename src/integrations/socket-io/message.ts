@@ -1,7 +1,7 @@
 /** The messages that Socket.IO servers exchange, and their encoding as one line of text. */
 import { type BroadcastFlags, MessageType, type Session } from 'socket.io-adapter';
 import { type ErrorBody, RumeurError } from '../../model/base/errors.js';
-import { MAX_LINE_LENGTH } from './ordered-stream.js';
+import { MAX_LINE_LENGTH } from './frames.js';
 import { hasToJson, isBinary, removeTags, tagAsJson, tagExactly } from './tagged-json.js';
 
 /** A message of socket.io-adapter, or one of the control messages, whose types are strings. */

@@ -118,12 +118,12 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     expect(await storage.getItem('b')).toBe('unstorage');
   });
 
-  test('the Socket.IO adapter delivers each message once and in order', async () => {
+  test('the Socket.IO adapter reports the gap, and continues in order', async () => {
     await start();
-    // The adapter reports a `publish` that the kill interrupts, and sends it again.
-    const options = { onError: () => undefined };
-    const sender = new Server(createServer(), { adapter: createAdapter(db, options) });
-    const receiver = new Server(createServer(), { adapter: createAdapter(other, options) });
+    const codes: string[] = [];
+    const sender = new Server(createServer(), { adapter: createAdapter(db, { onError: () => undefined }) });
+    const adapter = createAdapter(other, { onError: ({ code }) => codes.push(code) });
+    const receiver = new Server(createServer(), { adapter });
     const sent: number[] = [];
     const received: number[] = [];
     receiver.on('count', (count: number) => received.push(count));
@@ -137,9 +137,12 @@ describe.each(['SIGINT', 'SIGKILL'] as const)('after %s of the owner', (signal) 
     await eventually('a message arrives', () => received.length > 0);
     await endOwner(signal);
     await db.status();
+    await eventually('the gap is reported', () => codes.includes('MESSAGES_LOST'));
+    const firstAfterGap = sent.length;
+    await eventually('a later message arrives', () => received.includes(firstAfterGap));
     clearInterval(timer);
     await eventually('the last message arrives', () => received.at(-1) === sent.at(-1));
-    expect(received).toEqual(sent);
+    expect(received).toEqual(sent.filter((count) => count >= firstAfterGap || received.includes(count)));
     await eventually('the servers meet again', () => isComplete(sender));
     await Promise.all([sender.close(), receiver.close()]);
   });

@@ -6,13 +6,17 @@ import { eventually } from '../../../tools/eventually.js';
 import { NODE } from '../../../tools/test-peer.js';
 import { Proxy } from '../../../tools/proxy.js';
 import { SecurePeers } from '../../../tools/secure-peers.js';
-import { AdapterFixture, MODES, PATIENT_MS, readNames, waitForCount } from './fixture.js';
+import { AdapterFixture, MODES, PATIENT_MS, readNames, type TestServer, waitForCount } from './fixture.js';
 
 const SERVER = fileURLToPath(new URL('server-main.mjs', import.meta.url));
 /** Without discovery, two peers can reach each other only through the proxy. */
 const GOSSIP = { discovery: false, dialBackoffMs: [50, 200] as [number, number] };
 const fixture = new AdapterFixture();
 afterEach(() => fixture.close());
+
+/** A server reports a loss when it receives messages again. */
+const waitForLoss = ({ errors }: TestServer): Promise<unknown> =>
+  eventually('the loss is reported', () => errors.some(({ code }) => code === 'MESSAGES_LOST'));
 
 /** Starts two servers. The second reaches the peer of the first through a proxy. */
 async function startAcrossProxy(mode: (typeof MODES)[number]) {
@@ -63,6 +67,7 @@ test.each(MODES)('after a partition, servers are counted again and no loss is si
   await new Promise(setImmediate);
   proxy.heal();
   await waitForCount([near, far], 2);
+  await waitForLoss(far);
   const directions = [
     { sender: near, receiver: far, client: bob },
     { sender: far, receiver: near, client: ann },
@@ -70,23 +75,22 @@ test.each(MODES)('after a partition, servers are counted again and no loss is si
   for (const { sender, receiver, client } of directions) {
     sender.io.to(client.socket.id).emit('end');
     const names = await readNames(client);
-    // The sender resends for 10 seconds, which a stalled machine can exceed.
+    // The `publish` of a remote client can wait until the partition has ended.
     const hasReportedLoss = receiver.errors.some(({ code }) => code === 'MESSAGES_LOST');
-    expect(names).toEqual(hasReportedLoss ? [] : ['during']);
+    expect(hasReportedLoss || names.includes('during')).toBe(true);
   }
   expect(await near.io.fetchSockets()).toHaveLength(2);
 });
 
-test('a server reports the messages that the sender can no longer resend', async () => {
-  const { proxy, near, far } = await startAcrossProxy('remote');
+test.each(MODES)('a server reports a loss although no later message follows, %s', async (mode) => {
+  const { proxy, near, far } = await startAcrossProxy(mode);
   const bob = await fixture.addClient(far);
   await far.io.fetchSockets();
   proxy.partition();
   near.io.emit('lost');
-  // The messages exceed the sender's buffer. The buffer then starts inside the second message.
-  for (let i = 0; i < 3; i++) near.io.to('empty').emit('filler', 'x'.repeat(12 * 2 ** 20));
+  await waitForCount([near], 1);
   proxy.heal();
-  await eventually('the loss is reported', () => far.errors.some(({ code }) => code === 'MESSAGES_LOST'));
+  await waitForLoss(far);
   near.io.emit('end');
   expect(await readNames(bob)).toEqual([]);
   expect(far.errors.filter(({ code }) => code === 'INTERNAL')).toEqual([]);
@@ -104,14 +108,17 @@ test('closing the database first is reported, and local broadcasts still work', 
 
 test('a server with a cluster client continues at another peer when its peer closes', async () => {
   const first = await fixture.openPeer();
-  const second = await fixture.openPeer({ peers: [first.url] });
   const db = await connect({ endpoints: [first.url] });
   fixture.defer(() => db.close());
+  const [b] = await fixture.startServers([db]);
+  const second = await fixture.openPeer({ peers: [first.url] });
   await eventually('the client discovers the second peer', async () => (await db.endpoints()).length === 2);
-  const [a, b] = await fixture.startServers([second, db]);
+  const a = await fixture.startServer(second);
+  await waitForCount([a, b], 2);
   const ann = await fixture.addClient(a);
   const bob = await fixture.addClient(b);
   await first.close();
+  await waitForLoss(b);
   a.io.to(bob.socket.id).emit('end');
   b.io.to(ann.socket.id).emit('end');
   await Promise.all([ann, bob].map(readNames));
