@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
-import { addPrivateKey, PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
+import { PRIVATE_KEY_SECTION } from '../../src/backup/format/header.js';
+import { addPrivateKey } from '../../src/backup/format/key-sections.js';
 import { type BackupSummary, passVerified } from '../../src/backup/format/read-backup.js';
 import { openDestination } from '../../src/backup/targets/locations.js';
 import type { Connection } from '../../src/client/connection.js';

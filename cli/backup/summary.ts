@@ -1,5 +1,9 @@
-import { type BackupHeader, INCONSISTENT_WARNING, listMissing } from '../../src/backup/format/header.js';
-import { PRIVATE_KEY_SECTION } from '../../src/backup/format/key-sections.js';
+import {
+  type BackupHeader,
+  INCONSISTENT_WARNING,
+  listMissing,
+  PRIVATE_KEY_SECTION,
+} from '../../src/backup/format/header.js';
 import type { BackupSummary } from '../../src/backup/format/read-backup.js';
 import { formatTable } from '../format/table.js';
 import { formatSize } from '../format/units.js';

@@ -1,8 +1,10 @@
 /** Runs the connectors of a peer's config, and reads the status of all connectors. It is loaded on demand. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from 'pino';
 import { CallGuard, Lifetime } from '../client/call-guard.js';
 import type { Config } from '../config/config.js';
 import { type ConnectorDefinition, listConnectors, runConnector } from '../connectors/index.js';
+import { createChildController } from '../connectors/target-session.js';
 import { unlessAborted, waitAtMost } from '../contract/abort.js';
 import type { Database } from '../contract/database.js';
 import type { Invoker } from '../contract/invoker.js';
@@ -16,6 +18,10 @@ import { createEmbeddedDatabase } from './embedded-database.js';
 const MAX_READ_MS = 1000;
 /** A stopping peer waits this long for its runners to release their locks. Otherwise the locks expire. */
 const MAX_STOP_MS = 500;
+const HEALTH_CHECK_MS = 1000;
+/** A peer that cannot store offers its connectors this often. It continues if no other runner takes them. */
+const OFFER_INTERVAL_MS = 60_000;
+const OFFER_MS = 2000;
 
 const createInvoker = (dispatcher: Dispatcher): Invoker =>
   createLocalInvoker(dispatcher, () => Promise.resolve());
@@ -55,22 +61,44 @@ export class ConnectorHost {
   }
 
   async #run(name: string, definition: ConnectorDefinition): Promise<void> {
-    const { config, dispatcher, logger } = this.#dependencies;
+    const { dispatcher, logger } = this.#dependencies;
     const { status } = dispatcher.defaultCaller.services;
     const { signal } = this.#stopping;
     const fields = { event: 'connector', connector: name };
     try {
       // A peer that has not caught up could create a second state bucket, or sweep keys that it lacks.
       await unlessAborted(signal, () => status.whenReady(Infinity));
-      await runConnector(this.#db, name, definition, {
-        signal,
-        runnerName: config.name,
-        onLog: (level, message) => logger[level](fields, message),
-      });
+      for (;;) {
+        const isSick = await this.#runUntilSick(name, definition);
+        if (!isSick) return;
+        logger.warn(fields, `this peer cannot store, so it offers connector ${name} to other runners`);
+        await sleep(OFFER_MS, undefined, { signal });
+      }
     } catch (thrown) {
       if (signal.aborted) return;
       const { code, message, hint } = toRumeurError(thrown);
       logger.error({ ...fields, code, hint }, `connector ${name} does not run at this peer: ${message}`);
+    }
+  }
+
+  /** Returns whether the run has ended because this peer cannot store. Otherwise the peer is stopping. */
+  async #runUntilSick(name: string, definition: ConnectorDefinition): Promise<boolean> {
+    const { config, dispatcher, logger } = this.#dependencies;
+    const { inspector } = dispatcher.defaultCaller.services.engine;
+    const run = createChildController(this.#stopping.signal);
+    const nextOfferAt = inspector.canStore ? 0 : performance.now() + OFFER_INTERVAL_MS;
+    const timer = setInterval(() => {
+      if (!inspector.canStore && performance.now() >= nextOfferAt) run.abort();
+    }, HEALTH_CHECK_MS).unref();
+    try {
+      await runConnector(this.#db, name, definition, {
+        signal: run.signal,
+        runnerName: config.name,
+        onLog: (level, message) => logger[level]({ event: 'connector', connector: name }, message),
+      });
+      return run.signal.aborted && !this.#stopping.signal.aborted;
+    } finally {
+      clearInterval(timer);
     }
   }
 }

@@ -202,6 +202,7 @@ function openSubscription({ pubsub }: Services, pattern: string): StreamSource {
     const onMessage = (event: TopicMessage): void => push({ ...event }, event.message.length);
     return pubsub.subscribe(pattern, {
       onMessage,
+      getReader: () => buffer,
       onGap: () => push({ status: 'gap' }, 0),
       onEnd: (error) => buffer.fail(error),
     });

@@ -44,6 +44,7 @@ import type { ArgsOf, Encoding, OperationName, ReplyOf } from '../contract/opera
 export { withReplayCondition } from './placement/replay-condition.js';
 export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams.js';
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
+export { HeldCalls } from './held-calls.js';
 export { ConnectionSession } from './sessions/connection-session.js';
 export { CONNECTION_SESSION } from './sessions/session-request.js';
 export type { LocalOwner } from './ephemeral/local-owner.js';

@@ -23,6 +23,11 @@ import { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_BUCKETS } from '../../protocol/limits.js';
 import { createInvalidError } from './blocks.js';
 
+/** A section with JSON: `self` is the peer's fingerprint, and `records` has the lines of its trust store. */
+export const TRUST_SECTION = 'trust';
+/** The peer's private key in PEM. A peer never sends it: the CLI reads it from the data directory. */
+export const PRIVATE_KEY_SECTION = 'private-key';
+
 /** The state of a user bucket at the time of the snapshot. */
 export interface BackupBucket {
   /** The stored name. `getDisplayName` returns the name for users. */

@@ -3,12 +3,7 @@
  * client tokens. The private key admits the rebuilt peer, so that the cluster fingerprint stays valid.
  */
 import { BLOCK_KINDS, type BackupBlock, decodeBlocks, encodeBlocks } from './blocks.js';
-import { decodeHeader, encodeHeader } from './header.js';
-
-/** JSON: `self` is the fingerprint of the peer, and `records` has the lines of its trust store. */
-export const TRUST_SECTION = 'trust';
-/** The peer's private key in PEM. A peer never sends it: the CLI reads it from the data directory. */
-export const PRIVATE_KEY_SECTION = 'private-key';
+import { decodeHeader, encodeHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from './header.js';
 
 /** Yields a copy of a backup. It adds the private key only if the key belongs to the backup's peer. */
 export function addPrivateKey(

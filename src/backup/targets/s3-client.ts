@@ -14,7 +14,7 @@ const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
 /**
  * Sends no request. The client keeps no idle connection, so the caller need not close it.
  *
- * @param timeoutMs how long one attempt waits for the headers of its response, and then for each chunk
+ * @param timeoutMs how long one attempt waits for its connection, and then for bytes to move
  * @throws RumeurError `CONFIG_INVALID` for a missing driver or an invalid endpoint
  */
 export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
@@ -40,8 +40,7 @@ export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3
     // Behind a proxy that ignores this header, each part would wait until its timeout.
     expectContinueHeader: false,
     requestHandler: {
-      requestTimeout: timeoutMs,
-      throwOnRequestTimeout: true,
+      connectionTimeout: timeoutMs,
       socketTimeout: timeoutMs,
       httpAgent: { keepAlive: false },
       httpsAgent: { keepAlive: false },

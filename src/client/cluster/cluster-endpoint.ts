@@ -166,6 +166,10 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       else connection.close();
     });
     socket.on('disconnect', () => this.#onDisconnect(connection));
+    // A probe waits behind a slow transfer. The pings show that the transfer is moving.
+    socket.io.on('ping', () => {
+      this.silentMs = 0;
+    });
     try {
       await connection.open();
       this.limits = connection.limits;
@@ -234,12 +238,12 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   /**
    * Returns the `notAfter` option for a write that is sent now.
-   * @param expirations how often the write has expired before. Each time doubles its allowance, so that a
-   *   large write gets through a slow network.
+   * @param expiredMs the age of the write when it last expired, or 0. Twice that time is added to its
+   *   allowance, so that the second attempt of a large write gets through a thin link.
    * @param deadline the time at which the caller stops waiting
    */
-  reserveExpiry(expirations: number, deadline: number): number {
-    const baseMs = WRITE_EXPIRY_MS * 2 ** expirations;
+  reserveExpiry(expiredMs: number, deadline: number): number {
+    const baseMs = WRITE_EXPIRY_MS + 2 * expiredMs;
     // The allowance counts from the peer's last reply, and includes one round trip.
     const allowanceMs = baseMs + this.lastRttMs - this.silentMs;
     const expiresAt = Math.min(deadline, performance.now() + allowanceMs);

@@ -54,8 +54,8 @@ interface PendingCall<T> extends QueuedCall {
   readonly startedAt: number;
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
   readonly ticket: OrderTicket;
-  /** How often a peer has rejected the call as expired. */
-  expirations: number;
+  /** The time from the start of the call until a peer last rejected it as expired, or 0. */
+  expiredMs: number;
   /** The last failed attempt. */
   failure?: { readonly error: RumeurError; readonly verdict: RetryVerdict };
   /** The endpoints that have failed since the last pause. */
@@ -117,7 +117,7 @@ export class ClusterInvoker implements Invoker {
     const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
-      const notAfter = expires ? endpoint.reserveExpiry(call.expirations, call.deadline) : undefined;
+      const notAfter = expires ? endpoint.reserveExpiry(call.expiredMs, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
       const addsOptions = hasValidOptions && (kind.isWrite || session);
@@ -181,7 +181,7 @@ export class ClusterInvoker implements Invoker {
       deadline,
       attempt,
       ticket,
-      expirations: 0,
+      expiredMs: 0,
     };
     this.#pending++;
     try {
@@ -276,7 +276,7 @@ export class ClusterInvoker implements Invoker {
       const elapsedMs = performance.now() - call.startedAt;
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
-    if (isNotStarted(error)) call.expirations++;
+    if (isNotStarted(error)) call.expiredMs = performance.now() - call.startedAt;
     call.failure = { error, verdict };
     call.tried ??= new Set();
     call.tried.add(endpoint);

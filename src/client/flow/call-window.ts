@@ -6,7 +6,13 @@ import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { Fifo } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { CLOSE_GRACE_MS, MAX_INPUT_DEPTH, MAX_WAITING_BYTES, WAITING_CALL_BYTES } from '../client-limits.js';
+import {
+  CLOSE_GRACE_MS,
+  MAX_IN_FLIGHT,
+  MAX_INPUT_DEPTH,
+  MAX_WAITING_BYTES,
+  WAITING_CALL_BYTES,
+} from '../client-limits.js';
 import { getBucketOption } from './call-keys.js';
 
 interface WindowSize {
@@ -71,8 +77,10 @@ export class CallWindow {
   }
 
   /** Applies the dynamic threshold of `FairShare`. An idle bucket may always start a call. */
-  #hasRoom({ calls, bytes }: BucketQueue): boolean {
+  #hasRoom({ name, calls, bytes }: BucketQueue): boolean {
     if (calls === 0) return true;
+    // The larger window of an embedded peer would overflow the buffer of a subscriber in one step.
+    if (name === '@topics' && bytes >= MAX_IN_FLIGHT.bytes) return false;
     return (
       calls + this.#total.calls < 2 * this.#size.calls && bytes + this.#total.bytes < 2 * this.#size.bytes
     );

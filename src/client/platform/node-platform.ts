@@ -1,6 +1,8 @@
 /** The `ClientPlatform` of Node.js. */
 import type { ClientRequest, RequestOptions } from 'node:http';
+import type { Readable } from 'node:stream';
 import type { Manager } from 'socket.io-client';
+import { createProgressMeter } from '../../contract/progress-meter.js';
 import type { ErrorBody } from '../../model/base/errors.js';
 import type { ClientPlatform, ConnectFailure } from './client-platform.js';
 import { toFailedAttempt } from './failed-attempt.js';
@@ -24,6 +26,16 @@ const NO_TLS_CODES = ['EPROTO', 'ERR_SSL_WRONG_VERSION_NUMBER', 'ERR_SSL_PACKET_
 interface AgentLike {
   readonly protocol: string;
   addRequest(request: ClientRequest, options: RequestOptions): void;
+}
+
+/** Counts the bytes of the peer as its pings. Engine.IO's pongs then show the peer that those bytes arrive. */
+function acknowledgeDownloads({ engine }: Manager, socket: Readable): void {
+  const onProgress = (): void => {
+    const transport = engine.transport as unknown as { onPacket(packet: { type: 'ping' }): void };
+    if (engine.readyState === 'open') transport.onPacket({ type: 'ping' });
+  };
+  // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
+  socket.prependListener('data', createProgressMeter(onProgress));
 }
 
 /**
@@ -51,6 +63,7 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
       signal.addEventListener('abort', () => socket.destroy());
       socket.once('close', () => open.delete(aborter));
     });
+    request.once('upgrade', (_response, socket) => acknowledgeDownloads(manager, socket));
     inner.addRequest(request, { ...options, signal });
   };
   const destroyAll = (): void => {

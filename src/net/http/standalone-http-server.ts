@@ -5,6 +5,7 @@ import { type ListenAddress, HttpMux, type HttpMuxOptions, isPeerRequest } from 
 import { createOriginCheck, MAX_HEADERS, type OriginCheckOptions } from './origin-check.js';
 import { listenError } from './listen-error.js';
 import { normalizeTarget } from './request-target.js';
+import { requireBodyProgress } from './require-body-progress.js';
 import { IdleConnections } from '../idle-connections.js';
 import { runInRequestOrder } from './run-in-request-order.js';
 import type { ConnectionFilter } from './connection-filter.js';
@@ -29,7 +30,6 @@ export interface StandaloneHttpServerOptions
 const DEFAULT_MAX_CONNECTIONS = 1200;
 const DEFAULT_CLOSE_GRACE_MS = 300;
 const HEADERS_TIMEOUT_MS = 10_000;
-const REQUEST_TIMEOUT_MS = 30_000;
 /**
  * The keep-alive timeout. It must exceed the idle timeout of load balancers, which is 60 s for most and 600 s
  * for Google Cloud. If the peer closed the connection first, a request sent at that moment would fail with
@@ -61,7 +61,8 @@ export class StandaloneHttpServer extends HttpMux {
     this.#maxConnections = options.maxConnections ?? DEFAULT_MAX_CONNECTIONS;
     this.#server = createServer({
       headersTimeout: HEADERS_TIMEOUT_MS,
-      requestTimeout: REQUEST_TIMEOUT_MS,
+      // See `requireBodyProgress`.
+      requestTimeout: 0,
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES + (options.tokenBytes ?? 0),
     });
@@ -101,6 +102,7 @@ export class StandaloneHttpServer extends HttpMux {
     const { connectionFilter } = this.options;
     if (!connectionFilter) this.#silent.delete(socket);
     normalizeTarget(request);
+    requireBodyProgress(request);
     runInRequestOrder(response, connectionFilter, () => {
       this.#idle.delete(socket);
       response.on('finish', () => {

@@ -9,8 +9,8 @@ import {
   findDefinition,
   INCONSISTENT_WARNING,
   listMissing,
+  TRUST_SECTION,
 } from '../../backup/format/header.js';
-import { TRUST_SECTION } from '../../backup/format/key-sections.js';
 import { readBackup, readHeader, verifyBackup } from '../../backup/format/read-backup.js';
 import { openSource, type Source } from '../../backup/targets/locations.js';
 import type { Config } from '../../config/config.js';

@@ -1,7 +1,6 @@
 import * as z from 'zod';
 import { createInvalidError } from '../../backup/format/blocks.js';
-import type { BackupHeader } from '../../backup/format/header.js';
-import { PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/key-sections.js';
+import { type BackupHeader, PRIVATE_KEY_SECTION, TRUST_SECTION } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { failFastList, hasUnreleasedFormat, parseAs } from '../../model/security/trust-statement-schemas.js';
 import { TrustState } from '../../model/security/trust-state.js';

@@ -71,6 +71,18 @@ export class InflightBytesLimiter {
     response.setTimeout(READ_TIMEOUT_MS, () => response.req.socket.destroy());
   }
 
+  /** Sets the reservation of a streamed response. Returns `false`, and changes nothing, if there is no room. */
+  tryResize(response: ServerResponse, bytes: number): boolean {
+    const reserved = this.#reserved.get(response);
+    const added = bytes - (reserved ?? 0);
+    if (added === 0) return true;
+    // Asking for half of the limit leaves that half to requests.
+    if (added > 0 && !this.#shares.hasRoom(this.#findCaller(response), added + MAX_BYTES / 2)) return false;
+    if (reserved === undefined) response.setTimeout(READ_TIMEOUT_MS, () => response.req.socket.destroy());
+    this.#charge(response, added);
+    return true;
+  }
+
   #charge(response: ServerResponse, bytes: number): void {
     const { socket } = response.req;
     // If the socket is already closed, the response will never emit `close`, so the bytes would never be

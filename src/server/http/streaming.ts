@@ -17,7 +17,7 @@ import { checkKeyPart, checkKey } from '../../contract/key-value-validation.js';
 import { type RequestParts, parseQuery } from './request.js';
 import { normalizeError, toHttpError } from './errors.js';
 import { readSessionHeader } from './session-header.js';
-import { StreamBuffer } from '../../contract/stream-buffer.js';
+import { createOverflowError, StreamBuffer } from '../../contract/stream-buffer.js';
 import { ERROR_STATUSES } from '../../model/base/error-table.js';
 
 export const NDJSON = 'application/x-ndjson';
@@ -160,8 +160,10 @@ const getHeartbeat = (isSse: boolean): string => (isSse ? ':\n\n' : '\n');
  * that have disconnected.
  */
 const HEARTBEAT_MS = 15_000;
-/** The buffer limit per subscriber. It is small, because there may be many subscribers. */
-const CAPACITY_MIB = 1;
+/** The buffer limit per subscriber. */
+const CAPACITY_MIB = 16;
+/** There may be many subscribers, so the rest of each buffer counts towards a limit that they share. */
+const OWN_BUFFER_BYTES = 2 ** 20;
 
 export const getTopicPattern = ({ params }: FastifyRequest): string =>
   (params as Readonly<Record<string, string>>)['*'] ?? '';
@@ -178,19 +180,28 @@ export function sendTopics(
   // The query is parsed only to reject invalid parameters.
   parseQuery(operation, (request as RequestParts).query);
   const isSse = wantsSse(request);
-  const texts = new StreamBuffer<string>(
-    (push): (() => void) => {
+  const { subjectGrants } = request.server.getAuthContext(request);
+  const send = (text: string): void => {
+    const sharedBytes = Math.max(0, texts.bytes - OWN_BUFFER_BYTES);
+    if (request.server.inflightBytes.tryResize(reply.raw, sharedBytes)) {
+      texts.push(text, text.length);
+    } else {
+      texts.fail(createOverflowError('the HTTP clients of this peer have too many unread bytes', undefined));
+    }
+  };
+  const texts: StreamBuffer<string> = new StreamBuffer(
+    () => {
       const onMessage = ({ topic, message, from }: TopicMessage): void => {
         const line = renderLine({ topic, ...formatMessage(message), from });
-        const text = isSse ? `data: ${line}\n\n` : `${line}\n`;
-        push(text, line.length);
+        send(isSse ? `data: ${line}\n\n` : `${line}\n`);
       };
       const stop = services.pubsub.subscribe(pattern, {
         onMessage,
-        onGap: () => push(isSse ? 'event: gap\ndata: {}\n\n' : '{"gap":true}\n', 1),
+        getReader: () => (subjectGrants ? undefined : texts),
+        onGap: () => send(isSse ? 'event: gap\ndata: {}\n\n' : '{"gap":true}\n'),
         onEnd: (error) => texts.fail(error),
       });
-      const heartbeat = setInterval(() => push(getHeartbeat(isSse), 1), HEARTBEAT_MS).unref();
+      const heartbeat = setInterval(() => send(getHeartbeat(isSse)), HEARTBEAT_MS).unref();
       return () => {
         clearInterval(heartbeat);
         stop();

@@ -1,5 +1,5 @@
 import type { Server as HttpServer } from 'node:http';
-import type { Writable } from 'node:stream';
+import type { Duplex } from 'node:stream';
 import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
@@ -13,6 +13,7 @@ import { ClientConnection, type ServerState } from './client-connection.js';
 import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded, toRefusal } from './limits.js';
+import { acknowledgeUploads } from './heartbeats.js';
 import { Outboxes } from './outbox.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { SocketAuthMiddleware } from './auth-middleware.js';
@@ -20,7 +21,7 @@ import { waitAtMost } from '../../contract/abort.js';
 
 const PATH = '/socket.io';
 /** The TCP socket of each WebSocket, for which `ws` has no public accessor. */
-const TCP_SOCKETS = new WeakMap<object, Writable>();
+const TCP_SOCKETS = new WeakMap<object, Duplex>();
 
 export interface SocketIoOptions {
   /** The limits that `DEFAULT_EVENT_LIMITS` contains are optional, and the others are required. */
@@ -155,10 +156,23 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
     const connection = new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
     socketAuth?.onEnd(socket, (error) => connection.failStreams(error));
+    whenWebSocket(socket.conn, (tcp) => acknowledgeUploads(socket.conn, tcp));
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());
   });
+}
+
+/** Returns `undefined` during long polling. */
+function findTcpSocket(connection: Socket['conn']): Duplex | undefined {
+  const { socket: websocket } = connection.transport as { socket?: object };
+  return websocket && TCP_SOCKETS.get(websocket);
+}
+
+function whenWebSocket(connection: Socket['conn'], listener: (tcp: Duplex) => void): void {
+  const tcp = findTcpSocket(connection);
+  if (tcp) listener(tcp);
+  else connection.once('upgrade', () => whenWebSocket(connection, listener));
 }
 
 /**
@@ -168,9 +182,7 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
 function coalesceWrites(connection: Socket['conn']): void {
   connection.on('flush', (packets: readonly unknown[]) => {
     if (packets.length === 1) return;
-    const { socket: websocket } = connection.transport as { socket?: object };
-    const tcp = websocket && TCP_SOCKETS.get(websocket);
-    // Long polling has no WebSocket.
+    const tcp = findTcpSocket(connection);
     if (!tcp) return;
     tcp.cork();
     connection.once('drain', () => tcp.uncork());

@@ -11,14 +11,14 @@ import {
   CONNECTION_SESSION,
   ConnectionSession,
   ConnectionWatches,
+  HeldCalls,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
 import type { FairShare } from '../../model/base/fair-share.js';
 import { SOME_KEY } from '../../model/security/grant.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
-import { HeldCalls } from './held-calls.js';
-import { pingOwner } from './owner-pings.js';
+import { pingOwner } from './heartbeats.js';
 import { createCallListError, isCallList, isPipelinedCall, parseCall } from './parse-call.js';
 import { ReplyQueue } from './reply-queue.js';
 import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
@@ -90,7 +90,7 @@ export class ClientConnection implements FullCaller {
   readonly #disconnected = new AbortController();
   /** Present for a library client. */
   readonly #replies: ReplyQueue | undefined;
-  readonly #held: HeldCalls | undefined;
+  readonly #held: HeldCalls<readonly unknown[]> | undefined;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
   #owner: LocalOwner | undefined;
@@ -136,7 +136,7 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const host = { isFull: () => this.#isFull(), run: (call: unknown[]) => this.#runCall(call) };
+    const host = { isFull: () => this.#isFull(), run: (call: readonly unknown[]) => this.#runCall(call) };
     this.#held = new HeldCalls(host, shared.heldBytes, auth.callerId ?? socket.id);
     const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
     const { valueBytes, valueDepth } = this.limits;

@@ -1,7 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { nanoid } from 'nanoid';
-import { type BackupHeader, listMissing } from '../../backup/format/header.js';
-import { TRUST_SECTION } from '../../backup/format/key-sections.js';
+import { type BackupHeader, listMissing, TRUST_SECTION } from '../../backup/format/header.js';
 import type { OpenBackup } from '../../backup/format/read-backup.js';
 import { type EntryGroup, writeBackup } from '../../backup/format/write-backup.js';
 import type { BackupOptions } from '../../contract/types/options.js';

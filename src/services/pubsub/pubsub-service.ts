@@ -5,8 +5,11 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
+import { type MessageReader, SubscriberStalls } from './subscriber-stalls.js';
 
 interface TopicListener {
+  /** Returns `undefined` if no publisher may wait for this subscriber, as for a JWT, which may be hostile. */
+  readonly getReader: () => MessageReader | undefined;
   readonly onMessage: (message: TopicMessage) => void;
   /** This peer has missed messages. Their topics are unknown, so they may not match the subscription. */
   readonly onGap: () => void;
@@ -29,6 +32,7 @@ export class PubSubService implements EngineListener {
   gaps = 0;
   readonly #engine: Engine;
   readonly #subscribers = new Set<Subscriber>();
+  readonly #stalls = new SubscriberStalls();
   #refusal: RumeurError | undefined;
 
   constructor(engine: Engine, tables: TableRegistry) {
@@ -37,14 +41,18 @@ export class PubSubService implements EngineListener {
   }
 
   /**
-   * Resolves when the links to the other peers have taken the message.
+   * Resolves when the links to the other peers have taken the message, and its local subscribers have room.
    * @param message the message, encoded like a stored value
    * @throws the engine's failure, such as `DISK_FAILED`; `READ_ONLY` at a peer that leaves the cluster
    */
-  publish(topic: string, message: string): Promise<unknown> {
+  async publish(topic: string, message: string): Promise<void> {
     const error = this.#engine.failure ?? this.#engine.writeRefusal;
     if (error) throw error;
-    return this.#engine.request({ kind: 'publish', topic, message });
+    await this.#engine.request({ kind: 'publish', topic, message });
+    if (this.#stalls.isEmpty) return;
+    const subscribers = [...this.#subscribers].filter(({ matches }) => matches(topic));
+    const readers = subscribers.flatMap(({ getReader }) => getReader() ?? []);
+    await Promise.all(readers.flatMap((reader) => this.#stalls.find(reader) ?? []));
   }
 
   /**
@@ -76,10 +84,11 @@ export class PubSubService implements EngineListener {
   onDelivery(delivery: Delivery): void {
     if ('lostAt' in delivery) this.#reportGap(delivery.lostAt);
     if (!('topic' in delivery)) return;
-    for (const { matches, onMessage } of this.#subscribers) {
-      if (matches(delivery.topic)) {
-        onMessage({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
-      }
+    for (const { matches, getReader, onMessage } of this.#subscribers) {
+      if (!matches(delivery.topic)) continue;
+      onMessage({ ...delivery, from: this.#engine.inspector.identifyPeer(delivery.from) });
+      const reader = getReader();
+      if (reader) this.#stalls.update(reader);
     }
   }
 }

@@ -50,6 +50,7 @@ export interface WatchListener {
 export class ConnectionWatches {
   readonly #client: WatchClient;
   readonly #listener: WatchListener;
+  readonly #reader: { readonly bytes: number };
   readonly #stops = new Map<string, () => void>();
   /**
    * The cursors from which the live watches of a single-endpoint client can be resumed. The events of all other
@@ -62,6 +63,11 @@ export class ConnectionWatches {
   constructor(client: WatchClient, listener: WatchListener) {
     this.#client = client;
     this.#listener = listener;
+    this.#reader = {
+      get bytes() {
+        return listener.backlog;
+      },
+    };
   }
 
   /** @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED` */
@@ -171,6 +177,7 @@ export class ConnectionWatches {
     const startSubscription = (id: string) =>
       pubsub.subscribe(pattern, {
         onMessage: (event) => this.#deliverMessage(id, event, raw),
+        getReader: () => (this.#client.auth.subjectGrants ? undefined : this.#reader),
         onGap: () => this.#listener.gap({ id }),
         onEnd: (error) => this.#fail(id, error),
       });

@@ -1,10 +1,13 @@
 import { describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import { connect } from '../../../src/client/connect.js';
 import { type Database, openShared } from '../../../src/index.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 import { isLong } from '../../tools/long.js';
+import { Proxy } from '../../tools/proxy.js';
 
 /** More than `limits.pendingWrites`. */
 const CALLS = isLong ? 100_000 : 12_000;
@@ -55,4 +58,69 @@ test('a process of openShared is not held to the watches of one client', async (
     await openShared({ port: 0, dataDir, log: { level: 'fatal' }, limits: { watchesPerClient: 1 } }),
   );
   await expect(repeatAtOnce(3, (index) => db.subscribe(`room${index}`).ready)).resolves.toHaveLength(3);
+});
+
+test('a burst of large reads waits at a holder', async () => {
+  const holder = await peers.start('holder', { labels: { site: 'a' } });
+  const other = await peers.start('other', { peers: [holder.url] });
+  await other.whenSynced();
+  await other.createBucket('pages', { on: ['site=a'] });
+  const pages = other.bucket<string>('pages');
+  await pages.set('page', 'x'.repeat(100_000));
+  const lengths = await repeatAtOnce(600, async () => (await pages.get('page'))?.length);
+  expect(new Set(lengths)).toEqual(new Set([100_000]));
+});
+
+describe('a burst of messages that exceeds the buffer of a subscriber', () => {
+  const COUNT = 600;
+  const filler = 'x'.repeat(100_000);
+  const publishAll = (db: Database) => repeatAtOnce(COUNT, (index) => db.publish('news', [index, filler]));
+
+  async function* subscribeOverHttp(response: Response): AsyncIterable<unknown> {
+    const body = Readable.fromWeb(response.body as never);
+    try {
+      for await (const line of createInterface(body)) {
+        if (line !== '') yield JSON.parse(line);
+      }
+    } finally {
+      body.destroy();
+    }
+  }
+
+  const SUBSCRIBERS: Record<string, (url: string) => Promise<AsyncIterable<unknown>>> = {
+    remote: async (url) => {
+      const news = track(await connect(url)).subscribe('news');
+      await news.ready;
+      return news;
+    },
+    HTTP: async (url) => subscribeOverHttp(await fetch(`${url}/topics/news`)),
+  };
+
+  async function countInOrder(events: AsyncIterable<unknown>): Promise<number> {
+    let count = 0;
+    for await (const event of events) {
+      expect(event).toHaveProperty('message.0', count);
+      count++;
+      if (count === COUNT) break;
+    }
+    return count;
+  }
+
+  test.each(Object.entries(SUBSCRIBERS))('reaches a healthy %s subscriber', async (_name, subscribe) => {
+    const peer = await startPeer();
+    const events = await subscribe(peer.url);
+    const [count] = await Promise.all([countInOrder(events), publishAll(peer)]);
+    expect(count).toBe(COUNT);
+  });
+
+  test('does not wait long for a frozen subscriber, which gets an error', async () => {
+    const peer = await startPeer();
+    const proxy = track(await Proxy.to(peer.port));
+    const news = track(await connect(`localhost:${proxy.port}`)).subscribe('news');
+    await news.ready;
+    proxy.hold('back');
+    await publishAll(peer);
+    proxy.heal();
+    await expect(countInOrder(news)).rejects.toMatchObject({ code: 'WATCH_OVERFLOW' });
+  });
 });

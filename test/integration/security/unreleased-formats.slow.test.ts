@@ -7,8 +7,7 @@ import {
   decodeBlocks,
   encodeBlocks,
 } from '../../../src/backup/format/blocks.js';
-import { decodeHeader, encodeHeader } from '../../../src/backup/format/header.js';
-import { TRUST_SECTION } from '../../../src/backup/format/key-sections.js';
+import { decodeHeader, encodeHeader, TRUST_SECTION } from '../../../src/backup/format/header.js';
 import { openDestination } from '../../../src/backup/targets/locations.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';

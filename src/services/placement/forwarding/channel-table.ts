@@ -2,27 +2,36 @@ import { waitAtMost, whenAborted } from '../../../contract/abort.js';
 import type { Reply } from '../../../contract/operation.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
+import { FairShare } from '../../../model/base/fair-share.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { Caller } from '../../define-operation.js';
-import { HolderChannel } from './holder-channel.js';
+import { HeldCalls } from '../../held-calls.js';
+import { getMaxBacklog, HolderChannel } from './holder-channel.js';
 import { OriginChannel } from './origin-channel.js';
 import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
 
 /** The limits that a holder applies to each link. */
 const MAX_CHANNELS = 16_384;
 const MAX_PENDING_CALLS = 16_384;
+/** The size of the calls that wait for room on their link, for all links together. */
+const MAX_HELD_BYTES = 32 * 2 ** 20;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
 const SUSPECT_CHECK_MS = 250;
 const MAX_REASON_LENGTH = 100;
 
+interface AcceptedChannel {
+  readonly holder: HolderChannel;
+  readonly held: HeldCalls<PacketOf<'call'>>;
+}
+
 /** The channels of one link, in both directions. */
 interface LinkChannels {
   readonly stream: RelayStream;
   readonly opened: Map<number, OriginChannel>;
-  readonly accepted: Map<number, HolderChannel>;
+  readonly accepted: Map<number, AcceptedChannel>;
   readonly pending: Set<Promise<void>>;
   readonly timer: NodeJS.Timeout;
 }
@@ -34,6 +43,7 @@ export class ChannelTable {
   readonly #links = new Map<LinkId, LinkChannels>();
   /** The id of each client connection. All channels of a connection have its id. */
   readonly #ids = new WeakMap<AbortSignal, number>();
+  readonly #heldBytes = new FairShare(MAX_HELD_BYTES);
   #nextId = 0;
   #isStopping = false;
 
@@ -63,7 +73,7 @@ export class ChannelTable {
     return getOrCreate(this.#links, link, () => ({
       stream: new RelayStream(this.#engine, link),
       opened: new Map<number, OriginChannel>(),
-      accepted: new Map<number, HolderChannel>(),
+      accepted: new Map<number, AcceptedChannel>(),
       pending: new Set<Promise<void>>(),
       timer: setInterval(() => this.#closeOverdue(link), SUSPECT_CHECK_MS).unref(),
     }));
@@ -106,13 +116,30 @@ export class ChannelTable {
 
   #dispatch(channels: LinkChannels, packet: Packet): void {
     if (packet.type === 'call') {
-      this.#serve(channels, packet);
+      const isHeld = this.#accept(channels, packet)?.held.tryHold(packet);
+      if (!isHeld) this.#serve(channels, packet);
     } else if (packet.type === 'close') {
-      channels.accepted.get(packet.channel)?.close();
-      channels.accepted.delete(packet.channel);
+      closeAccepted(channels, packet.channel);
     } else {
       channels.opened.get(packet.channel)?.receive(packet);
     }
+  }
+
+  /** Returns the channel of a call, or `undefined` if the link has no room for another channel. */
+  #accept(channels: LinkChannels, { channel, callerId }: PacketOf<'call'>): AcceptedChannel | undefined {
+    const { stream, accepted } = channels;
+    if (accepted.size >= MAX_CHANNELS) return accepted.get(channel);
+    return getOrCreate(accepted, channel, () => {
+      const host = {
+        // The other half is for the replies to calls that have already started.
+        isFull: () => stream.backlog > getMaxBacklog(callerId) / 2,
+        run: (call: PacketOf<'call'>) => this.#serve(channels, call),
+      };
+      return {
+        holder: new HolderChannel(this.#engine, this.#base, stream),
+        held: new HeldCalls(host, this.#heldBytes, callerId),
+      };
+    });
   }
 
   #serve({ stream, accepted, pending }: LinkChannels, call: PacketOf<'call'>): void {
@@ -127,18 +154,13 @@ export class ChannelTable {
     };
     try {
       if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
-      const exceedsChannels = !accepted.has(channel) && accepted.size >= MAX_CHANNELS;
-      if (exceedsChannels || pending.size >= MAX_PENDING_CALLS) {
+      const holder = accepted.get(channel)?.holder;
+      if (!holder || pending.size >= MAX_PENDING_CALLS) {
         throw new RumeurError('OVERLOADED', 'the holder has too many forwarded calls from this peer', {
           hint: 'retry, or send the call to a holder',
         });
       }
-      const holderChannel = getOrCreate(
-        accepted,
-        channel,
-        () => new HolderChannel(this.#engine, this.#base, stream),
-      );
-      const reply = holderChannel.execute(call);
+      const reply = holder.execute(call);
       if (!(reply instanceof Promise)) {
         succeed(reply);
         return;
@@ -169,7 +191,7 @@ export class ChannelTable {
     const error =
       this.#engine.closedError ?? new RumeurError('PEER_UNREACHABLE', 'the link to the holder has closed');
     for (const channel of [...channels.opened.values()]) channel.close(error);
-    for (const channel of channels.accepted.values()) channel.close();
+    for (const channel of channels.accepted.keys()) closeAccepted(channels, channel);
   }
 
   closeAll(): void {
@@ -182,6 +204,14 @@ export class ChannelTable {
     const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending]);
     await waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }
+}
+
+function closeAccepted({ accepted }: LinkChannels, id: number): void {
+  const channel = accepted.get(id);
+  // Without their channel, the held calls are refused and not run.
+  accepted.delete(id);
+  channel?.held.releaseAll();
+  channel?.holder.close();
 }
 
 export const createDisconnectedError = (): RumeurError =>

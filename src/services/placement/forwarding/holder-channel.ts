@@ -23,6 +23,9 @@ import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 /** A link with more unread bytes gets no further replies to reads. The subjects of JWTs may fill half. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 
+export const getMaxBacklog = (callerId: string | undefined): number =>
+  isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
+
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
   READ_VOTERS,
@@ -97,8 +100,7 @@ export class HolderChannel {
   }
 
   #checkBacklog(callerId: string | undefined): void {
-    const maxBytes = isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
-    if (this.#stream.backlog > maxBytes) {
+    if (this.#stream.backlog > getMaxBacklog(callerId)) {
       throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
       });

@@ -8,6 +8,7 @@ import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { createS3Client } from '../../../../src/backup/targets/s3-client.js';
 import { PART_BYTES, S3Target } from '../../../../src/backup/targets/s3-target.js';
 import { streamBytes } from '../../../tools/backup.js';
 import { setAwsVariables } from './aws-variables.js';
@@ -53,6 +54,23 @@ test('a download that keeps moving may take longer than the timeout', async () =
   }
   const target = await serve((_, response) => Readable.from(trickle()).pipe(response), timeoutMs);
   expect(await text(target.read('a'))).toHaveLength(12);
+});
+
+test('an upload that keeps moving may take longer than the timeout', async () => {
+  const timeoutMs = 3000;
+  // The buffers of the system hide the progress of a smaller body.
+  const body = Buffer.alloc(64 * 2 ** 20);
+  async function readSlowly(request: IncomingMessage): Promise<void> {
+    for await (const { length } of request as AsyncIterable<Buffer>) {
+      await sleep((1.5 * timeoutMs * length) / body.length);
+    }
+  }
+  await serve((request, response) => {
+    void Promise.allSettled([readSlowly(request)]).then(() => response.end());
+  });
+  const client = await createS3Client(timeoutMs);
+  const { $metadata } = await client.putObject({ Bucket: 'bucket', Key: 'a', Body: body });
+  expect($metadata.attempts).toBe(1);
 });
 
 test('retries after a reset and a server error, with a signed session token and a path-style URL', async () => {

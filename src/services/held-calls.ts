@@ -1,5 +1,5 @@
-import { Fifo } from '../../model/base/collections.js';
-import type { FairShare } from '../../model/base/fair-share.js';
+import { Fifo } from '../model/base/collections.js';
+import type { FairShare } from '../model/base/fair-share.js';
 
 /** The memory of a held call, besides its text. */
 const HELD_CALL_BYTES = 128;
@@ -9,20 +9,20 @@ const POLL_MS = 5;
 /** A connection that can start no call for this long is overloaded, and not merely in a burst. */
 const MAX_HOLD_STALL_MS = 5_000;
 
-interface HeldCallsHost {
+interface HeldCallsHost<Call> {
   /** Whether a call would be refused now, because earlier calls or replies fill a limit. */
   isFull(): boolean;
-  run(call: unknown[]): void;
+  run(call: Call): void;
 }
 
 /**
- * Delays the pipelined calls of one library client while its connection is full. The client's window cannot
- * prevent that state, because it knows neither the size of the replies nor the load of other clients.
+ * Delays the calls of one client while its connection is full, or the link that forwards them. The client's
+ * window cannot prevent that state, because it knows neither the size of the replies nor the load of others.
  */
-export class HeldCalls {
-  readonly #host: HeldCallsHost;
+export class HeldCalls<Call extends object> {
+  readonly #host: HeldCallsHost<Call>;
   readonly #memory: FairShare;
-  readonly #callerId: string;
+  readonly #callerId: string | undefined;
   /** The calls as JSON, whose size is known. */
   readonly #calls = new Fifo<string>();
   #timer: NodeJS.Timeout | undefined;
@@ -30,14 +30,14 @@ export class HeldCalls {
   #stalledMs = 0;
 
   /** @param memory the size of the held calls of all connections */
-  constructor(host: HeldCallsHost, memory: FairShare, callerId: string) {
+  constructor(host: HeldCallsHost<Call>, memory: FairShare, callerId: string | undefined) {
     this.#host = host;
     this.#memory = memory;
     this.#callerId = callerId;
   }
 
   /** Returns `false` if the caller must run the call now. No earlier call is then held. */
-  tryHold(call: readonly unknown[]): boolean {
+  tryHold(call: Call): boolean {
     if (this.#calls.length === 0 && !this.#host.isFull()) {
       this.#stalledMs = 0;
       return false;
@@ -78,11 +78,11 @@ export class HeldCalls {
   #runNext(): void {
     const text = this.#calls.shift() as string;
     this.#memory.charge(this.#callerId, -(text.length + HELD_CALL_BYTES));
-    this.#host.run(JSON.parse(text) as unknown[]);
+    this.#host.run(JSON.parse(text) as Call);
   }
 }
 
-function stringify(call: readonly unknown[]): string | undefined {
+function stringify(call: object): string | undefined {
   try {
     return JSON.stringify(call);
   } catch {

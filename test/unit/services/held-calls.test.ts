@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { FairShare } from '../../../src/model/base/fair-share.js';
-import { HeldCalls } from '../../../src/server/socketio/held-calls.js';
+import { HeldCalls } from '../../../src/services/held-calls.js';
 
 beforeEach(() => {
   jest.useFakeTimers();

@@ -1,0 +1,26 @@
+import type { IncomingMessage } from 'node:http';
+
+const BODY_INTERVAL_MS = 30_000;
+/** About a quarter of what the thinnest supported link carries in one interval. */
+const MIN_BODY_PROGRESS_BYTES = 65_536;
+
+/**
+ * Closes the connection of a request whose body stalls or only trickles. It replaces the `requestTimeout` of
+ * Node.js, which also ends a large upload that is moving.
+ */
+export function requireBodyProgress(request: IncomingMessage, intervalMs = BODY_INTERVAL_MS): void {
+  const { headers, socket } = request;
+  const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
+  if (!hasBody) return;
+  let { bytesRead } = socket;
+  const timer = setTimeout(() => {
+    if (request.complete) return;
+    if (socket.bytesRead - bytesRead < MIN_BODY_PROGRESS_BYTES) {
+      socket.destroy();
+      return;
+    }
+    bytesRead = socket.bytesRead;
+    timer.refresh();
+  }, intervalMs).unref();
+  request.once('close', () => clearTimeout(timer));
+}

@@ -1,0 +1,43 @@
+/** Adds to the heartbeats of Engine.IO, which are too rare for an owner, and too strict for a thin link. */
+import type { Readable } from 'node:stream';
+import type { Socket } from 'socket.io';
+import { createProgressMeter } from '../../contract/progress-meter.js';
+
+const PING_MS = 1_000;
+/** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
+const MAX_MISSED_PINGS = 3;
+
+/** Engine.IO has one ping interval for all connections, and no public method to send a ping. */
+function sendPing(connection: Socket['conn']): void {
+  (connection as unknown as { sendPacket(type: 'ping'): void }).sendPacket('ping');
+}
+
+/** Counts the bytes of an admitted client as its pongs, and pings it to show that those bytes arrive. */
+export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable): void {
+  const onProgress = (): void => {
+    connection.transport.emit('packet', { type: 'pong' });
+    // Pings must not pile up for a client that does not read.
+    if (connection.transport.writable) sendPing(connection);
+  };
+  tcp.prependListener('data', createProgressMeter(onProgress));
+}
+
+/**
+ * Detects within 3 to 4 s that the owner of ephemeral keys has frozen or become unreachable. Socket.IO alone
+ * needs 45 s. The pings are Engine.IO packets, which every Socket.IO client answers without a timer, even in
+ * a background tab.
+ * @param hasKeys the client is pinged only while this returns `true`
+ */
+export function pingOwner(socket: Socket, hasKeys: () => boolean, onTimeout: () => void): void {
+  let missed = 0;
+  socket.conn.on('packet', () => {
+    missed = 0;
+  });
+  const timer = setInterval(() => {
+    if (!hasKeys()) return;
+    missed++;
+    if (missed <= MAX_MISSED_PINGS) sendPing(socket.conn);
+    else onTimeout();
+  }, PING_MS).unref();
+  socket.once('disconnect', () => clearInterval(timer));
+}

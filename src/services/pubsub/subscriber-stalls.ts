@@ -1,0 +1,49 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** Publishers wait for a reader with more unread bytes, until it has read half of them. */
+const CONGESTED_BYTES = 4 * 2 ** 20;
+const MAX_SUBSCRIBER_STALL_MS = 900;
+const POLL_MS = 5;
+
+/** A connection or a buffer, which several subscriptions may share. */
+export interface MessageReader {
+  /** The unread bytes. */
+  readonly bytes: number;
+}
+
+const hasCaughtUp = ({ bytes }: MessageReader): boolean => bytes <= CONGESTED_BYTES / 2;
+
+/**
+ * Makes the publishers of this peer wait for a congested subscriber. One that does not catch up in time is slow,
+ * and delays no publisher again until it has caught up. `TopicQueue` treats links in the same way.
+ */
+export class SubscriberStalls {
+  readonly #stalls = new Map<MessageReader, Promise<void>>();
+  readonly #slowReaders = new WeakSet<MessageReader>();
+
+  get isEmpty(): boolean {
+    return this.#stalls.size === 0;
+  }
+
+  /** Returns a promise for the end of the reader's stall, if it has one. */
+  find(reader: MessageReader): Promise<void> | undefined {
+    return this.#stalls.get(reader);
+  }
+
+  /** Call it for each message that the reader receives. */
+  update(reader: MessageReader): void {
+    if (hasCaughtUp(reader)) this.#slowReaders.delete(reader);
+    if (reader.bytes <= CONGESTED_BYTES) return;
+    if (this.#stalls.has(reader) || this.#slowReaders.has(reader)) return;
+    this.#stalls.set(reader, this.#stall(reader));
+  }
+
+  async #stall(reader: MessageReader): Promise<void> {
+    const deadline = performance.now() + MAX_SUBSCRIBER_STALL_MS;
+    do {
+      await sleep(POLL_MS);
+    } while (!hasCaughtUp(reader) && performance.now() < deadline);
+    if (!hasCaughtUp(reader)) this.#slowReaders.add(reader);
+    this.#stalls.delete(reader);
+  }
+}
