@@ -119,7 +119,7 @@ export class MessageReceiver {
     if (!link.hello && type !== 'hello' && type !== 'goodbye') {
       throw new MalformedMessage(`${type} before hello`);
     }
-    acknowledge(turn, link, size);
+    acknowledge(turn, link, type, size);
     if (!chargeMessageQuota(link, message, turn.now)) {
       turn.reportViolation(link, `too many ${type} messages`);
       return;
@@ -144,10 +144,11 @@ export class MessageReceiver {
 }
 
 /** Sends a flow-control ack after every `ACK_EVERY_BYTES` received, and during a steady stream. */
-function acknowledge(turn: Turn, link: Link, bytes: number): void {
+function acknowledge(turn: Turn, link: Link, type: PeerMessage['type'], bytes: number): void {
   const { flow } = link;
   flow.received += bytes;
-  flow.intervalBytes += bytes;
+  // The heartbeats of many idle buckets reach the rate of a stream, but nothing waits behind them.
+  if (type !== 'heartbeats' && type !== 'heartbeatAcks') flow.intervalBytes += bytes;
   if (flow.received - flow.receivedAcknowledged >= ACK_EVERY_BYTES) sendAck(turn, link);
   const elapsedMs = turn.now - flow.intervalStart;
   if (elapsedMs < PROGRESS_ACK.intervalMs) return;

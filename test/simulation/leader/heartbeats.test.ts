@@ -13,18 +13,18 @@ const countLed = ({ replica }: SimPeer): number =>
   [...replica.raftGroups.values()].filter(({ role }) => role === 'leader').length;
 
 /** Starts three voters. The first leads all buckets. */
-function start(): { cluster: LeaderCluster; leader: SimPeer; followers: [SimPeer, SimPeer] } {
+function start(names = NAMES): { cluster: LeaderCluster; leader: SimPeer; followers: [SimPeer, SimPeer] } {
   const cluster = new LeaderCluster(1, { delayMs: [1, 1] });
   const bucket = { policy: 'leader', voters: [0, 1, 2].map(buildPeerUrl) } as const;
   const settings = {
-    buckets: Object.fromEntries(NAMES.map((name) => [name, bucket])),
+    buckets: Object.fromEntries(names.map((name) => [name, bucket])),
     leader: { heartbeatMs: HEARTBEAT_MS, electionTimeoutMs: ELECTION_MS },
   };
   const add = (): SimPeer => cluster.add(undefined, { settings, flushMs: [1, 1] });
   const leader = add();
   const followers: [SimPeer, SimPeer] = [add(), add()];
   cluster.within(3 * ELECTION_MS);
-  expect(countLed(leader)).toBe(NAMES.length);
+  expect(countLed(leader)).toBe(names.length);
   return { cluster, leader, followers };
 }
 
@@ -41,6 +41,15 @@ test('idle buckets share one message per voter and interval, also after a write 
   expect(sent.get('heartbeats')).toBe(30 * followers.length);
   expect(sent.get('heartbeatAcks')).toBe(10 * followers.length);
   expect(countLed(leader)).toBe(NAMES.length);
+});
+
+test('the heartbeats of many idle buckets are not acknowledged as a transfer', () => {
+  const { cluster } = start(Array.from({ length: 20 }, (_, i) => `idle-bucket-${i}`));
+  const { sent } = cluster.world.network;
+  cluster.within(30 * HEARTBEAT_MS);
+  sent.clear();
+  cluster.within(30 * HEARTBEAT_MS);
+  expect(sent.get('ack')).toBeUndefined();
 });
 
 test('every bucket replaces a silent leader within two election timeouts', () => {
