@@ -21,7 +21,7 @@ const MAX_STOP_MS = 500;
 const HEALTH_CHECK_MS = 1000;
 /** A peer that cannot store offers its connectors this often. It continues if no other runner takes them. */
 const OFFER_INTERVAL_MS = 60_000;
-const OFFER_MS = 2000;
+const HANDOVER_PAUSE_MS = 2000;
 
 const createInvoker = (dispatcher: Dispatcher): Invoker =>
   createLocalInvoker(dispatcher, () => Promise.resolve());
@@ -71,8 +71,8 @@ export class ConnectorHost {
       for (;;) {
         const isSick = await this.#runUntilSick(name, definition);
         if (!isSick) return;
-        logger.warn(fields, `this peer cannot store, so it offers connector ${name} to other runners`);
-        await sleep(OFFER_MS, undefined, { signal });
+        logger.warn(fields, `this peer cannot store, so other runners of connector ${name} go first`);
+        await sleep(HANDOVER_PAUSE_MS, undefined, { signal });
       }
     } catch (thrown) {
       if (signal.aborted) return;
@@ -86,6 +86,7 @@ export class ConnectorHost {
     const { config, dispatcher, logger } = this.#dependencies;
     const { inspector } = dispatcher.defaultCaller.services.engine;
     const run = createChildController(this.#stopping.signal);
+    // A peer that is still sick has just made its offer.
     const nextOfferAt = inspector.canStore ? 0 : performance.now() + OFFER_INTERVAL_MS;
     const timer = setInterval(() => {
       if (!inspector.canStore && performance.now() >= nextOfferAt) run.abort();

@@ -16,7 +16,7 @@ interface HeldCallsHost<Call> {
 }
 
 /**
- * Delays the calls of one client while its connection is full, or the link that forwards them. The client's
+ * Delays the calls of one client while the connection or link for their replies is full. The client's
  * window cannot prevent that state, because it knows neither the size of the replies nor the load of others.
  */
 export class HeldCalls<Call extends object> {

@@ -238,12 +238,12 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
 
   /**
    * Returns the `notAfter` option for a write that is sent now.
-   * @param expiredMs the age of the write when it last expired, or 0. Twice that time is added to its
+   * @param ageAtExpiryMs the age of the write when it last expired, or 0. Twice that time is added to its
    *   allowance, so that the second attempt of a large write gets through a thin link.
    * @param deadline the time at which the caller stops waiting
    */
-  reserveExpiry(expiredMs: number, deadline: number): number {
-    const baseMs = WRITE_EXPIRY_MS + 2 * expiredMs;
+  reserveExpiry(ageAtExpiryMs: number, deadline: number): number {
+    const baseMs = WRITE_EXPIRY_MS + 2 * ageAtExpiryMs;
     // The allowance counts from the peer's last reply, and includes one round trip.
     const allowanceMs = baseMs + this.lastRttMs - this.silentMs;
     const expiresAt = Math.min(deadline, performance.now() + allowanceMs);

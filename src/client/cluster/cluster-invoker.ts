@@ -55,7 +55,7 @@ interface PendingCall<T> extends QueuedCall {
   readonly attempt: (endpoint: ClusterEndpoint, call: PendingCall<T>) => Promise<T>;
   readonly ticket: OrderTicket;
   /** The time from the start of the call until a peer last rejected it as expired, or 0. */
-  expiredMs: number;
+  ageAtExpiryMs: number;
   /** The last failed attempt. */
   failure?: { readonly error: RumeurError; readonly verdict: RetryVerdict };
   /** The endpoints that have failed since the last pause. */
@@ -117,7 +117,7 @@ export class ClusterInvoker implements Invoker {
     const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
-      const notAfter = expires ? endpoint.reserveExpiry(call.expiredMs, call.deadline) : undefined;
+      const notAfter = expires ? endpoint.reserveExpiry(call.ageAtExpiryMs, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
       const addsOptions = hasValidOptions && (kind.isWrite || session);
@@ -181,7 +181,7 @@ export class ClusterInvoker implements Invoker {
       deadline,
       attempt,
       ticket,
-      expiredMs: 0,
+      ageAtExpiryMs: 0,
     };
     this.#pending++;
     try {
@@ -276,7 +276,7 @@ export class ClusterInvoker implements Invoker {
       const elapsedMs = performance.now() - call.startedAt;
       if (!canReplay(route, mayMeetCondition, elapsedMs)) throw error;
     }
-    if (isNotStarted(error)) call.expiredMs = performance.now() - call.startedAt;
+    if (isNotStarted(error)) call.ageAtExpiryMs = performance.now() - call.startedAt;
     call.failure = { error, verdict };
     call.tried ??= new Set();
     call.tried.add(endpoint);

@@ -28,7 +28,7 @@ interface AgentLike {
   addRequest(request: ClientRequest, options: RequestOptions): void;
 }
 
-/** Counts the bytes of the peer as its pings. Engine.IO's pongs then show the peer that those bytes arrive. */
+/** While bytes arrive, acts as if the peer had sent a ping. Engine.IO then resets its timeout and sends a pong. */
 function acknowledgeDownloads({ engine }: Manager, socket: Readable): void {
   const onProgress = (): void => {
     const transport = engine.transport as unknown as { onPacket(packet: { type: 'ping' }): void };

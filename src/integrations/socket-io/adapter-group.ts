@@ -77,10 +77,11 @@ export class AdapterGroup {
   #outage: RumeurError | undefined;
   readonly #streams = new Set<AsyncStream<unknown>>();
   readonly #timer = setInterval(() => this.#tick(), TICK_MS).unref();
-  /** `undefined` if a `publish` has succeeded since the last one began. */
+  /** How long this server has waited for a `publish` to succeed. `undefined` while it does not wait. */
   #silentTicks: number | undefined;
   #lastRequest = 0;
   #hasSubscribed = false;
+  #mustAnnounceLoss = false;
   /** Whether this server has written its key, or is writing it. */
   #isAnnounced = false;
   #isClosing = false;
@@ -236,6 +237,7 @@ export class AdapterGroup {
       this.#silentTicks = undefined;
     } catch (thrown) {
       this.#outage = toRumeurError(thrown);
+      this.#mustAnnounceLoss = true;
       this.report(thrown);
     }
   }
@@ -247,6 +249,8 @@ export class AdapterGroup {
       },
     });
     const reading = this.#read(stream, ({ message }) => {
+      // The database works, even if a `publish` is waiting for a slow subscriber.
+      this.#silentTicks &&= 0;
       if (isEnvelope(message) && message.from !== this.id) this.#receive(message);
     });
     await Promise.race([stream.ready, reading]);
@@ -305,6 +309,7 @@ export class AdapterGroup {
     } catch (thrown) {
       this.#fail(message, from, toRumeurError(thrown));
     }
+    if (message.type === 'lost') this.#reportLoss();
     if (message.type === 'goodbye') this.#remove(from);
   }
 
@@ -362,6 +367,10 @@ export class AdapterGroup {
     // The wait for the servers must end before the first requests time out.
     if (performance.now() - this.#startedAt > this.#options.timeoutMs / 2) this.#finishStart();
     if (this.#hasSubscribed) this.#announce();
+    if (this.#mustAnnounceLoss) {
+      this.#mustAnnounceLoss = false;
+      this.send({ type: 'lost', data: {} });
+    }
     this.#readers.sweep();
     this.#listener.onTick();
   }

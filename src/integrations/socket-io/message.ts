@@ -11,10 +11,12 @@ export interface AdapterMessage {
    * - `goodbye` is the last request of a server that closes.
    * - `empty` is the response of a server that has nothing to contribute to a request.
    * - `failure` replaces a response that a server could not produce or send.
+   * - `lost` follows a `publish` that has failed. The topic cannot report that gap.
    * - `rooms` is the request of `allRooms`, and its response.
    * - `positions` and `session` belong to connection state recovery.
    */
-  readonly type: MessageType | 'sync' | 'goodbye' | 'empty' | 'failure' | 'rooms' | 'positions' | 'session';
+  readonly type:
+    MessageType | 'sync' | 'goodbye' | 'empty' | 'failure' | 'lost' | 'rooms' | 'positions' | 'session';
   readonly nsp?: string;
   readonly data: {
     readonly requestId?: string;

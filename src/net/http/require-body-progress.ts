@@ -5,8 +5,8 @@ const BODY_INTERVAL_MS = 30_000;
 const MIN_BODY_PROGRESS_BYTES = 65_536;
 
 /**
- * Closes the connection of a request whose body stalls or only trickles. It replaces the `requestTimeout` of
- * Node.js, which also ends a large upload that is moving.
+ * Closes the connection of a request whose body stalls or only trickles. A short `requestTimeout` in
+ * Node.js would also end a large upload that is moving.
  */
 export function requireBodyProgress(request: IncomingMessage, intervalMs = BODY_INTERVAL_MS): void {
   const { headers, socket } = request;

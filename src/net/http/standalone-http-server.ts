@@ -30,6 +30,8 @@ export interface StandaloneHttpServerOptions
 const DEFAULT_MAX_CONNECTIONS = 1200;
 const DEFAULT_CLOSE_GRACE_MS = 300;
 const HEADERS_TIMEOUT_MS = 10_000;
+/** Enough for 5 MiB on the thinnest supported link. `requireBodyProgress` ends a stalled request much sooner. */
+const REQUEST_TIMEOUT_MS = 900_000;
 /**
  * The keep-alive timeout. It must exceed the idle timeout of load balancers, which is 60 s for most and 600 s
  * for Google Cloud. If the peer closed the connection first, a request sent at that moment would fail with
@@ -61,8 +63,7 @@ export class StandaloneHttpServer extends HttpMux {
     this.#maxConnections = options.maxConnections ?? DEFAULT_MAX_CONNECTIONS;
     this.#server = createServer({
       headersTimeout: HEADERS_TIMEOUT_MS,
-      // See `requireBodyProgress`.
-      requestTimeout: 0,
+      requestTimeout: REQUEST_TIMEOUT_MS,
       keepAliveTimeout: KEEP_ALIVE_MS,
       maxHeaderSize: MAX_HEADER_BYTES + (options.tokenBytes ?? 0),
     });

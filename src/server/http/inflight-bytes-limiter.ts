@@ -76,7 +76,7 @@ export class InflightBytesLimiter {
     const reserved = this.#reserved.get(response);
     const added = bytes - (reserved ?? 0);
     if (added === 0) return true;
-    // Asking for half of the limit leaves that half to requests.
+    // Streams must leave half of the limit free for requests.
     if (added > 0 && !this.#shares.hasRoom(this.#findCaller(response), added + MAX_BYTES / 2)) return false;
     if (reserved === undefined) response.setTimeout(READ_TIMEOUT_MS, () => response.req.socket.destroy());
     this.#charge(response, added);

@@ -12,12 +12,18 @@ function sendPing(connection: Socket['conn']): void {
   (connection as unknown as { sendPacket(type: 'ping'): void }).sendPacket('ping');
 }
 
-/** Counts the bytes of an admitted client as its pongs, and pings it to show that those bytes arrive. */
+/** While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends. */
 export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable): void {
+  let isPingQueued = false;
+  connection.on('flush', () => {
+    isPingQueued = false;
+  });
   const onProgress = (): void => {
     connection.transport.emit('packet', { type: 'pong' });
     // Pings must not pile up for a client that does not read.
-    if (connection.transport.writable) sendPing(connection);
+    if (isPingQueued) return;
+    isPingQueued = true;
+    sendPing(connection);
   };
   tcp.prependListener('data', createProgressMeter(onProgress));
 }

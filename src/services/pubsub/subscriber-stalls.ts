@@ -4,6 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const CONGESTED_BYTES = 4 * 2 ** 20;
 const MAX_SUBSCRIBER_STALL_MS = 900;
 const POLL_MS = 5;
+/** No stall starts while this many have timed out in the period, because a client can keep reconnecting. */
+const TIMEOUT_BUDGET = { count: 3, periodMs: 60_000 };
 
 /** A connection or a buffer, which several subscriptions may share. */
 export interface MessageReader {
@@ -20,6 +22,8 @@ const hasCaughtUp = ({ bytes }: MessageReader): boolean => bytes <= CONGESTED_BY
 export class SubscriberStalls {
   readonly #stalls = new Map<MessageReader, Promise<void>>();
   readonly #slowReaders = new WeakSet<MessageReader>();
+  /** When the last stalls timed out, oldest first. */
+  #timeouts: number[] = [];
 
   get isEmpty(): boolean {
     return this.#stalls.size === 0;
@@ -35,6 +39,8 @@ export class SubscriberStalls {
     if (hasCaughtUp(reader)) this.#slowReaders.delete(reader);
     if (reader.bytes <= CONGESTED_BYTES) return;
     if (this.#stalls.has(reader) || this.#slowReaders.has(reader)) return;
+    const budgetStart = this.#timeouts.at(-TIMEOUT_BUDGET.count) ?? -Infinity;
+    if (performance.now() - budgetStart < TIMEOUT_BUDGET.periodMs) return;
     this.#stalls.set(reader, this.#stall(reader));
   }
 
@@ -43,7 +49,9 @@ export class SubscriberStalls {
     do {
       await sleep(POLL_MS);
     } while (!hasCaughtUp(reader) && performance.now() < deadline);
-    if (!hasCaughtUp(reader)) this.#slowReaders.add(reader);
     this.#stalls.delete(reader);
+    if (hasCaughtUp(reader)) return;
+    this.#slowReaders.add(reader);
+    this.#timeouts = [...this.#timeouts, deadline].slice(-TIMEOUT_BUDGET.count);
   }
 }

@@ -20,3 +20,12 @@ test('a slow reader stalls the publishers once, and again only after it has caug
   reader.bytes = 0;
   await stalls.find(reader);
 });
+
+test('a series of new readers that never read cannot keep stalling the publishers', async () => {
+  const stalls = new SubscriberStalls();
+  const readers = Array.from({ length: 3 }, () => ({ bytes: 5 * MIB }));
+  for (const reader of readers) stalls.update(reader);
+  for (const reader of readers) await stalls.find(reader);
+  stalls.update({ bytes: 5 * MIB });
+  expect(stalls.isEmpty).toBe(true);
+});

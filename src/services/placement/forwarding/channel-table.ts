@@ -1,5 +1,7 @@
 import { waitAtMost, whenAborted } from '../../../contract/abort.js';
 import type { Reply } from '../../../contract/operation.js';
+import type { OperationName } from '../../../contract/operations/operation-map.js';
+import { getRouting } from '../../../contract/operations/operation-routing.js';
 import { getOrCreate } from '../../../model/base/collections.js';
 import { RumeurError, toRumeurError } from '../../../model/base/errors.js';
 import { FairShare } from '../../../model/base/fair-share.js';
@@ -116,7 +118,10 @@ export class ChannelTable {
 
   #dispatch(channels: LinkChannels, packet: Packet): void {
     if (packet.type === 'call') {
-      const isHeld = this.#accept(channels, packet)?.held.tryHold(packet);
+      const channel = this.#accept(channels, packet);
+      // A lock must not expire, however many calls are held.
+      const isUrgent = getRouting(packet.name as OperationName).subject === 'lock';
+      const isHeld = !isUrgent && channel?.held.tryHold(packet);
       if (!isHeld) this.#serve(channels, packet);
     } else if (packet.type === 'close') {
       closeAccepted(channels, packet.channel);
@@ -132,7 +137,7 @@ export class ChannelTable {
     return getOrCreate(accepted, channel, () => {
       const host = {
         // The other half is for the replies to calls that have already started.
-        isFull: () => stream.backlog > getMaxBacklog(callerId) / 2,
+        isFull: () => !this.#isStopping && stream.backlog > getMaxBacklog(callerId) / 2,
         run: (call: PacketOf<'call'>) => this.#serve(channels, call),
       };
       return {
@@ -201,6 +206,8 @@ export class ChannelTable {
   /** Refuses further calls, so that their peers use another holder, and waits for the pending ones. */
   async drain(): Promise<void> {
     this.#isStopping = true;
+    const channels = [...this.#links.values()].flatMap(({ accepted }) => [...accepted.values()]);
+    for (const { held } of channels) held.releaseAll();
     const calls = [...this.#links.values()].flatMap(({ pending }) => [...pending]);
     await waitAtMost(Promise.all(calls), MAX_DRAIN_MS);
   }

@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../../../src/client/connect.js';
@@ -94,6 +94,16 @@ test.each(MODES)('a server reports a loss although no later message follows, %s'
   near.io.emit('end');
   expect(await readNames(bob)).toEqual([]);
   expect(far.errors.filter(({ code }) => code === 'INTERNAL')).toEqual([]);
+});
+
+test('the other servers learn that the only publish of a server has failed', async () => {
+  const peer = await fixture.openPeer();
+  const db = await fixture.connect(peer.url);
+  const [sender, receiver] = await fixture.startServers([db, peer]);
+  jest.spyOn(db, 'publish').mockRejectedValueOnce(new Error('refused'));
+  sender.io.emit('lost');
+  await waitForLoss(receiver);
+  expect(sender.errors).toHaveLength(1);
 });
 
 test('closing the database first is reported, and local broadcasts still work', async () => {
