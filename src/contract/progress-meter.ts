@@ -20,3 +20,6 @@ export function createProgressMeter(onProgress: () => void): (chunk: Uint8Array)
     onProgress();
   };
 }
+
+/** The payload of a ping that reports progress to a cluster client. Other pings have none. */
+export const PROGRESS_PAYLOAD = 'progress';

@@ -166,12 +166,12 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       else connection.close();
     });
     socket.on('disconnect', () => this.#onDisconnect(connection));
-    // A probe waits behind a slow transfer. The pings show that the transfer is moving.
-    socket.io.on('ping', () => {
-      this.silentMs = 0;
-    });
     try {
       await connection.open();
+      // A probe waits behind a slow transfer. A ping with a payload shows that the transfer is moving.
+      socket.io.engine.on('packet', ({ type, data }) => {
+        if (type === 'ping' && data) this.silentMs = 0;
+      });
       this.limits = connection.limits;
       const listsPeers = true;
       const report = await this.#requestReport(connection, listsPeers, this.#host.timeoutMs);

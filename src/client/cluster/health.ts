@@ -19,7 +19,7 @@ const SLOWNESS_FACTOR = 4;
 export interface ObservedEndpoint {
   /** Whether the endpoint is connected, is not being drained, and has a closed circuit. */
   readonly isUp: boolean;
-  /** How long a probe has been pending since the last reply or ping. */
+  /** How long a probe has been pending since the last reply, or the last progress of a transfer. */
   readonly silentMs: number;
   /** The round-trip time of the last probe. */
   readonly lastRttMs: number;

@@ -2,7 +2,7 @@
 import type { ClientRequest, RequestOptions } from 'node:http';
 import type { Readable } from 'node:stream';
 import type { Manager } from 'socket.io-client';
-import { createProgressMeter } from '../../contract/progress-meter.js';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
 import type { ErrorBody } from '../../model/base/errors.js';
 import type { ClientPlatform, ConnectFailure } from './client-platform.js';
 import { toFailedAttempt } from './failed-attempt.js';
@@ -31,8 +31,8 @@ interface AgentLike {
 /** While bytes arrive, acts as if the peer had sent a ping. Engine.IO then resets its timeout and sends a pong. */
 function acknowledgeDownloads({ engine }: Manager, socket: Readable): void {
   const onProgress = (): void => {
-    const transport = engine.transport as unknown as { onPacket(packet: { type: 'ping' }): void };
-    if (engine.readyState === 'open') transport.onPacket({ type: 'ping' });
+    const transport = engine.transport as unknown as { onPacket(packet: object): void };
+    if (engine.readyState === 'open') transport.onPacket({ type: 'ping', data: PROGRESS_PAYLOAD });
   };
   // Unlike `on`, `prependListener` does not start the stream before the WebSocket listens.
   socket.prependListener('data', createProgressMeter(onProgress));

@@ -189,8 +189,8 @@ export function sendTopics(
       texts.fail(createOverflowError('the HTTP clients of this peer have too many unread bytes', undefined));
     }
   };
-  const texts: StreamBuffer<string> = new StreamBuffer(
-    () => {
+  const texts = new StreamBuffer<string>(
+    (): (() => void) => {
       const onMessage = ({ topic, message, from }: TopicMessage): void => {
         const line = renderLine({ topic, ...formatMessage(message), from });
         send(isSse ? `data: ${line}\n\n` : `${line}\n`);

@@ -1,19 +1,23 @@
 /** Adds to the heartbeats of Engine.IO, which are too rare for an owner, and too strict for a thin link. */
 import type { Readable } from 'node:stream';
 import type { Socket } from 'socket.io';
-import { createProgressMeter } from '../../contract/progress-meter.js';
+import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
 
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
 const MAX_MISSED_PINGS = 3;
 
 /** Engine.IO has one ping interval for all connections, and no public method to send a ping. */
-function sendPing(connection: Socket['conn']): void {
-  (connection as unknown as { sendPacket(type: 'ping'): void }).sendPacket('ping');
+function sendPing(connection: Socket['conn'], payload?: string): void {
+  (connection as unknown as { sendPacket(type: 'ping', payload?: string): void }).sendPacket('ping', payload);
 }
 
 /** While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends. */
-export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable): void {
+export function acknowledgeUploads(
+  connection: Socket['conn'],
+  tcp: Readable,
+  isClusterClient: boolean,
+): void {
   let isPingQueued = false;
   connection.on('flush', () => {
     isPingQueued = false;
@@ -23,7 +27,7 @@ export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable): v
     // Pings must not pile up for a client that does not read.
     if (isPingQueued) return;
     isPingQueued = true;
-    sendPing(connection);
+    sendPing(connection, isClusterClient ? PROGRESS_PAYLOAD : undefined);
   };
   tcp.prependListener('data', createProgressMeter(onProgress));
 }

@@ -93,15 +93,18 @@ describe('the token function of a client', () => {
     broken: (subject: string) => string | Promise<string>,
   ): Promise<void> {
     const subject = `${kind}.${broken.name}`;
-    const token = jest.fn(() => broken(subject));
-    token.mockImplementationOnce(() => signer.sign(subject, SHORT));
+    const token = jest.fn((): string | Promise<string> => signer.sign(subject, SHORT));
     const startedAt = Date.now();
     const db = await open(kind, { token, timeoutMs: 4000, onWarning: () => undefined });
     const online = `users/${subject}/online`;
     await db.set(online, true, { ephemeral: true });
     const change = db.watch({ prefix: `users/${subject}/n/` }).next();
+    token.mockImplementation(() => broken(subject));
     await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    await expect(db.get('motd')).rejects.toMatchObject(refusal(reason));
+    // Until its next attempt to connect, a cluster client can repeat the peer's reason, `expired`.
+    await eventuallyPasses('the error names the cause', () =>
+      expect(db.get('motd')).rejects.toMatchObject(refusal(reason)),
+    );
     await eventually('the key is released', async () => !(await peer.has(online)));
     const seconds = (Date.now() - startedAt) / 1000;
     expect(token.mock.calls.length).toBeLessThan(2 * seconds);
