@@ -89,6 +89,7 @@ const PROGRAMS = {
       'dist/test/torture/cluster/main.js',
       'every feature and operator action, at random and under faults',
     ],
+    mutants: ['dist/test/torture/cluster/mutants/main.js', 'how soon the cluster test finds planted bugs'],
     mesh: ['dist/test/torture/mesh/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
     soak: ['dist/test/torture/soak/main.js', '45 minutes of deploys, in which resource usage must level off'],
   },

@@ -5,6 +5,7 @@ import type { Deployment } from '../testbed/deployment.js';
 import { createBankWorkloads } from './bank.js';
 import { createCallOrderWorkload } from './call-order.js';
 import { ConnectorWorkload } from './connector.js';
+import { createIntermittentFeeds } from './intermittent-feeds.js';
 import { JwtUser } from './jwt-user.js';
 import { createKeyWorkloads } from './keys.js';
 import { createLockWorkloads } from './locks.js';
@@ -30,7 +31,7 @@ const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkloa
   locks: createLockWorkloads,
   transactions: createBankWorkloads,
   watch: (deployment) => createReaderWorkloads(deployment, 'watch'),
-  feed: (deployment) => createReaderWorkloads(deployment, 'feed'),
+  feed: (deployment) => [...createReaderWorkloads(deployment, 'feed'), createIntermittentFeeds(deployment)],
   consumer: (deployment) => createReaderWorkloads(deployment, 'consumer'),
   connector: (deployment) => [new ConnectorWorkload(deployment)],
 };

@@ -13,6 +13,14 @@ const PREFIXES = ['', '', '', 'ttls/', 'quiet/'];
 
 type ReaderKind = 'watch' | 'feed' | 'consumer';
 
+export function applyChange(copy: Map<string, string>, item: FeedItem): void {
+  if (item.key === undefined) return;
+  // Each set of the workloads has at most one member.
+  const value = item.added ? [item.member] : item.value;
+  if (value === undefined) copy.delete(item.key);
+  else copy.set(item.key, JSON.stringify(value));
+}
+
 class BucketReader {
   readonly #deployment: Deployment;
   readonly #bucket: LiveBucket;
@@ -72,11 +80,8 @@ class BucketReader {
     this.#hasItems = true;
     if (this.#kind !== 'watch') this.#cursor = item.cursor ?? this.#cursor;
     if (item.key === undefined) return;
-    // Each set of the workloads has at most one member.
-    const value = item.added ? [item.member] : item.value;
-    if (value === undefined) this.#copy.delete(item.key);
-    else this.#copy.set(item.key, JSON.stringify(value));
-    this.#deployment.recorder.log(`${this.#name} ${item.key} is ${JSON.stringify(value)}`);
+    applyChange(this.#copy, item);
+    this.#deployment.recorder.log(`${this.#name} ${item.key} is ${String(this.#copy.get(item.key))}`);
     this.#deployment.recorder.use([this.#kind]);
   }
 

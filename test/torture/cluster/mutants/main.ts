@@ -1,0 +1,68 @@
+/** Measures what the cluster test can find. Each mutant is built in a copy of the checkout. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Command } from 'commander';
+import { selectMutants } from '../../../simulation/long/options.js';
+import { patchSources } from '../../../simulation/source-patches.js';
+import { parsePositive } from '../../../tools/parse-positive.js';
+import { type ClusterMutant, MUTANTS } from './mutants.js';
+
+/** The repository root, relative to the compiled file in `dist/`. */
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
+const UNCOPIED = /\/(node_modules|dist|\.git|\.rumeur)$/;
+
+const options = new Command('npm run torture -- mutants')
+  .description('Plants one bug at a time, and runs the cluster test until it finds that bug.')
+  .option('--only <prefixes>', 'the mutants whose names have these comma-separated prefixes')
+  .option('--minutes <n>', 'begin no further seed for a mutant after this time', parsePositive, 10)
+  .option('--seed <n>', 'the first seed', parsePositive, 200)
+  .parse()
+  .opts<{ only?: string; minutes: number; seed: number }>();
+
+function build(copy: string, { patch }: ClusterMutant): void {
+  cpSync(ROOT, copy, { recursive: true, filter: (path) => !UNCOPIED.test(path) });
+  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
+  for (const [path, source] of patchSources(copy, [patch])) writeFileSync(path, source);
+  execFileSync(process.execPath, ['scripts/build.mjs'], { cwd: copy, stdio: 'inherit' });
+}
+
+function findViolations(copy: string, seed: number): string[] {
+  const args = ['dist/test/torture/cluster/main.js', `--seed=${seed}`, '--seeds=1', '--no-shorten', '--json'];
+  const { stdout, stderr } = spawnSync(process.execPath, args, {
+    cwd: copy,
+    encoding: 'utf8',
+    maxBuffer: Infinity,
+  });
+  if (stdout === '') throw new Error(`seed ${seed} crashed: ${stderr}`);
+  const { failures } = JSON.parse(stdout) as { failures: { violations: string[]; folder: string }[] };
+  for (const { folder } of failures) rmSync(folder, { recursive: true, force: true });
+  return failures.flatMap(({ violations }) => violations);
+}
+
+/** Returns when the mutant was found, or `undefined` if it has survived. */
+function search(copy: string, { expected }: ClusterMutant): string | undefined {
+  const startedAt = Date.now();
+  for (let seed = options.seed; Date.now() - startedAt < options.minutes * 60_000; seed++) {
+    const violations = findViolations(copy, seed);
+    const found = violations.find((violation) => expected.test(violation));
+    console.error(`  seed ${seed}: ${found ?? violations[0] ?? 'passed'}`);
+    if (found) return `seed ${seed}, after ${Math.round((Date.now() - startedAt) / 1000)} s`;
+  }
+  return undefined;
+}
+
+for (const mutant of selectMutants(MUTANTS, options.only ?? true)) {
+  const copy = mkdtempSync(join(tmpdir(), 'rumeur-mutant-'));
+  try {
+    console.error(`Planting "${mutant.name}"`);
+    build(copy, mutant);
+    const found = search(copy, mutant);
+    console.log(`| ${mutant.name} | ${found ?? 'NOT FOUND'} |`);
+    if (!found) process.exitCode = 1;
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
