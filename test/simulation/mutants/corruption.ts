@@ -112,14 +112,15 @@ export const CORRUPTION_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'restart empty: the peer forgets the members',
+    // Peer 0 restarts first. It has no seed, which would make it keep its tombstones anyway.
     plan: scriptPlan(
       [
-        { at: 1000, peer: 0, bucket: 'a', do: 'set', key: 'k0', n: 1 },
-        ...failFlush(3000, 0),
-        { at: 4000, peer: 1, bucket: 'a', do: 'delete', key: 'k0' },
-        ...failFlush(6000, 1),
-        { at: 8000, peer: 1, do: 'start' },
-        { at: 15_000, peer: 0, do: 'start' },
+        { at: 1000, peer: 1, bucket: 'a', do: 'set', key: 'k0', n: 1 },
+        ...failFlush(3000, 1),
+        { at: 4000, peer: 0, bucket: 'a', do: 'delete', key: 'k0' },
+        ...failFlush(6000, 0),
+        { at: 8000, peer: 0, do: 'start' },
+        { at: 15_000, peer: 1, do: 'start' },
       ],
       { peers: planPeers(2), membersOnly: true },
     ),
