@@ -203,8 +203,11 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       if (this.report.identity) this.#readmit(this.report);
       return this.report;
     } catch (error) {
+      const { code } = toRumeurError(error);
       // A peer that limits the rate of this client is alive.
-      if (toRumeurError(error).code === 'RATE_LIMITED') return undefined;
+      if (code === 'RATE_LIMITED') return undefined;
+      // The peer is closing this connection. The next one may have a new token, so this is no refusal yet.
+      if (code === 'UNAUTHENTICATED') throw this.#createLostError();
       throw error;
     } finally {
       this.silentMs = 0;

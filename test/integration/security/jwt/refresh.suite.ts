@@ -101,10 +101,7 @@ describe('the token function of a client', () => {
     const change = db.watch({ prefix: `users/${subject}/n/` }).next();
     token.mockImplementation(() => broken(subject));
     await expect(change).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    // Until its next attempt to connect, a cluster client can repeat the peer's reason, `expired`.
-    await eventuallyPasses('the error names the cause', () =>
-      expect(db.get('motd')).rejects.toMatchObject(refusal(reason)),
-    );
+    await expect(db.get('motd')).rejects.toMatchObject(refusal(reason));
     await eventually('the key is released', async () => !(await peer.has(online)));
     const seconds = (Date.now() - startedAt) / 1000;
     expect(token.mock.calls.length).toBeLessThan(2 * seconds);
