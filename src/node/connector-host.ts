@@ -19,8 +19,9 @@ const MAX_READ_MS = 1000;
 /** A stopping peer waits this long for its runners to release their locks. Otherwise the locks expire. */
 const MAX_STOP_MS = 500;
 const HEALTH_CHECK_MS = 1000;
-/** A peer that cannot store offers its connectors this often. It continues if no other runner takes them. */
-const OFFER_INTERVAL_MS = 60_000;
+/** A peer that cannot store releases the locks of its connectors this often. */
+const HANDOVER_INTERVAL_MS = 60_000;
+/** It requests them again after this pause, in case no other runner exists. */
 const HANDOVER_PAUSE_MS = 2000;
 
 const createInvoker = (dispatcher: Dispatcher): Invoker =>
@@ -86,10 +87,10 @@ export class ConnectorHost {
     const { config, dispatcher, logger } = this.#dependencies;
     const { inspector } = dispatcher.defaultCaller.services.engine;
     const run = createChildController(this.#stopping.signal);
-    // A peer that is still sick has just made its offer.
-    const nextOfferAt = inspector.canStore ? 0 : performance.now() + OFFER_INTERVAL_MS;
+    // The first handover happens at once. Only a repeated one waits for the interval.
+    const nextHandoverAt = inspector.canStore ? 0 : performance.now() + HANDOVER_INTERVAL_MS;
     const timer = setInterval(() => {
-      if (!inspector.canStore && performance.now() >= nextOfferAt) run.abort();
+      if (!inspector.canStore && performance.now() >= nextHandoverAt) run.abort();
     }, HEALTH_CHECK_MS).unref();
     try {
       await runConnector(this.#db, name, definition, {

@@ -250,10 +250,11 @@ export class AdapterGroup {
     });
     const reading = this.#read(stream, ({ message }) => {
       // The database works, even if a `publish` is waiting for a slow subscriber.
-      this.#silentTicks &&= 0;
+      if (this.#silentTicks !== undefined) this.#silentTicks = 0;
       if (isEnvelope(message) && message.from !== this.id) this.#receive(message);
     });
     await Promise.race([stream.ready, reading]);
+    // This server has missed the messages since its previous subscription ended.
     if (this.#hasSubscribed) this.#reportLoss();
     this.#hasSubscribed = true;
     // The server joins only now, because the others expect it to respond.

@@ -162,7 +162,7 @@ const getHeartbeat = (isSse: boolean): string => (isSse ? ':\n\n' : '\n');
 const HEARTBEAT_MS = 15_000;
 /** The buffer limit per subscriber. */
 const CAPACITY_MIB = 16;
-/** There may be many subscribers, so the rest of each buffer counts towards a limit that they share. */
+/** Each subscriber may buffer this much. Further bytes count towards a limit that all HTTP clients share. */
 const OWN_BUFFER_BYTES = 2 ** 20;
 
 export const getTopicPattern = ({ params }: FastifyRequest): string =>

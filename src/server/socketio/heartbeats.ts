@@ -1,4 +1,4 @@
-/** Adds to the heartbeats of Engine.IO, which are too rare for an owner, and too strict for a thin link. */
+/** Extra Engine.IO pings. They keep a slow upload alive, and detect a dead owner of ephemeral keys sooner. */
 import type { Readable } from 'node:stream';
 import type { Socket } from 'socket.io';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';

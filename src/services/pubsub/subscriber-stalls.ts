@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Publishers wait for a reader with more unread bytes, until it has read half of them. */
+/** Publishers wait when a reader's backlog exceeds this size, until the backlog falls to half of this size. */
 const CONGESTED_BYTES = 4 * 2 ** 20;
 const MAX_SUBSCRIBER_STALL_MS = 900;
 const POLL_MS = 5;

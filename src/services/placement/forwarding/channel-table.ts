@@ -196,7 +196,7 @@ export class ChannelTable {
     const error =
       this.#engine.closedError ?? new RumeurError('PEER_UNREACHABLE', 'the link to the holder has closed');
     for (const channel of [...channels.opened.values()]) channel.close(error);
-    for (const channel of channels.accepted.keys()) closeAccepted(channels, channel);
+    for (const id of channels.accepted.keys()) closeAccepted(channels, id);
   }
 
   closeAll(): void {
