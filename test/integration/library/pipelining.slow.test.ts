@@ -148,7 +148,7 @@ test('forwarded calls share one message to the holder, and so do their replies',
   const front = await cluster.open('front');
   await waitUntilLinked(front, await cluster.open('holder', [front], { labels: { tier: 'data' } }));
   await front.createBucket('orders', { on: ['tier=data'] });
-  await waitForHolders(front, 'orders', 1);
+  await waitForHolders(front, 'orders', ['holder']);
   await using db = await connect(front.url);
   const orders = db.bucket('orders');
   await orders.set('k', 1);

@@ -43,7 +43,8 @@ export const waitForHolders = (
     if (!details) return false;
     return details.placement.every(({ holders }) => {
       if (holders.some(({ state }) => state !== 'serving')) return false;
-      if (typeof expected === 'number') return holders.length === expected;
-      return holders.map(({ name }) => name).join() === expected.join();
+      if (typeof expected !== 'number') return holders.map(({ name }) => name).join() === expected.join();
+      // The creator of a bucket serves it until the handover, even if it is not assigned a copy.
+      return holders.length === expected && holders.every(({ assigned }) => assigned);
     });
   });
