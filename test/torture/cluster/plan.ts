@@ -69,8 +69,7 @@ const AGEING_SEED_INTERVAL = 3;
 const STEPS_AFTER_AGEING = 3;
 /** The last of this many seeds is a load seed. It is never an ageing seed. */
 const LOAD_SEED_INTERVAL = 6;
-const SLOW_FAULTS_PER_SEED = 2;
-const STEPS_AFTER_LOAD = 2;
+const STEPS_AFTER_LOAD = 1;
 const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
@@ -143,7 +142,11 @@ export function createPlan(seed: number): ClusterPlan {
     isAgeing: false,
   };
   const plan = seed % AGEING_SEED_INTERVAL === 1 ? addAgeing(choose, ordinary) : ordinary;
-  const steps = isShared ? addTakeovers(choose, plan.steps) : plan.steps;
+  const steps = isShared ? addTakeovers(choose, plan.steps) : [...plan.steps];
+  // Random steps combine these two features too rarely.
+  if (workloads.includes('transactions')) {
+    steps.push({ number: steps.length + 1, action: 'back-up', fault: undefined, seed });
+  }
   const isLoadSeed = seed % LOAD_SEED_INTERVAL === LOAD_SEED_INTERVAL - 1;
   return isLoadSeed ? addLoad(choose, { ...plan, steps }) : { ...plan, steps };
 }
@@ -155,7 +158,7 @@ function addLoad(choose: Choices, plan: ClusterPlan): ClusterPlan {
     fault: choose.chance(0.3) ? choose.one(faults) : undefined,
     seed: choose.nextSeed(),
   }));
-  const slowFaults = choose.shuffle(SLOW_FAULTS).slice(0, SLOW_FAULTS_PER_SEED);
+  const slowFaults = choose.shuffle(SLOW_FAULTS);
   const slowSteps = slowFaults.map((fault) => ({ action: 'wait' as const, fault, seed: choose.nextSeed() }));
   const steps = [...choose.shuffle([...loadSteps, ...slowSteps]), ...plan.steps.slice(0, STEPS_AFTER_LOAD)];
   // Three voters leave a healthy majority beside one faulty disk.

@@ -30,10 +30,12 @@ export const backUp: OperatorAction = (context) => {
   const taken: TakenBackup[] = [];
   return {
     async run() {
+      context.application.isBackingUp = true;
       for (let count = 0; count < BACKUPS_PER_STEP; count++) {
         const backup = await takeBackup(context);
         if (backup) taken.push(backup);
       }
+      context.application.isBackingUp = false;
       context.backups.push(...taken);
     },
     async finish() {

@@ -1,7 +1,8 @@
 /** Bursts of calls and messages, and values of all sizes. */
 import type { Database } from '../../../../src/index.js';
-import { waitForNoViolation } from '../checkpoint.js';
+import { type RunContext, waitForNoViolation } from '../checkpoint.js';
 import { describeError } from '../recorder.js';
+import type { PooledClient } from '../testbed/client-pool.js';
 import { UNMODELLED_PREFIX } from '../work/workload.js';
 import type { OperatorAction } from './operator.js';
 
@@ -35,20 +36,34 @@ export const writeAllSizes: OperatorAction = ({ deployment, choose }) => ({
   },
 });
 
-export const burstCalls: OperatorAction = ({ deployment, choose }) => ({
-  async run() {
-    const client = choose.one(deployment.clients.library);
-    const bucket = choose.one(deployment.listBuckets(['lww', 'leader']));
-    const store = client.db.bucket(bucket.name);
-    const target = { feature: 'values', client, bucket };
-    const key = `${UNMODELLED_PREFIX}burst`;
-    await deployment.call(target, `${key} set`, () => store.set(key, PAGE));
-    await deployment.call(target, 'a burst of reads', () => repeatAtOnce(BURST_READS, () => store.get(key)));
-    await deployment.call(target, 'a burst of writes', () =>
-      repeatAtOnce(BURST_WRITES, (index) => store.set(`${key}${index}`, index)),
-    );
-  },
-});
+async function sendBursts({ deployment, choose }: RunContext, client: PooledClient<Database>): Promise<void> {
+  const bucket = choose.one(deployment.listBuckets(['lww', 'leader']));
+  const store = client.db.bucket(bucket.name);
+  const target = { feature: 'values', client, bucket };
+  const key = `${UNMODELLED_PREFIX}burst`;
+  await deployment.call(target, `${key} set`, () => store.set(key, PAGE));
+  await deployment.call(target, 'a burst of reads', () => repeatAtOnce(BURST_READS, () => store.get(key)));
+  await deployment.call(target, 'a burst of writes', () =>
+    repeatAtOnce(BURST_WRITES, (index) => store.set(`${key}${index}`, index)),
+  );
+}
+
+/** A fault excuses any error, and a cluster client retries. So one burst of reads has neither. */
+async function readThroughOneUrl({ deployment, choose }: RunContext): Promise<void> {
+  const db = await deployment.clients.connectTo(choose.one(deployment.peers));
+  const key = `${UNMODELLED_PREFIX}page`;
+  const call = { text: 'a burst of reads through one URL', features: ['one-url'], mayFailWith: () => false };
+  await deployment.recorder.call(call, async () => {
+    await db.set(key, PAGE);
+    await repeatAtOnce(BURST_READS, () => db.get(key));
+  });
+  await db.close();
+}
+
+export const burstCalls: OperatorAction = async (context) => {
+  await readThroughOneUrl(context);
+  return { run: () => sendBursts(context, context.choose.one(context.deployment.clients.library)) };
+};
 
 /** Reads numbered messages. Each must be the next one, unless a gap was reported before it. */
 class NumberedReader {

@@ -76,13 +76,30 @@ export async function beginDiskFault(
   };
 }
 
-/** Separates the application from all other hosts. */
-export function beginOutage({ deployment }: RunContext): EndFault {
+/** Separates the application from all other hosts. A watch must outlast that, and report a later write. */
+export async function beginOutage(
+  { deployment, choose }: RunContext,
+  idlePeers: OperatedPeer[],
+): Promise<EndFault | undefined> {
+  const peer = choose.oneIfAny(idlePeers);
+  if (!peer) return undefined;
+  const db = await deployment.clients.connectClusterClientTo(peer);
+  const key = `${UNMODELLED_PREFIX}outage`;
+  const changes = db.watch({ prefix: key });
+  await db.set(key, 'before');
+  await changes.next();
   const proxies = deployment.network.listCrossings([APPLICATION_HOST]);
   for (const proxy of proxies) proxy.partition();
   const isOver = sleep(OUTAGE_MS);
   return async () => {
     await isOver;
     for (const proxy of proxies) proxy.heal();
+    try {
+      await db.set(key, 'after');
+      await changes.next();
+    } catch (error) {
+      deployment.recorder.fail(`stream ended in an outage: ${describeError(error)}`);
+    }
+    await db.close();
   };
 }

@@ -75,6 +75,16 @@ export class ClientPool {
     return connect(peer.url, { token: this.#token, onWarning: this.#onWarning });
   }
 
+  /** Returns a new cluster client that uses no other peer. The caller must close it. */
+  connectClusterClientTo(peer: OperatedPeer): Promise<Database> {
+    return connect({
+      endpoints: [peer.url],
+      discover: false,
+      token: this.#token,
+      onWarning: this.#onWarning,
+    });
+  }
+
   async disconnectFrom(peer: OperatedPeer): Promise<void> {
     this.peers = this.peers.filter((other) => other !== peer);
     this.#listed = this.#listed.filter((other) => other !== peer);

@@ -43,6 +43,7 @@ export class TestApplication {
   readonly removals: RemovalChecker;
   /** When the last call ended, in milliseconds since 1970. */
   lastCallAt = 0;
+  isBackingUp = false;
   readonly #deployment: Deployment;
   #loops: Promise<void>[] = [];
   #isWorking = false;
@@ -68,7 +69,8 @@ export class TestApplication {
         this.lastCallAt = Date.now();
         const maxPauseMs =
           THINK_MS * this.#deployment.peers.length * Math.max(MIN_CALLERS, this.workloads.length);
-        await sleep(choose.integer(0, maxPauseMs));
+        const isRacing = this.isBackingUp && workload.racesBackups;
+        await sleep(isRacing ? THINK_MS : choose.integer(0, maxPauseMs));
       }
     } catch (error) {
       this.#deployment.recorder.fail(`workload ended: ${String(error)}`);

@@ -93,6 +93,7 @@ async function findUnfinished(
 
 export function createBankWorkloads(deployment: Deployment): ClusterWorkload[] {
   return ACCOUNTS.map((account) => ({
+    racesBackups: true,
     async work(choose: Choices): Promise<void> {
       if (choose.chance(0.8)) await transfer(deployment, account, choose);
       else await readTotal(deployment, choose.one([account, CONTENDED_ACCOUNT]), choose);

@@ -149,6 +149,13 @@ async function set(round: Round): Promise<void> {
   await round.write('set', value, () => client.db.set(key, value, options));
 }
 
+/** The peer of the second client may not know yet that the write is committed. */
+async function setAndGetLinearizable(round: Round): Promise<void> {
+  await set(round);
+  round.useAnyClient();
+  await getLinearizable(round);
+}
+
 async function setOnce(round: Round): Promise<void> {
   round.useNewKey();
   await set(round);
@@ -349,7 +356,7 @@ const TAGS = [get, setWithTag, setWithTag, invalidate];
 const OPERATIONS = {
   values: {
     lww: VALUES,
-    leader: [...VALUES, getLinearizable, getLinearizable],
+    leader: [...VALUES, getLinearizable, setAndGetLinearizable, setAndGetLinearizable],
     fww: [setOnce],
     siblings: [...READS, set, set, removeObserved],
     set: [...READS, addSetMember, addSetMember, removeSetMember, removeObserved],
@@ -359,7 +366,12 @@ const OPERATIONS = {
   ephemeral: { lww: [setEphemeral, setEphemeral, setEphemeral, remove, remove, setEphemeralAndClose] },
   counters: { counter: COUNTERS, leader: COUNTERS },
   reconnects: { lww: [setOnNewConnection], leader: [setOnNewConnection] },
-  sessions: { lww: SESSIONS, fww: SESSIONS, siblings: SESSIONS, leader: SESSIONS },
+  sessions: {
+    lww: SESSIONS,
+    fww: SESSIONS,
+    siblings: SESSIONS,
+    leader: [...SESSIONS, setAndGetLinearizable],
+  },
 } satisfies Record<string, Operations>;
 
 export function createKeyWorkloads(

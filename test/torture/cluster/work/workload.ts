@@ -8,6 +8,8 @@ export type ClusterContents = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** One use of the cluster by the application. A workload records its writes in the models of the buckets. */
 export interface ClusterWorkload {
+  /** Whether the workload hardly pauses during a backup, so that the backup meets a call in flight. */
+  readonly racesBackups?: boolean;
   /** Makes a few calls. It runs in a loop, except during checkpoints. */
   work?(choose: Choices): Promise<void>;
   /** Compares the workload's own state with the database. A checkpoint repeats it until it finds nothing. */
