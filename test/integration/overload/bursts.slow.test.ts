@@ -8,6 +8,7 @@ import { closeAfterEach } from '../../tools/close-after-each.js';
 import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 import { isLong } from '../../tools/long.js';
 import { Proxy } from '../../tools/proxy.js';
+import { waitForHolders } from '../placement/router/cluster.js';
 
 /** More than `limits.pendingWrites`. */
 const CALLS = isLong ? 100_000 : 12_000;
@@ -60,16 +61,24 @@ test('a process of openShared is not held to the watches of one client', async (
   await expect(repeatAtOnce(3, (index) => db.subscribe(`room${index}`).ready)).resolves.toHaveLength(3);
 });
 
-test('a burst of large reads waits at a holder', async () => {
-  const holder = await peers.start('holder', { labels: { site: 'a' } });
-  const other = await peers.start('other', { peers: [holder.url] });
-  await other.whenSynced();
-  await other.createBucket('pages', { on: ['site=a'] });
-  const pages = other.bucket<string>('pages');
-  await pages.set('page', 'x'.repeat(100_000));
-  const lengths = await repeatAtOnce(600, async () => (await pages.get('page'))?.length);
-  expect(new Set(lengths)).toEqual(new Set([100_000]));
-});
+test.each([
+  ['lww', {}],
+  ['leader', { consistency: 'linearizable' }],
+] as const)(
+  'a burst of large reads waits at the holder of a bucket with the policy %s',
+  async (policy, options) => {
+    const holder = await peers.start('holder', { labels: { site: 'a' } });
+    await peers.start('holder2', { labels: { site: 'a' }, peers: [holder.url] });
+    const other = await peers.start('other', { peers: [holder.url] });
+    await other.whenSynced();
+    await other.createBucket('pages', { policy, on: ['site=a'] });
+    await waitForHolders(other, 'pages', ['holder', 'holder2']);
+    const pages = other.bucket<string>('pages');
+    await pages.set('page', 'x'.repeat(200_000));
+    const lengths = await repeatAtOnce(600, async () => (await pages.get('page', options))?.length);
+    expect(new Set(lengths)).toEqual(new Set([200_000]));
+  },
+);
 
 describe('a burst of messages that exceeds the buffer of a subscriber', () => {
   const COUNT = 600;

@@ -10,7 +10,7 @@ import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { Caller } from '../../define-operation.js';
 import { HeldCalls } from '../../held-calls.js';
-import { getMaxBacklog, HolderChannel } from './holder-channel.js';
+import { getMaxBacklog, HolderChannel, isCongestion } from './holder-channel.js';
 import { OriginChannel } from './origin-channel.js';
 import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
 
@@ -157,6 +157,11 @@ export class ChannelTable {
       if (details) error.details = details;
       stream.send({ type: 'error', channel, id, error });
     };
+    // Reads that wait, such as linearizable ones, can fill the link together. The rest of them run again.
+    const holdOrFail = (thrown: unknown): void => {
+      const isHeld = isCongestion(thrown) && accepted.get(channel)?.held.tryHold(call);
+      if (!isHeld) fail(thrown);
+    };
     try {
       if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
       const holder = accepted.get(channel)?.holder;
@@ -172,7 +177,7 @@ export class ChannelTable {
       }
       const done: Promise<void> = reply
         .then(succeed)
-        .catch(fail)
+        .catch(holdOrFail)
         .finally(() => pending.delete(done));
       pending.add(done);
     } catch (thrown) {

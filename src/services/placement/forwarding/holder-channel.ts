@@ -26,6 +26,12 @@ const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
 export const getMaxBacklog = (callerId: string | undefined): number =>
   isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
 
+const CONGESTION_MESSAGE = 'the link from the holder of the bucket is congested';
+
+/** Whether a call failed only because its link was full. Such a call has changed nothing. */
+export const isCongestion = (thrown: unknown): boolean =>
+  thrown instanceof RumeurError && thrown.message === CONGESTION_MESSAGE;
+
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
   READ_VOTERS,
@@ -101,7 +107,7 @@ export class HolderChannel {
 
   #checkBacklog(callerId: string | undefined): void {
     if (this.#stream.backlog > getMaxBacklog(callerId)) {
-      throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
+      throw new RumeurError('OVERLOADED', CONGESTION_MESSAGE, {
         hint: 'send fewer calls at once, or send them to a holder',
       });
     }
