@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { BackupHeader } from '../../backup/format/header.js';
 import { RumeurError } from '../../model/base/errors.js';
-import { type BucketName, isSystemBucket } from '../../model/base/ids.js';
+import { type BucketName, isSystemBucket, type PeerId } from '../../model/base/ids.js';
 import {
   CONFIG_ID,
   isStoredName,
@@ -186,6 +186,9 @@ async function waitForWrites(
       fewestMissing = missing;
       stalledMs = 0;
     }
+    // A missing write may be a large value that is still arriving.
+    const receivingAt = Math.max(...peers.map(({ id }) => engine.inspector.getReceivingAt(id as PeerId)));
+    stalledMs = Math.min(stalledMs, performance.now() - receivingAt);
     if (missing === 0 || stalledMs >= MAX_STALL_MS) return peers.filter((peer) => countMissing(peer) > 0);
     await sleep(POLL_MS);
     // Count polls, not elapsed time, so that a pause of this process does not end the wait.

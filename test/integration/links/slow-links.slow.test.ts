@@ -1,19 +1,22 @@
 import { expect, test } from '@jest/globals';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../src/client/connect.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
+import { waitForHolders } from '../placement/router/cluster.js';
 
 const track = closeAfterEach();
 const peers = new EmbeddedPeers();
 
 async function startPair() {
   const gossip = { discovery: false, pingMs: 1_000, pingTimeoutMs: 3_000 };
-  const listener = await peers.start('listener', { gossip });
+  const labels = { role: 'data' };
+  const listener = await peers.start('listener', { gossip, labels });
   const proxy = track(await Proxy.to(listener.port, { noDelay: true }));
-  const dialler = await peers.start('dialler', { gossip, peers: [proxy.port] });
+  const dialler = await peers.start('dialler', { gossip, labels, peers: [proxy.port] });
   await dialler.whenSynced();
   return { listener, dialler, proxy };
 }
@@ -40,6 +43,23 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
   await listener.set('photo', 'x'.repeat(240_000));
   expect(await change).toMatchObject({ value: { key: 'photo' } });
 });
+
+test('a backup waits for a large value that is still arriving', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  // The status query of the backup gets through this peer, which holds no copy of the value.
+  await peers.start('relay', {
+    gossip: { discovery: false },
+    peers: [listener.url, dialler.url],
+    labels: { role: 'relay' },
+  });
+  await listener.createBucket('photos', { on: ['role=data'] });
+  await waitForHolders(dialler, 'photos', ['dialler', 'listener']);
+  proxy.delayMs = 300;
+  proxy.bytesPerSecond = 40_000;
+  await listener.set('photo', 'x'.repeat(700_000), { bucket: 'photos' });
+  await buffer(dialler.backup());
+  expect(await dialler.has('photo', { bucket: 'photos' })).toBe(true);
+}, 90_000);
 
 test('a subscriber learns of the messages that its peer has missed in a partition', async () => {
   const { listener, dialler, proxy } = await startPair();
