@@ -103,6 +103,8 @@ export interface PendingPing {
 interface FlowControl {
   sent: number;
   acknowledged: number;
+  /** How many bytes of control messages may still be sent while the send window is full. */
+  controlCredit: number;
   received: number;
   receivedAcknowledged: number;
   /** The start of the current interval of `PROGRESS_ACK`, and the bytes that have arrived in it. */
@@ -117,6 +119,27 @@ interface FlowControl {
 
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
+
+/** Control messages get up to `share` of a full link, in bursts of `creditBytes`. Larger ones are bulk data. */
+const CONTROL_BUDGET = { share: 1 / 4, creditBytes: 2 ** 20, messageBytes: 2 ** 16 };
+
+/** Returns whether a control message may be sent now. On a full link, it spends credit for that message. */
+export function tryAdmitControl(link: Link, bytes: number): boolean {
+  if (canPush(link)) return true;
+  if (bytes > Math.min(link.flow.controlCredit, CONTROL_BUDGET.messageBytes)) return false;
+  link.flow.controlCredit -= bytes;
+  return true;
+}
+
+/** Applies an `ack`, which frees a part of the send window and earns credit for control messages. */
+export function applyAck({ flow }: Link, totalBytes: number): void {
+  // A peer can neither acknowledge bytes that were never sent, nor take an acknowledgement back.
+  const freedBytes = Math.min(totalBytes, flow.sent) - flow.acknowledged;
+  if (freedBytes <= 0) return;
+  flow.acknowledged += freedBytes;
+  const earnedBytes = Math.floor(CONTROL_BUDGET.share * freedBytes);
+  flow.controlCredit = Math.min(flow.controlCredit + earnedBytes, CONTROL_BUDGET.creditBytes);
+}
 
 /** Returns the time from which the timeout of a request counts (rule "slow is not dead"). */
 export const getProgressAt = ({ receivingAt }: Link, requestedAt: number): number =>
@@ -254,6 +277,7 @@ export function openLink(
     flow: {
       sent: 0,
       acknowledged: 0,
+      controlCredit: CONTROL_BUDGET.creditBytes,
       received: 0,
       receivedAcknowledged: 0,
       intervalStart: now,
@@ -383,9 +407,14 @@ class RttEstimator {
   #mean = 0;
   #deviation = 0;
   #isMeasured = false;
+  #lastMs = Infinity;
+  /** The shorter of the last two round trips, so that a single pause does not count. 0 until measured. */
+  baselineMs = 0;
 
   /** @param ms a round-trip time, measured while this process was not paused */
   addSample(ms: number): void {
+    this.baselineMs = Math.min(ms, this.#lastMs);
+    this.#lastMs = ms;
     if (this.#isMeasured) {
       const error = ms - this.#mean;
       this.#deviation += DEVIATION_GAIN * (Math.abs(error) - this.#deviation);

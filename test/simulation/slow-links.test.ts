@@ -1,6 +1,8 @@
 import { describe, expect, test } from '@jest/globals';
+import type { NetworkOptions } from '../../simulator/sim-network.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
 import { World } from '../../simulator/world.js';
+import { PUSH_WINDOW_BYTES } from '../../src/protocol/limits.js';
 import { getRaftGroup, LeaderCluster } from './leader/cluster.js';
 
 /** 64 kbit/s. */
@@ -57,9 +59,9 @@ describe.each([1, 2])('with %i sources behind links of 64 kbit/s', (sourceCount)
 });
 
 describe('a leader', () => {
-  function startVoters(): { cluster: LeaderCluster; leader: SimPeer } {
-    const cluster = new LeaderCluster(1);
-    const settings = { leader: { heartbeatMs: 100, electionTimeoutMs: 500 } };
+  function startVoters(network?: Partial<NetworkOptions>): { cluster: LeaderCluster; leader: SimPeer } {
+    const cluster = new LeaderCluster(1, network);
+    const settings = { pingTimeoutMs: 15_000, leader: { heartbeatMs: 100, electionTimeoutMs: 500 } };
     for (let i = 0; i < 3; i++) cluster.add([0, 1, 2], { settings });
     cluster.within(5_000);
     return { cluster, leader: cluster.leaders[0] as SimPeer };
@@ -67,6 +69,20 @@ describe('a leader', () => {
   const getTerm = (peer: SimPeer): number => getRaftGroup(peer).context.log.hardState.term;
   const write = (value: string) =>
     ({ do: 'write', ops: [{ key: 'key', value }], leaderOnlyAck: false }) as const;
+
+  test.each([600, 1_000])(
+    'is elected and stays with the default timeouts and round trips of %i ms',
+    (rttMs) => {
+      const { cluster } = startVoters({ delayMs: [rttMs / 2, rttMs / 2] });
+      cluster.within(30_000);
+      const terms = cluster.leaders.map(getTerm);
+      expect(terms).toHaveLength(1);
+      cluster.within(60_000);
+      expect(cluster.leaders.map(getTerm)).toEqual(terms);
+      cluster.leaders[0]?.crash();
+      expect(cluster.within(30_000, () => cluster.leaders.length === 1)).toBe(true);
+    },
+  );
 
   test('stays in office while a large value delays its heartbeats', () => {
     const { cluster, leader } = startVoters();
@@ -77,6 +93,23 @@ describe('a leader', () => {
     expect(cluster.within(1.1 * TRANSFER_MS, () => leader.bucket.keys > keys)).toBe(true);
     cluster.within(TRANSFER_MS);
     expect(cluster.world.peers.map(getTerm)).toEqual([term, term, term]);
+  });
+
+  test('commits a small write while forwarded replies keep its links full', () => {
+    const { cluster, leader } = startVoters();
+    const { keys } = leader.bucket;
+    cluster.world.network.getBytesPerMs = () => 4_000;
+    const fillLinks = (): void => {
+      for (const { id, flow } of leader.replica.core.links.values()) {
+        while (flow.sent - flow.acknowledged < 2 * PUSH_WINDOW_BYTES) {
+          leader.take({ kind: 'relay', link: id, payload: new Uint8Array(100_000) });
+        }
+      }
+      cluster.world.after(100, fillLinks);
+    };
+    fillLinks();
+    cluster.send(leader, write('1'));
+    expect(cluster.within(5_000, () => leader.bucket.keys > keys)).toBe(true);
   });
 
   test.each([{ kind: 'disk', isStalled: true } as const, { kind: 'memory', state: 'full' } as const])(
@@ -97,5 +130,14 @@ describe('a leader', () => {
     const term = getTerm(leader);
     cluster.within(10_000);
     expect(cluster.leaders.map(getTerm)).toEqual([term]);
+  });
+
+  test('that was elected with a full heap is replaced once the others have recovered', () => {
+    const { cluster } = startVoters();
+    for (const peer of cluster.world.peers) peer.take({ kind: 'memory', state: 'full' });
+    cluster.within(5_000);
+    const healthy = cluster.world.peers.filter((peer) => !cluster.leaders.includes(peer));
+    for (const peer of healthy) peer.take({ kind: 'memory', state: 'ok' });
+    expect(cluster.within(35_000, () => cluster.leaders.some((peer) => healthy.includes(peer)))).toBe(true);
   });
 });

@@ -4,7 +4,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { RequestVote, Vote } from '../../protocol/messages.js';
 import { canStore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
-import type { GroupContext } from './group-context.js';
+import { getResponseTimeoutMs, type GroupContext } from './group-context.js';
 import { isMajority, type VoterSets, listVoters } from './raft-log.js';
 
 /**
@@ -60,18 +60,28 @@ export class Election {
    * plus random jitter of up to half an election timeout (rule "randomized timeouts").
    */
   resetTimer({ now }: Pick<Turn, 'now'>, timeouts = 1): void {
-    const { core, options } = this.#context;
+    this.#schedule(now, timeouts, this.#context.options.electionTimeoutMs);
+  }
+
+  /** Restarts the timer after a vote, whose result takes a round trip (rule "distant voters"). */
+  #waitForResult({ now }: Turn): void {
+    this.#schedule(now, 1, getResponseTimeoutMs(this.#context));
+  }
+
+  #schedule(now: number, timeouts: number, timeoutMs: number): void {
+    const { core } = this.#context;
     this.#campaign = undefined;
     const jitter = core.random.float() / 2;
-    this.dueAt = now + options.electionTimeoutMs * (timeouts + jitter);
-    if (!canStore(core)) this.dueAt += options.electionTimeoutMs * SICK_DELAY_TIMEOUTS;
+    this.dueAt = now + timeoutMs * (timeouts + jitter);
+    if (!canStore(core)) this.dueAt += timeoutMs * SICK_DELAY_TIMEOUTS;
   }
 
   /** Starts an election. The first phase is a pre-vote, which changes no state (rule "pre-vote"). */
   campaign(turn: Turn, { preVote = true } = {}): void {
     const { log, peers } = this.#context;
     const { voterSets, lastIndex, bucket, hardState } = log;
-    this.resetTimer(turn, preVote ? PRE_VOTE_DELAY_TIMEOUTS : 1);
+    if (preVote) this.resetTimer(turn, PRE_VOTE_DELAY_TIMEOUTS);
+    else this.#waitForResult(turn);
     const isVoter = listVoters(voterSets).some(peers.isSelf);
     // A peer that has missed deletes must not lead, because committing its old entries could undo them.
     const mayLead = isVoter && !log.isBehindGcWatermark;
@@ -119,7 +129,7 @@ export class Election {
     const granted = isUpToDate && canVote;
     if (granted && !preVote) {
       if (votedFor !== voterId) log.saveHardState(turn, { votedFor: voterId });
-      this.resetTimer(turn);
+      this.#waitForResult(turn);
     }
     // A refusal carries the local term, from which an outdated candidate learns it.
     const replyTerm = granted ? request.term : term;

@@ -4,7 +4,7 @@ import { MAX_VOTERS } from '../../protocol/limits.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { HeartbeatOutbox } from './heartbeat-outbox.js';
-import type { RaftLog } from './raft-log.js';
+import { listVoters, type RaftLog } from './raft-log.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { BootstrapPollResult, VoterHello } from '../../protocol/messages.js';
@@ -60,6 +60,20 @@ export interface GroupContext {
   readonly isSuspect: (peer: PeerId) => boolean;
   /** Returns whether every neighbour has sent its member records. */
   readonly areMembersKnown: (now: number) => boolean;
+}
+
+/** The longest round trip of the supported range. */
+const SUPPORTED_RTT_MS = 1_000;
+/** Candidates split the vote unless their jitter, which is half a timeout, exceeds a round trip. */
+const ROUND_TRIPS_PER_TIMEOUT = 3;
+
+/** Returns how long to wait for the other voters. That is the election timeout, unless they are far away. */
+export function getResponseTimeoutMs({ log, peers, options }: GroupContext): number {
+  const roundTrips = listVoters(log.voterSets).map(
+    (voter) => peers.findVoterLink(voter)?.rtt.baselineMs ?? 0,
+  );
+  const rttMs = Math.min(Math.max(...roundTrips), SUPPORTED_RTT_MS);
+  return Math.max(options.electionTimeoutMs, ROUND_TRIPS_PER_TIMEOUT * rttMs);
 }
 
 /** A peer that could vote. Its voter id is unknown until it has a link to this peer. */

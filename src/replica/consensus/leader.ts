@@ -1,13 +1,13 @@
 import { encodeMessage } from '../../protocol/codec.js';
 import type { Voter } from '../../protocol/bootstrap-config.js';
 import type { Frame } from '../../protocol/frame/frame.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { AppendAck } from '../../protocol/messages.js';
 import { canStore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { ACK_INTERVAL_TIMEOUTS, weighFrames, MAX_UNCOMMITTED_BYTES } from './limits.js';
 import { PendingState } from './proposals/pending-state.js';
-import type { GroupContext } from './group-context.js';
+import { getResponseTimeoutMs, type GroupContext } from './group-context.js';
 import { type VoterSets, getQuorumValue, isMajority, listVoters } from './raft-log.js';
 import { LEADER_KEY, type LeaderRecord, VOTERS_KEY } from './system-keys.js';
 
@@ -23,6 +23,10 @@ const COMMIT_NOTICE_MS = 2;
 const MAX_ROUND_DELAY_MS = 10;
 /** A round for which no client waits starts this much later, so that the next request can share it. */
 const LAZY_ROUND_DELAY_MS = 2;
+/** The approximate size of an append without entries. */
+const EMPTY_APPEND_BYTES = 64;
+/** If a peer wins although it cannot store, no voter is healthier. After this time, one may have recovered. */
+const SICK_TERM_MS = 30_000;
 
 /** A `whenConfirmed` callback, with the index that must be committed and the round that must be acknowledged. */
 interface Confirmation {
@@ -72,13 +76,13 @@ export class Leader {
   /** The time of the next round if no request or commit starts one earlier. */
   #heartbeatAt = Infinity;
   readonly #confirmations: Confirmation[] = [];
-  /** Whether this peer has been unable to store ever since its election. */
-  #wasElectedSick: boolean;
+  /** Until this time, the leader stays even if it cannot store. */
+  #staysUntil: number;
 
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
     const { core, log } = context;
     this.#context = context;
-    this.#wasElectedSick = !canStore(core);
+    this.#staysUntil = canStore(core) ? 0 : turn.now + SICK_TERM_MS;
     this.leaderRecord = { term: log.hardState.term, peer: core.self.peer, name: core.options.name };
     this.#commitIndex = log.commitIndex;
     this.#uncommitted = [...log.uncommitted];
@@ -125,7 +129,9 @@ export class Leader {
       const isSelf = progress.voter.voterId === log.voterId;
       return isSelf ? now : this.#getContactAt(progress);
     });
-    return now - heardAt < 2 * options.electionTimeoutMs;
+    // This runs in every turn, so the usual case does not look up the round trips.
+    if (now - heardAt < 2 * options.electionTimeoutMs) return true;
+    return now - heardAt < 2 * getResponseTimeoutMs(this.#context);
   }
 
   /** A transfer on the voter's link delays its acks, but shows that the link works (rule "busy links"). */
@@ -134,12 +140,12 @@ export class Leader {
   }
 
   /**
-   * Whether this leader can no longer store, and the other voters could elect one of themselves. If they have
-   * elected it in that state, none of them is healthier (rule "sick leader").
+   * Whether this leader can no longer store, and the other voters could elect one of themselves.
+   * See the rule "sick leader".
    */
-  get mustStepAside(): boolean {
+  mustStepAside({ now }: Turn): boolean {
     const { core, peers } = this.#context;
-    if (canStore(core) || this.#wasElectedSick) return false;
+    if (canStore(core) || now < this.#staysUntil) return false;
     return isMajority(this.voterSets, (voter) => !peers.isSelf(voter) && peers.isConnected(voter));
   }
 
@@ -306,10 +312,12 @@ export class Leader {
     for (const progress of this.#progress.values()) {
       if (peers.isSelf(progress.voter)) progress.round = round;
       const link = peers.findVoterLink(progress.voter);
-      if (!link || !canPush(link)) continue;
+      if (!link) continue;
       // An earlier link may have lost messages, so a new link gets all uncommitted entries again.
       const base = link === progress.link ? Math.max(progress.sentIndex, commitIndex) : commitIndex;
       const frames = this.#uncommitted.filter(({ last }) => last > base);
+      // The bulk data of other buckets must not stop locks and small writes.
+      if (!tryAdmitControl(link, EMPTY_APPEND_BYTES + weighFrames(frames))) continue;
       // The voters usually need the same message, which is then encoded once.
       if (encoded?.base !== base) encoded = { base, bytes: encodeMessage({ ...header, base, frames }) };
       turn.sendBytes(link, encoded.bytes);
@@ -320,7 +328,7 @@ export class Leader {
 
   /** Commits the entries that a majority has flushed, and runs the `whenConfirmed` callbacks that are due. */
   advance(turn: Turn): void {
-    if (canStore(this.#context.core)) this.#wasElectedSick = false;
+    if (canStore(this.#context.core)) this.#staysUntil = 0;
     const upTo = this.#getQuorumValue(({ matchIndex }) => matchIndex);
     if (upTo > this.#commitIndex) this.#commit(turn, upTo);
     if (this.#confirmations.length === 0) return;

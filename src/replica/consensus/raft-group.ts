@@ -465,7 +465,7 @@ export class RaftGroup {
       this.stepDown(turn);
       return;
     }
-    if (leader.mustStepAside) {
+    if (leader.mustStepAside(turn)) {
       this.stepDown(turn);
       return;
     }

@@ -5,7 +5,7 @@ import { getOrCreate } from '../../model/base/collections.js';
 import type { LinkId, PeerSessionId } from '../../model/base/ids.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
@@ -84,7 +84,7 @@ export class ScatterGather implements Component {
   #flood(turn: Turn, request: StatusRequest, from?: Link): void {
     const bytes = encodeMessage(request);
     for (const link of activeLinks(this.#core)) {
-      if (link !== from && canRelay(link, turn)) turn.sendBytes(link, bytes);
+      if (link !== from) trySend(turn, link, bytes);
     }
   }
 
@@ -92,9 +92,11 @@ export class ScatterGather implements Component {
     const requester = this.#requesters.get(response.to);
     if (requester?.round !== response.round) return;
     const route = this.#core.links.get(requester.from);
-    if (route && canRelay(route, turn)) turn.send(route, response);
+    if (route) trySend(turn, route, encodeMessage(response));
   }
 }
 
-const canRelay = (link: Link, { now }: Turn): boolean =>
-  canPush(link) && trySpend(link.quotas.relayed, now, 1);
+function trySend(turn: Turn, link: Link, bytes: Uint8Array): void {
+  if (!tryAdmitControl(link, bytes.length)) return;
+  if (trySpend(link.quotas.relayed, turn.now, 1)) turn.sendBytes(link, bytes);
+}

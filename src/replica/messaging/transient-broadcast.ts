@@ -2,7 +2,7 @@ import type { PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS } from '../../protocol/limits.js';
-import { canPush, type Link } from '../../protocol/link-state.js';
+import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
 import { activeLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
@@ -225,14 +225,16 @@ export class TransientBroadcast implements Component {
   send(turn: Turn, message: TransientMessage, from: Link | undefined, targets: readonly Link[]): void {
     const hops = from ? message.hops + 1 : message.hops;
     if (hops > MAX_HOPS) return;
-    // A host sends its own heartbeats even on a congested link. Skipping them would hide its keys.
-    const isUrgent = !from && message.type === 'hostAlive';
+    // Skipping the heartbeats of a host would hide its keys.
+    const isHeartbeat = message.type === 'hostAlive';
     const needsQuota = from !== undefined && message.type === 'ackRequest';
     let bytes: Uint8Array | undefined;
     for (const link of targets) {
-      if (!isUrgent && !canPush(link)) continue;
+      if (!isHeartbeat && !canPush(link)) continue;
       if (needsQuota && !trySpend(link.quotas.relayed, turn.now, 1)) continue;
       bytes ??= encodeMessage({ ...message, hops });
+      // The heartbeats of this host are too few to need a limit.
+      if (isHeartbeat && from && !tryAdmitControl(link, bytes.length)) continue;
       turn.sendBytes(link, bytes);
     }
   }

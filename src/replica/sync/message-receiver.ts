@@ -2,7 +2,7 @@ import type { LinkId } from '../../model/base/ids.js';
 import { decodeMessage } from '../../protocol/codec.js';
 import { FRAME_KIND } from '../../protocol/frame/layout.js';
 import { ACK_EVERY_BYTES } from '../../protocol/limits.js';
-import type { Link } from '../../protocol/link-state.js';
+import { applyAck, type Link } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { PeerMessage } from '../../protocol/messages.js';
 import { expandResponse, isPatchable } from '../../protocol/vector-patches.js';
@@ -129,9 +129,7 @@ export class MessageReceiver {
       return;
     }
     if (type === 'ack') {
-      // A peer can neither acknowledge bytes that were never sent, nor take an acknowledgement back.
-      const bytes = Math.min(message.bytes, link.flow.sent);
-      link.flow.acknowledged = Math.max(link.flow.acknowledged, bytes);
+      applyAck(link, message.bytes);
       link.busyAt = turn.now;
       return;
     }
