@@ -34,7 +34,8 @@ const PROGRAMS = {
       'dist/bench/scenarios/zones.js',
       'copies of a write that cross between 3 simulated zones of 10 peers',
     ],
-    'thin-links': ['dist/bench/scenarios/thin-links.js', 'a join at 64 kbit/s and at 1 Mbit/s'],
+    'thin-links': ['dist/bench/scenarios/thin-links.js', 'a join and a leader at 64 kbit/s and at 1 Mbit/s'],
+    'flow-control': ['dist/bench/scenarios/flow-control.js', 'bursts, frozen subscribers and failovers'],
     ageing: [
       'dist/bench/scenarios/ageing/main.js',
       'a store after two years of churn, compared with a new one',
