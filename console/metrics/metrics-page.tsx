@@ -59,6 +59,10 @@ const PLOTS: Readonly<Record<string, ChartSpec>> = {
     format: String,
     series: [{ label: 'client calls per packet', style: 'main', getValue: (point) => point.callsPerPacket }],
   },
+  Topics: {
+    format: String,
+    series: [{ label: 'gaps reported to subscribers', style: 'main', getValue: (point) => point.topicGaps }],
+  },
   Memory: {
     format: formatSize,
     series: [{ label: 'process memory', style: 'main', getValue: (point) => point.memoryBytes }],

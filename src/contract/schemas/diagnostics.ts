@@ -370,6 +370,8 @@ const metricsSample = z.object({
   valueCacheHitRate: number.nullable(),
   /** The average number of calls in a packet from a library client; `null` if no such packet arrived. */
   callsPerPacket: number.nullable(),
+  /** How many gaps in topic messages the peer reported to its subscribers. */
+  topicGaps: count,
   links: count,
   /**
    * The number of writes that each lagging peer is missing, keyed by peer name, for up to 16 peers. While no

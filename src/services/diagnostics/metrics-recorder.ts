@@ -77,6 +77,7 @@ export class MetricsRecorder {
       replicationLatency: summarizeLatency(this.#replicationLatency),
       convergenceLatency: summarizeLatency(this.#convergenceLatency),
       ...computeRatios(before.counters, counters),
+      topicGaps: counters.topicGaps - (before.counters?.topicGaps ?? 0),
       behind: Object.fromEntries(Object.entries(behind).slice(0, MAX_LISTED_PEERS)),
       unreachable: unreachable.slice(0, MAX_LISTED_PEERS),
     };

@@ -53,7 +53,7 @@ export type OwnStatus = Omit<
 
 /** The counters of the value cache and of automatic pipelining. */
 export type CallCounters = Readonly<
-  Record<'valueCacheHits' | 'valueCacheMisses' | 'pipelinedCalls' | 'pipelinedPackets', number>
+  Record<'valueCacheHits' | 'valueCacheMisses' | 'pipelinedCalls' | 'pipelinedPackets' | 'topicGaps', number>
 >;
 
 /** Reports the status and the health of this peer. It computes each report on demand. */
@@ -83,7 +83,8 @@ export class StatusService {
   }
 
   get callCounters(): CallCounters {
-    return { ...this.#dependencies.reads.counters, ...this.#pipelining };
+    const { reads, pubsub } = this.#dependencies;
+    return { ...reads.counters, ...this.#pipelining, topicGaps: pubsub.gaps };
   }
 
   /** Counts one packet of a library client, and the calls in it. */
@@ -94,7 +95,7 @@ export class StatusService {
 
   /** @param bucket restricts the status to this bucket @throws RumeurError `BUCKET_UNKNOWN` */
   status(bucket?: string): Status {
-    const { engine, latency, placement, pubsub } = this.#dependencies;
+    const { engine, latency, placement } = this.#dependencies;
     const backups = this.backupSchedule;
     const status: Status = {
       ...this.describeSelf(),
@@ -104,7 +105,6 @@ export class StatusService {
       counters: {
         ...engine.inspector.counters,
         ...this.callCounters,
-        topicGaps: pubsub.gaps,
         ...(backups && { backupFailures: backups.failures }),
       },
     };

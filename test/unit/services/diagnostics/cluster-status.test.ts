@@ -157,6 +157,7 @@ const createMetrics = (intervals: number): LocalMetrics => ({
     valueCacheMisses: 10 * intervals,
     pipelinedCalls: 40 * intervals,
     pipelinedPackets: 5 * intervals,
+    topicGaps: 3 * intervals,
   },
   links: 2,
   behind: {},
@@ -181,6 +182,7 @@ test('the recorder keeps the last ten minutes of an hour of samples', () => {
     redundancy: 1.5,
     valueCacheHitRate: 0.75,
     callsPerPacket: 8,
+    topicGaps: 3,
     replicationLatency: { p50Ms: 50, p99Ms: 99 },
   });
   expect(convergenceLatency).toEqual({ count: 300, p50Ms: 1_650, p99Ms: 1_797 });
