@@ -51,7 +51,7 @@ export interface Peer extends Database {
   whenSynced(options?: AbortOption & { readonly timeoutMs?: number | undefined }): Promise<void>;
   /**
    * Takes a snapshot of the buckets that this peer holds. Only an embedded peer has snapshots, because an
-   * open snapshot slows every commit and keeps replaced values in memory.
+   * open snapshot slows every commit and keeps replaced values in memory. Await the writes that it must contain.
    * @throws `DISK_FAILED`; `LIMIT_REACHED` if 1,024 snapshots are open. Reads from a snapshot fail with
    *   `LIMIT_REACHED` once more than 64 MiB of its values have been replaced.
    */
