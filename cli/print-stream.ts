@@ -78,7 +78,7 @@ export async function printStream<N extends StreamName>(
     };
     const listen = (): void => {
       client.socket.on<string>(event, onEvent).on('failed', onFailed);
-      client.socket.on('gap', () => printDiagnostic('the peer has missed messages of another peer'));
+      client.socket.on('gap', () => printDiagnostic('messages from another peer may be missing here'));
       trySubscribe();
     };
     const started = cliSession.keepConnected(client, {

@@ -13,7 +13,7 @@ import { listPeers } from './peer-list.js';
 export interface CatchUpProgress {
   /** The name of a responsive neighbour whose writes this peer is still fetching. */
   readonly source: string | undefined;
-  /** Whether a first dial is unfinished, or an unresponsive neighbour may have further writes. */
+  /** Whether a first dial or ping is unfinished, or an unresponsive neighbour may have further writes. */
   readonly isWaiting: boolean;
   /** Whether this peer expects other peers, but is linked to none. */
   readonly isIsolated: boolean;
@@ -47,10 +47,12 @@ export class CatchUpTracker {
     });
     // A partial view never dials most of its addresses.
     const awaitsDial = isDialling && !core.isPartialView;
+    // Only a pong shows that the neighbour has accepted the link, and sends its topic messages on it.
+    const awaitsPong = links.some(({ rttMs }) => rttMs === null);
     const expectsOthers = others.length > 0 || core.addresses.awaitsDns;
     return {
       source: source?.hello?.name,
-      isWaiting: ahead.length > 0 || awaitsDial,
+      isWaiting: ahead.length > 0 || awaitsDial || awaitsPong,
       isIsolated: links.length === 0 && expectsOthers,
       isEmpty: !core.members.hasOthers && listUserBuckets(core).every(({ vector }) => vector.size === 0),
     };

@@ -47,10 +47,14 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
 test('a backup waits for a large value that is still arriving', async () => {
   const { listener, dialler, proxy } = await startPair();
   // The status query of the backup gets through this peer, which holds no copy of the value.
-  await peers.start('relay', {
+  const relay = await peers.start('relay', {
     gossip: { discovery: false },
     peers: [listener.url, dialler.url],
     labels: { role: 'relay' },
+  });
+  await eventually('the relay has both links', async () => {
+    const links = await relay.getPeers();
+    return links.filter(({ state }) => state === 'connected').length === 2;
   });
   await listener.createBucket('photos', { on: ['role=data'] });
   await waitForHolders(dialler, 'photos', ['dialler', 'listener']);
@@ -60,6 +64,20 @@ test('a backup waits for a large value that is still arriving', async () => {
   await buffer(dialler.backup());
   expect(await dialler.has('photo', { bucket: 'photos' })).toBe(true);
 }, 90_000);
+
+test('a peer that has just synced receives the messages of its neighbour', async () => {
+  const gossip = { discovery: false };
+  const listener = await peers.start('listener', { gossip });
+  const proxy = track(await Proxy.to(listener.port));
+  proxy.delayMs = 200;
+  const dialler = await peers.start('dialler', { gossip, peers: [proxy.port], storage: 'memory' });
+  const next = dialler.subscribe('news').next();
+  await dialler.whenSynced();
+  await listener.publish('news', 'first');
+  await dialler.set('key', 1, { acks: 2 });
+  await listener.publish('news', 'second');
+  expect(await next).toMatchObject({ value: { message: 'first' } });
+});
 
 test('a subscriber learns of the messages that its peer has missed in a partition', async () => {
   const { listener, dialler, proxy } = await startPair();
