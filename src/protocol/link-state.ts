@@ -120,7 +120,7 @@ interface FlowControl {
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
 
-/** Control messages get up to `share` of a full link, in bursts of `creditBytes`. Larger ones are bulk data. */
+/** Control messages of up to `messageBytes` get `share` of a full link, in bursts of up to `creditBytes`. */
 const CONTROL_BUDGET = { share: 1 / 4, creditBytes: 2 ** 20, messageBytes: 2 ** 16 };
 
 /** Returns whether a control message may be sent now. On a full link, it spends credit for that message. */
@@ -409,11 +409,11 @@ class RttEstimator {
   #isMeasured = false;
   #lastMs = Infinity;
   /** The shorter of the last two round trips, so that a single pause does not count. 0 until measured. */
-  baselineMs = 0;
+  recentMinMs = 0;
 
   /** @param ms a round-trip time, measured while this process was not paused */
   addSample(ms: number): void {
-    this.baselineMs = Math.min(ms, this.#lastMs);
+    this.recentMinMs = Math.min(ms, this.#lastMs);
     this.#lastMs = ms;
     if (this.#isMeasured) {
       const error = ms - this.#mean;

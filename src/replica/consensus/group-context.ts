@@ -70,7 +70,7 @@ const ROUND_TRIPS_PER_TIMEOUT = 3;
 /** Returns how long to wait for the other voters. That is the election timeout, unless they are far away. */
 export function getResponseTimeoutMs({ log, peers, options }: GroupContext): number {
   const roundTrips = listVoters(log.voterSets).map(
-    (voter) => peers.findVoterLink(voter)?.rtt.baselineMs ?? 0,
+    (voter) => peers.findVoterLink(voter)?.rtt.recentMinMs ?? 0,
   );
   const rttMs = Math.min(Math.max(...roundTrips), SUPPORTED_RTT_MS);
   return Math.max(options.electionTimeoutMs, ROUND_TRIPS_PER_TIMEOUT * rttMs);

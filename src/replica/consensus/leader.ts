@@ -25,7 +25,7 @@ const MAX_ROUND_DELAY_MS = 10;
 const LAZY_ROUND_DELAY_MS = 2;
 /** The approximate size of an append without entries. */
 const EMPTY_APPEND_BYTES = 64;
-/** If a peer wins although it cannot store, no voter is healthier. After this time, one may have recovered. */
+/** How long a leader stays if it was elected while unable to store. Another voter may have recovered by then. */
 const SICK_TERM_MS = 30_000;
 
 /** A `whenConfirmed` callback, with the index that must be committed and the round that must be acknowledged. */
@@ -82,7 +82,7 @@ export class Leader {
   constructor(context: GroupContext, turn: Turn, voterSets: VoterSets) {
     const { core, log } = context;
     this.#context = context;
-    this.#staysUntil = canStore(core) ? 0 : turn.now + SICK_TERM_MS;
+    this.#staysUntil = canStore(core) ? turn.now : turn.now + SICK_TERM_MS;
     this.leaderRecord = { term: log.hardState.term, peer: core.self.peer, name: core.options.name };
     this.#commitIndex = log.commitIndex;
     this.#uncommitted = [...log.uncommitted];
@@ -328,7 +328,7 @@ export class Leader {
 
   /** Commits the entries that a majority has flushed, and runs the `whenConfirmed` callbacks that are due. */
   advance(turn: Turn): void {
-    if (canStore(this.#context.core)) this.#staysUntil = 0;
+    if (canStore(this.#context.core)) this.#staysUntil = turn.now;
     const upTo = this.#getQuorumValue(({ matchIndex }) => matchIndex);
     if (upTo > this.#commitIndex) this.#commit(turn, upTo);
     if (this.#confirmations.length === 0) return;

@@ -97,6 +97,6 @@ export class ScatterGather implements Component {
 }
 
 function trySend(turn: Turn, link: Link, bytes: Uint8Array): void {
-  if (!tryAdmitControl(link, bytes.length)) return;
-  if (trySpend(link.quotas.relayed, turn.now, 1)) turn.sendBytes(link, bytes);
+  if (!trySpend(link.quotas.relayed, turn.now, 1)) return;
+  if (tryAdmitControl(link, bytes.length)) turn.sendBytes(link, bytes);
 }

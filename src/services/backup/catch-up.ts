@@ -181,15 +181,16 @@ async function waitForWrites(
   let stalledMs = 0;
   for (;;) {
     if (engine.state.error) throw engine.state.error;
-    const missing = peers.reduce((sum, peer) => sum + countMissing(peer), 0);
+    const ahead = peers.filter((peer) => countMissing(peer) > 0);
+    const missing = ahead.reduce((sum, peer) => sum + countMissing(peer), 0);
     if (missing < fewestMissing) {
       fewestMissing = missing;
       stalledMs = 0;
     }
     // A missing write may be a large value that is still arriving.
-    const receivingAt = Math.max(...peers.map(({ id }) => engine.inspector.getReceivingAt(id as PeerId)));
+    const receivingAt = Math.max(...ahead.map(({ id }) => engine.inspector.getReceivingAt(id as PeerId)));
     stalledMs = Math.min(stalledMs, performance.now() - receivingAt);
-    if (missing === 0 || stalledMs >= MAX_STALL_MS) return peers.filter((peer) => countMissing(peer) > 0);
+    if (missing === 0 || stalledMs >= MAX_STALL_MS) return ahead;
     await sleep(POLL_MS);
     // Count polls, not elapsed time, so that a pause of this process does not end the wait.
     stalledMs += POLL_MS;

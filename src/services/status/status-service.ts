@@ -51,7 +51,7 @@ export type OwnStatus = Omit<
   keyof ReplicationStatus | keyof PlacementReport | 'limitWarnings' | 'latency' | 'counters'
 >;
 
-/** The counters of the value cache and of automatic pipelining. */
+/** The counters of the value cache, of automatic pipelining and of topics. */
 export type CallCounters = Readonly<
   Record<'valueCacheHits' | 'valueCacheMisses' | 'pipelinedCalls' | 'pipelinedPackets' | 'topicGaps', number>
 >;

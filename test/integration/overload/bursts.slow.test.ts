@@ -67,8 +67,10 @@ test.each([
 ] as const)(
   'a burst of large reads waits at the holder of a bucket with the policy %s',
   async (policy, options) => {
-    const holder = await peers.start('holder', { labels: { site: 'a' } });
-    await peers.start('holder2', { labels: { site: 'a' }, peers: [holder.url] });
+    // The burst blocks this process, which must not cause an election.
+    const config = { labels: { site: 'a' }, leader: { electionTimeoutMs: 5_000 } };
+    const holder = await peers.start('holder', config);
+    await peers.start('holder2', { ...config, peers: [holder.url] });
     const other = await peers.start('other', { peers: [holder.url] });
     await other.whenSynced();
     await other.createBucket('pages', { policy, on: ['site=a'] });
@@ -78,6 +80,7 @@ test.each([
     const lengths = await repeatAtOnce(600, async () => (await pages.get('page', options))?.length);
     expect(new Set(lengths)).toEqual(new Set([200_000]));
   },
+  timeoutMs,
 );
 
 describe('a burst of messages that exceeds the buffer of a subscriber', () => {

@@ -143,7 +143,7 @@ export function createPlan(seed: number): ClusterPlan {
   };
   const plan = seed % AGEING_SEED_INTERVAL === 1 ? addAgeing(choose, ordinary) : ordinary;
   const steps = isShared ? addTakeovers(choose, plan.steps) : [...plan.steps];
-  // Random steps combine these two features too rarely.
+  // Random steps combine backups and transactions too rarely.
   if (workloads.includes('transactions')) {
     steps.push({ number: steps.length + 1, action: 'back-up', fault: undefined, seed });
   }

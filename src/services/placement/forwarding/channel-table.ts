@@ -1,5 +1,4 @@
 import { waitAtMost, whenAborted } from '../../../contract/abort.js';
-import type { Reply } from '../../../contract/operation.js';
 import type { OperationName } from '../../../contract/operations/operation-map.js';
 import { getRouting } from '../../../contract/operations/operation-routing.js';
 import { getOrCreate } from '../../../model/base/collections.js';
@@ -10,7 +9,7 @@ import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../../runtime/engine.js';
 import type { Caller } from '../../define-operation.js';
 import { HeldCalls } from '../../held-calls.js';
-import { getMaxBacklog, HolderChannel, isCongestion } from './holder-channel.js';
+import { getMaxBacklog, HolderChannel } from './holder-channel.js';
 import { OriginChannel } from './origin-channel.js';
 import { type Packet, type PacketOf, RelayStream } from './relay-stream.js';
 
@@ -149,18 +148,12 @@ export class ChannelTable {
 
   #serve({ stream, accepted, pending }: LinkChannels, call: PacketOf<'call'>): void {
     const { channel, id } = call;
-    const succeed = (reply: Reply): void => stream.send({ type: 'reply', channel, id, reply });
     const fail = (thrown: unknown): void => {
       const { code, message, hint, details } = this.#toForwardedError(thrown).toBody();
       const error: PacketOf<'error'>['error'] = { code, message };
       if (hint) error.hint = hint;
       if (details) error.details = details;
       stream.send({ type: 'error', channel, id, error });
-    };
-    // Reads that wait, such as linearizable ones, can fill the link together. The rest of them run again.
-    const holdOrFail = (thrown: unknown): void => {
-      const isHeld = isCongestion(thrown) && accepted.get(channel)?.held.tryHold(call);
-      if (!isHeld) fail(thrown);
     };
     try {
       if (this.#isStopping) throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder is stopping');
@@ -170,15 +163,9 @@ export class ChannelTable {
           hint: 'retry, or send the call to a holder',
         });
       }
-      const reply = holder.execute(call);
-      if (!(reply instanceof Promise)) {
-        succeed(reply);
-        return;
-      }
-      const done: Promise<void> = reply
-        .then(succeed)
-        .catch(holdOrFail)
-        .finally(() => pending.delete(done));
+      const replied = holder.execute(call);
+      if (!(replied instanceof Promise)) return;
+      const done: Promise<void> = replied.catch(fail).finally(() => pending.delete(done));
       pending.add(done);
     } catch (thrown) {
       fail(thrown);

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
@@ -22,15 +23,10 @@ import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. The subjects of JWTs may fill half. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
+const BACKLOG_POLL_MS = 50;
 
 export const getMaxBacklog = (callerId: string | undefined): number =>
   isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
-
-const CONGESTION_MESSAGE = 'the link from the holder of the bucket is congested';
-
-/** Whether a call failed only because its link was full. Such a call has changed nothing. */
-export const isCongestion = (thrown: unknown): boolean =>
-  thrown instanceof RumeurError && thrown.message === CONGESTION_MESSAGE;
 
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
@@ -66,8 +62,8 @@ export class HolderChannel {
     this.#stream = stream;
   }
 
-  /** Runs a call on this peer's copy. */
-  execute(call: PacketOf<'call'>): MaybePromise<Reply> {
+  /** Runs a call on this peer's copy, and sends its reply. The caller must send any error. */
+  execute(call: PacketOf<'call'>): MaybePromise<void> {
     const { name, callerId, owner, maxPageBytes = MAX_PAGE_BYTES } = call;
     const operation = PEER_OPERATIONS.find((candidate) => candidate.name === name) ?? findOperation(name);
     const options = validateOptions(operation, call.options);
@@ -86,12 +82,25 @@ export class HolderChannel {
       ...(owner && { getOwner: () => new LocalOwner(owner, undefined) }),
     };
     const reply = operation.execute(caller, call.args, options);
-    if (operation.access !== 'read') return reply;
-    // The link may have filled up while the read waited, as the pull of a feed does.
-    return andThen(reply, (read) => {
-      this.#checkBacklog(callerId);
-      return read;
-    });
+    // The link may fill up while a read waits, as a linearizable read or the pull of a feed does.
+    const isWaitingRead = operation.access === 'read' && reply instanceof Promise;
+    if (isWaitingRead) return reply.then((result) => this.#sendWhenRoom(call, result));
+    return andThen(reply, (result) => this.#send(call, result));
+  }
+
+  /** A full link starts no new calls, so only the replies to earlier ones can wait here. */
+  async #sendWhenRoom(call: PacketOf<'call'>, reply: Reply): Promise<void> {
+    // An end user must not tie up this memory.
+    if (isSubject(call.callerId)) this.#checkBacklog(call.callerId);
+    while (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
+      await sleep(BACKLOG_POLL_MS);
+      if (this.#closed.signal.aborted) return;
+    }
+    this.#send(call, reply);
+  }
+
+  #send({ channel, id }: PacketOf<'call'>, reply: Reply): void {
+    this.#stream.send({ type: 'reply', channel, id, reply });
   }
 
   #admit({ name, isRouted }: Operation, bucket: string | undefined, callerId: string | undefined): void {
@@ -107,7 +116,7 @@ export class HolderChannel {
 
   #checkBacklog(callerId: string | undefined): void {
     if (this.#stream.backlog > getMaxBacklog(callerId)) {
-      throw new RumeurError('OVERLOADED', CONGESTION_MESSAGE, {
+      throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
         hint: 'send fewer calls at once, or send them to a holder',
       });
     }

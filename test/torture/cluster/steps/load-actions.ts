@@ -48,7 +48,7 @@ async function sendBursts({ deployment, choose }: RunContext, client: PooledClie
   );
 }
 
-/** A fault excuses any error, and a cluster client retries. So one burst of reads has neither. */
+/** This burst cannot hide a refusal, because it runs before the fault and its client never retries. */
 async function readThroughOneUrl({ deployment, choose }: RunContext): Promise<void> {
   const db = await deployment.clients.connectTo(choose.one(deployment.peers));
   const key = `${UNMODELLED_PREFIX}page`;

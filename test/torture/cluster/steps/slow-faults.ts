@@ -78,9 +78,10 @@ export async function beginDiskFault(
 
 /** Separates the application from all other hosts. A watch must outlast that, and report a later write. */
 export async function beginOutage(
-  { deployment, choose }: RunContext,
+  context: RunContext,
   idlePeers: OperatedPeer[],
 ): Promise<EndFault | undefined> {
+  const { deployment, choose } = context;
   const peer = choose.oneIfAny(idlePeers);
   if (!peer) return undefined;
   const db = await deployment.clients.connectClusterClientTo(peer);
@@ -94,9 +95,10 @@ export async function beginOutage(
   return async () => {
     await isOver;
     for (const proxy of proxies) proxy.heal();
+    await expectProgress(context, () => db.set(key, 'after'));
     try {
-      await db.set(key, 'after');
-      await changes.next();
+      const { done } = await changes.next();
+      if (done) throw new Error('no error');
     } catch (error) {
       deployment.recorder.fail(`stream ended in an outage: ${describeError(error)}`);
     }
