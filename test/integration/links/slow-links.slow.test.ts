@@ -74,7 +74,8 @@ test('a peer that has just synced receives the messages of its neighbour', async
   const next = dialler.subscribe('news').next();
   await dialler.whenSynced();
   await listener.publish('news', 'first');
-  await dialler.set('key', 1, { acks: 2 });
+  await dialler.set('key', 1);
+  await eventually('the link works', () => listener.has('key'));
   await listener.publish('news', 'second');
   expect(await next).toMatchObject({ value: { message: 'first' } });
 });
