@@ -52,7 +52,7 @@ const coveredPairs = new Set<string>();
 const failures: object[] = [];
 let passed = 0;
 
-console.error(`Starting at seed ${firstSeed}. A seed takes about half a minute.`);
+console.error(`Starting at seed ${firstSeed}. A seed takes about a minute.`);
 for (let seed = firstSeed; seed < endSeed && Date.now() < deadline; seed++) {
   const plan = createPlan(seed);
   const steps = plan.steps.filter(({ number }) => options.steps?.includes(number) ?? true);

@@ -31,7 +31,7 @@ const FACTORIES: Record<WorkloadName, (deployment: Deployment) => ClusterWorkloa
   locks: createLockWorkloads,
   transactions: createBankWorkloads,
   watch: (deployment) => createReaderWorkloads(deployment, 'watch'),
-  feed: (deployment) => [...createReaderWorkloads(deployment, 'feed'), createIntermittentFeeds(deployment)],
+  feed: (deployment) => createReaderWorkloads(deployment, 'feed'),
   consumer: (deployment) => createReaderWorkloads(deployment, 'consumer'),
   connector: (deployment) => [new ConnectorWorkload(deployment)],
 };
@@ -52,6 +52,8 @@ export class TestApplication {
     this.#deployment = deployment;
     this.removals = new RemovalChecker(deployment);
     const planned = deployment.plan.workloads.flatMap((name) => FACTORIES[name](deployment));
+    // These feeds read only at checkpoints, so they hide no other fault, and every seed can have them.
+    planned.push(createIntermittentFeeds(deployment));
     this.workloads = deployment.plan.isAgeing ? [...planned, this.removals] : planned;
     this.connector = this.workloads.find((workload) => workload instanceof ConnectorWorkload);
   }
