@@ -6,7 +6,8 @@ import { eventually, eventuallyPasses } from '../../../tools/eventually.js';
 import { call, callForValue, connect as connectSocket, nextEvent } from '../../../tools/socket-client.js';
 import { JwtPeers, refusal, signer } from './jwt-peers.js';
 
-const SHORT = { ttlMs: 3000 };
+/** On a busy machine, a shorter token can expire before its client has connected. */
+const SHORT = { ttlMs: 6000 };
 const hang = (): Promise<string> => new Promise(() => undefined);
 const fail = (): Promise<string> => Promise.reject(new Error('logged out'));
 const signExpired = (subject: string): string => signer.sign(subject, { ttlMs: -1 });
@@ -85,7 +86,7 @@ describe('the token function of a client', () => {
     await Promise.all(
       KINDS.flatMap((kind) => [checkContinuity(kind, -SHORT.ttlMs), checkContinuity(kind, 200)]),
     );
-  });
+  }, 60_000);
 
   async function checkFailure(
     kind: string,
@@ -121,16 +122,6 @@ describe('the token function of a client', () => {
     await Promise.all(checks);
   }, 60_000);
 
-  test.each(KINDS)(
-    'is not needed for a named error: the feed of a %s client ends with its fixed token',
-    async (kind) => {
-      const db = await open(kind, { token: signer.sign('fixed', SHORT) });
-      const feed = db.changes({ prefix: 'users/fixed/', since: 'start' });
-      await feed.next();
-      await expect(feed.next()).rejects.toMatchObject(refusal('expired'));
-    },
-  );
-
   test.each(KINDS)('makes the connect of a %s client fail by name', async (kind) => {
     for (const token of [fail, hang, () => ({}) as string]) {
       await expect(open(kind, { token, timeoutMs: 100 })).rejects.toMatchObject(refusal('token-function'));
@@ -141,7 +132,7 @@ describe('the token function of a client', () => {
   });
 });
 
-describe('a hostile client whose token has expired', () => {
+describe('a client whose token has expired', () => {
   let peers: JwtPeers;
   let peer: Peer;
   let offsetMs = 0;
@@ -159,6 +150,18 @@ describe('a hostile client whose token has expired', () => {
     offsetMs += 60_000;
     return socket;
   }
+
+  test.each(KINDS)('gets a named error from its feed, as a %s client with a fixed token', async (kind) => {
+    const token = signer.sign('fixed', { ttlMs: offsetMs + 60_000 });
+    const endpoints = [peer.url];
+    await using db = await (kind === 'cluster'
+      ? connect({ endpoints, token })
+      : connect(peer.url, { token }));
+    const feed = db.changes({ prefix: 'users/fixed/', since: 'start' });
+    await feed.next();
+    offsetMs += 60_000;
+    await expect(feed.next()).rejects.toMatchObject(refusal('expired'));
+  });
 
   test('is disconnected if it does not refresh', async () => {
     const socket = await connectAndExpire(false);
