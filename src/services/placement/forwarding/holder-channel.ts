@@ -88,9 +88,9 @@ export class HolderChannel {
     return andThen(reply, (result) => this.#send(call, result));
   }
 
-  /** A full link starts no new calls, so only the replies to earlier ones can wait here. */
+  /** Sends a reply once the link has room. Meanwhile, the holder starts no further call of this link. */
   async #sendWhenRoom(call: PacketOf<'call'>, reply: Reply): Promise<void> {
-    // An end user must not tie up this memory.
+    // A waiting reply uses memory, so a caller with a JWT gets `OVERLOADED` instead.
     if (isSubject(call.callerId)) this.#checkBacklog(call.callerId);
     while (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
       await sleep(BACKLOG_POLL_MS);
