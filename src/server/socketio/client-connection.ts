@@ -63,6 +63,11 @@ export interface ServerState {
 
 /** A client that is being rate-limited still sends an update with some of its rejected calls. */
 const MAX_FREE_UPDATES = 64;
+/**
+ * How many requests a library client may send while its unread replies exceed `maxBacklogBytes`. Even a client
+ * that reads can exceed it, because a whole burst of linearizable reads is answered at once.
+ */
+const MAX_BACKLOGGED_REQUESTS = 2_000;
 /** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
 const MAX_EVENT_NAME_LENGTH = 64;
 
@@ -93,6 +98,7 @@ export class ClientConnection implements FullCaller {
   readonly #held: HeldCalls<readonly unknown[]> | undefined;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
+  #backloggedRequests = 0;
   #owner: LocalOwner | undefined;
   #requests = 0;
   #bytes = 0;
@@ -277,6 +283,7 @@ export class ClientConnection implements FullCaller {
     try {
       this.auth.countRequest();
       this.#updates = 0;
+      this.#disconnectIfNotReading();
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
       if (event === PROBE_EVENT) {
         const listsPeers = payload[0] === true;
@@ -347,11 +354,18 @@ export class ClientConnection implements FullCaller {
     return this.session;
   }
 
-  #probe(listsPeers: boolean, ack: Ack | undefined): void {
-    if (this.#outbox.size > maxBacklogBytes(this.limits)) {
-      this.#outbox.terminate();
+  /** Rejecting the requests of a client that never reads is not enough, because the errors would pile up too. */
+  #disconnectIfNotReading(): void {
+    if (this.#outbox.size <= maxBacklogBytes(this.limits)) {
+      this.#backloggedRequests = 0;
       return;
     }
+    this.#backloggedRequests++;
+    const isLibrary = this.#replies !== undefined;
+    if (!isLibrary || this.#backloggedRequests > MAX_BACKLOGGED_REQUESTS) this.#outbox.terminate();
+  }
+
+  #probe(listsPeers: boolean, ack: Ack | undefined): void {
     const { reporter } = this.services.status;
     ack?.({ ok: true, value: reporter.report(this.auth, listsPeers) });
   }
@@ -360,9 +374,6 @@ export class ClientConnection implements FullCaller {
   #admit(): void {
     const { clientBufferBytes } = this.limits;
     const backlog = this.#outbox.size;
-    // Disconnect a client that never reads. Rejecting its requests is not enough, because the error responses
-    // would pile up too.
-    if (backlog > maxBacklogBytes(this.limits)) this.#outbox.terminate();
     if (backlog > clientBufferBytes) {
       throw overloaded(
         `this client has ${backlog} bytes of unread responses`,

@@ -45,6 +45,23 @@ describe.each(Object.entries(INTERFACES))('the %s database', (_name, open) => {
   );
 });
 
+test.each([
+  ['plain', (url: string) => connect(url, { timeoutMs })],
+  ['cluster', (url: string) => connect({ endpoints: [url], discover: false, timeoutMs })],
+])(
+  'a %s client keeps its connection when many large reads end their wait together',
+  async (_name, open) => {
+    const peer = await peers.start('a', { buckets: { pages: { policy: 'leader', voters: 1 } } });
+    const proxy = track(await Proxy.to(peer.port));
+    const pages = track(await open(`127.0.0.1:${proxy.port}`)).bucket<string>('pages');
+    await pages.set('page', 'x'.repeat(200_000));
+    proxy.bytesPerSecond = 30_000_000;
+    await repeatAtOnce(600, async () => void (await pages.get('page', { consistency: 'linearizable' })));
+    expect(proxy.connections).toBe(1);
+  },
+  timeoutMs,
+);
+
 test('an embedded peer stores the calls that still wait when it closes', async () => {
   const peer = await peers.start('a', { limits: { pendingWrites: 40 } });
   const writes = repeatAtOnce(100, (index) => peer.set(`key${index}`, index));
@@ -61,21 +78,42 @@ test('a process of openShared is not held to the watches of one client', async (
   await expect(repeatAtOnce(3, (index) => db.subscribe(`room${index}`).ready)).resolves.toHaveLength(3);
 });
 
+/** Returns a bucket of a peer that forwards its calls. */
+async function openForwardedBucket(policy: 'lww' | 'leader') {
+  // A burst blocks this process, which must not cause an election.
+  const config = { labels: { site: 'a' }, leader: { electionTimeoutMs: 5_000 } };
+  const holder = await peers.start('holder', config);
+  await peers.start('holder2', { ...config, peers: [holder.url] });
+  const other = await peers.start('other', { peers: [holder.url] });
+  await other.whenSynced();
+  await other.createBucket('pages', { policy, on: ['site=a'] });
+  await waitForHolders(other, 'pages', ['holder', 'holder2']);
+  return other.bucket<string>('pages');
+}
+
+test(
+  'a holder refuses the replies that exceed its memory limit, and then recovers',
+  async () => {
+    const pages = await openForwardedBucket('leader');
+    await pages.set('page', 'x'.repeat(1_000_000));
+    const read = (): Promise<string> =>
+      pages.get('page', { consistency: 'linearizable' }).then(
+        () => 'OK',
+        ({ code }: { code: string }) => code,
+      );
+    expect(new Set(await repeatAtOnce(400, read))).toEqual(new Set(['OK', 'OVERLOADED']));
+    expect(new Set(await repeatAtOnce(60, read))).toEqual(new Set(['OK']));
+  },
+  timeoutMs,
+);
+
 test.each([
   ['lww', {}],
   ['leader', { consistency: 'linearizable' }],
 ] as const)(
   'a burst of large reads waits at the holder of a bucket with the policy %s',
   async (policy, options) => {
-    // The burst blocks this process, which must not cause an election.
-    const config = { labels: { site: 'a' }, leader: { electionTimeoutMs: 5_000 } };
-    const holder = await peers.start('holder', config);
-    await peers.start('holder2', { ...config, peers: [holder.url] });
-    const other = await peers.start('other', { peers: [holder.url] });
-    await other.whenSynced();
-    await other.createBucket('pages', { policy, on: ['site=a'] });
-    await waitForHolders(other, 'pages', ['holder', 'holder2']);
-    const pages = other.bucket<string>('pages');
+    const pages = await openForwardedBucket(policy);
     await pages.set('page', 'x'.repeat(200_000));
     const lengths = await repeatAtOnce(600, async () => (await pages.get('page', options))?.length);
     expect(new Set(lengths)).toEqual(new Set([200_000]));

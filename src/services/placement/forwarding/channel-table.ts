@@ -7,6 +7,7 @@ import { FairShare } from '../../../model/base/fair-share.js';
 import type { LinkId } from '../../../model/base/ids.js';
 import type { RelayedBytes } from '../../../replica/core/inputs-and-effects.js';
 import type { Engine } from '../../../runtime/engine.js';
+import { processHeap } from '../../../runtime/js-heap.js';
 import type { Caller } from '../../define-operation.js';
 import { HeldCalls } from '../../held-calls.js';
 import { getMaxBacklog, HolderChannel } from './holder-channel.js';
@@ -18,6 +19,8 @@ const MAX_CHANNELS = 16_384;
 const MAX_PENDING_CALLS = 16_384;
 /** The size of the calls that wait for room on their link, for all links together. */
 const MAX_HELD_BYTES = 32 * 2 ** 20;
+/** The size of the replies that wait for room on their link. They get at most an eighth of the heap. */
+const MAX_WAITING_REPLY_BYTES = 256 * 2 ** 20;
 /** How long a stopping holder waits for the calls that it has started, in milliseconds. */
 const MAX_DRAIN_MS = 500;
 const SUSPECT_CHECK_MS = 250;
@@ -45,6 +48,7 @@ export class ChannelTable {
   /** The id of each client connection. All channels of a connection have its id. */
   readonly #ids = new WeakMap<AbortSignal, number>();
   readonly #heldBytes = new FairShare(MAX_HELD_BYTES);
+  readonly #waitingReplyBytes = new FairShare(Math.min(MAX_WAITING_REPLY_BYTES, processHeap.maxBytes / 8));
   #nextId = 0;
   #isStopping = false;
 
@@ -140,7 +144,7 @@ export class ChannelTable {
         run: (call: PacketOf<'call'>) => this.#serve(channels, call),
       };
       return {
-        holder: new HolderChannel(this.#engine, this.#base, stream),
+        holder: new HolderChannel(this.#engine, this.#base, stream, this.#waitingReplyBytes),
         held: new HeldCalls(host, this.#heldBytes, callerId),
       };
     });

@@ -3,6 +3,7 @@ import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
 import { RumeurError } from '../../../model/base/errors.js';
+import type { FairShare } from '../../../model/base/fair-share.js';
 import { isSystemBucket } from '../../../model/base/ids.js';
 import { isStoredName, toUserName } from '../../../model/placement/stored-names.js';
 import type { Engine } from '../../../runtime/engine.js';
@@ -27,6 +28,11 @@ const BACKLOG_POLL_MS = 50;
 
 export const getMaxBacklog = (callerId: string | undefined): number =>
   isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
+
+const createCongestedError = (): RumeurError =>
+  new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
+    hint: 'send fewer calls at once, or send them to a holder',
+  });
 
 /** The operations that only peers call. */
 const PEER_OPERATIONS: readonly Operation[] = [
@@ -53,13 +59,18 @@ export class HolderChannel {
   readonly #engine: Engine;
   readonly #base: Caller;
   readonly #stream: RelayStream;
+  readonly #waitingBytes: FairShare;
   readonly #closed = new AbortController();
 
-  /** @param base a caller of this peer without limits */
-  constructor(engine: Engine, base: Caller, stream: RelayStream) {
+  /**
+   * @param base a caller of this peer without limits
+   * @param waitingBytes limits the replies that wait for room on their links. All channels share it.
+   */
+  constructor(engine: Engine, base: Caller, stream: RelayStream, waitingBytes: FairShare) {
     this.#engine = engine;
     this.#base = base;
     this.#stream = stream;
+    this.#waitingBytes = waitingBytes;
   }
 
   /** Runs a call on this peer's copy, and sends its reply. The caller must send any error. */
@@ -90,13 +101,20 @@ export class HolderChannel {
 
   /** Sends a reply once the link has room. Meanwhile, the holder starts no further call of this link. */
   async #sendWhenRoom(call: PacketOf<'call'>, reply: Reply): Promise<void> {
-    // A waiting reply uses memory, so a caller with a JWT gets `OVERLOADED` instead.
-    if (isSubject(call.callerId)) this.#checkBacklog(call.callerId);
-    while (this.#stream.backlog > MAX_LINK_BACKLOG_BYTES) {
-      await sleep(BACKLOG_POLL_MS);
-      if (this.#closed.signal.aborted) return;
+    const { callerId } = call;
+    if (!this.#isCongested(callerId)) return this.#send(call, reply);
+    // A waiting reply uses memory, so a caller with a JWT may not wait.
+    if (isSubject(callerId)) throw createCongestedError();
+    const bytes = JSON.stringify(reply).length;
+    if (!this.#waitingBytes.hasRoom(callerId, bytes)) throw createCongestedError();
+    const { signal } = this.#closed;
+    this.#waitingBytes.charge(callerId, bytes);
+    try {
+      while (this.#isCongested(callerId) && !signal.aborted) await sleep(BACKLOG_POLL_MS);
+    } finally {
+      this.#waitingBytes.charge(callerId, -bytes);
     }
-    this.#send(call, reply);
+    if (!signal.aborted) this.#send(call, reply);
   }
 
   #send({ channel, id }: PacketOf<'call'>, reply: Reply): void {
@@ -111,15 +129,11 @@ export class HolderChannel {
     if (this.#engine.placement.getCopyState(bucket) !== 'serving') {
       throw new RumeurError('BUCKET_UNAVAILABLE', 'the holder does not serve the bucket');
     }
-    this.#checkBacklog(callerId);
+    if (this.#isCongested(callerId)) throw createCongestedError();
   }
 
-  #checkBacklog(callerId: string | undefined): void {
-    if (this.#stream.backlog > getMaxBacklog(callerId)) {
-      throw new RumeurError('OVERLOADED', 'the link from the holder of the bucket is congested', {
-        hint: 'send fewer calls at once, or send them to a holder',
-      });
-    }
+  #isCongested(callerId: string | undefined): boolean {
+    return this.#stream.backlog > getMaxBacklog(callerId);
   }
 
   close(): void {
