@@ -52,6 +52,8 @@ export interface Link {
   relayedBytes: number;
   /** The versions that the remote peer is known to have, per bucket. */
   readonly vectors: Map<BucketName, VersionVector>;
+  /** The versions of the large values that this peer has recently requested on this link. */
+  readonly requestedValues: Map<BucketName, VersionVector>;
   /** The state for sending version vectors as patches. */
   readonly patches: LinkPatches;
   readonly vectorParts: VectorParts;
@@ -104,7 +106,7 @@ interface FlowControl {
   sent: number;
   acknowledged: number;
   /** How many bytes of control messages may still be sent while the send window is full. */
-  controlCredit: number;
+  readonly controlCredit: { small: number; large: number };
   received: number;
   receivedAcknowledged: number;
   /** The start of the current interval of `PROGRESS_ACK`, and the bytes that have arrived in it. */
@@ -120,14 +122,17 @@ interface FlowControl {
 /** Whether the link's send window has space for another push message. */
 export const canPush = ({ flow }: Link): boolean => flow.sent - flow.acknowledged < PUSH_WINDOW_BYTES;
 
-/** Control messages of up to `messageBytes` get `share` of a full link, in bursts of up to `creditBytes`. */
-const CONTROL_BUDGET = { share: 1 / 4, creditBytes: 2 ** 20, messageBytes: 2 ** 16 };
+/** Small and large control messages each get `share` of a full link, in bursts of about `creditBytes`. */
+const CONTROL_BUDGET = { share: 1 / 4, creditBytes: 2 ** 20, smallMessageBytes: 2 ** 16 };
 
 /** Returns whether a control message may be sent now. On a full link, it spends credit for that message. */
 export function tryAdmitControl(link: Link, bytes: number): boolean {
   if (canPush(link)) return true;
-  if (bytes > Math.min(link.flow.controlCredit, CONTROL_BUDGET.messageBytes)) return false;
-  link.flow.controlCredit -= bytes;
+  const { controlCredit } = link.flow;
+  const size = bytes <= CONTROL_BUDGET.smallMessageBytes ? 'small' : 'large';
+  if (controlCredit[size] <= 0) return false;
+  // A message may overdraw the credit. Otherwise a steady flow of smaller ones could starve it.
+  controlCredit[size] -= bytes;
   return true;
 }
 
@@ -138,7 +143,9 @@ export function applyAck({ flow }: Link, totalBytes: number): void {
   if (freedBytes <= 0) return;
   flow.acknowledged += freedBytes;
   const earnedBytes = Math.floor(CONTROL_BUDGET.share * freedBytes);
-  flow.controlCredit = Math.min(flow.controlCredit + earnedBytes, CONTROL_BUDGET.creditBytes);
+  for (const size of ['small', 'large'] as const) {
+    flow.controlCredit[size] = Math.min(flow.controlCredit[size] + earnedBytes, CONTROL_BUDGET.creditBytes);
+  }
 }
 
 /** Returns the time from which the timeout of a request counts (rule "slow is not dead"). */
@@ -277,7 +284,7 @@ export function openLink(
     flow: {
       sent: 0,
       acknowledged: 0,
-      controlCredit: CONTROL_BUDGET.creditBytes,
+      controlCredit: { small: CONTROL_BUDGET.creditBytes, large: CONTROL_BUDGET.creditBytes },
       received: 0,
       receivedAcknowledged: 0,
       intervalStart: now,
@@ -287,6 +294,7 @@ export function openLink(
     traffic: { pushesSent: 0, pushesReceived: 0, deltasSent: 0, deltasReceived: 0, rounds: 0 },
     relayedBytes: 0,
     vectors: new Map(),
+    requestedValues: new Map(),
     patches: new LinkPatches(),
     vectorParts: new VectorParts(),
     completeVectors: new Set(),

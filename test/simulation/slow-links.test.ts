@@ -35,16 +35,14 @@ describe.each([1, 2])('with %i sources behind links of 64 kbit/s', (sourceCount)
     expect(world.network.dials).toBe(dials);
   });
 
-  test('a large write crosses each link at most once, and the delayed pongs do not look like a wrong clock', () => {
+  test('a large write arrives only once, and the delayed pongs do not look like a wrong clock', () => {
     const { world, first, addRemote } = startSources();
     const remote = addRemote();
     const before = remote.replica.core.counters.bytesReceived;
     first.set('photo', LARGE);
     expect(world.run(world.now + 1.1 * TRANSFER_MS, () => remote.bucket.keys === 1)).toBe(true);
     world.run(world.now + 2 * TRANSFER_MS);
-    expect(remote.replica.core.counters.bytesReceived - before).toBeLessThan(
-      1.1 * sourceCount * LARGE.length,
-    );
+    expect(remote.replica.core.counters.bytesReceived - before).toBeLessThan(1.1 * LARGE.length);
     expect(world.peers.some((peer) => peer.hasLogged('clock-skew'))).toBe(false);
   });
 
@@ -95,7 +93,7 @@ describe('a leader', () => {
     expect(cluster.world.peers.map(getTerm)).toEqual([term, term, term]);
   });
 
-  test('commits a small write while forwarded replies keep its links full', () => {
+  test.each([1, 1_000_000])('commits %i bytes while forwarded replies keep its links full', (bytes) => {
     const { cluster, leader } = startVoters();
     const { keys } = leader.bucket;
     cluster.world.network.getBytesPerMs = () => 4_000;
@@ -108,7 +106,7 @@ describe('a leader', () => {
       cluster.world.after(100, fillLinks);
     };
     fillLinks();
-    cluster.send(leader, write('1'));
+    cluster.send(leader, write(JSON.stringify('x'.repeat(bytes))));
     expect(cluster.within(5_000, () => leader.bucket.keys > keys)).toBe(true);
   });
 

@@ -37,6 +37,9 @@ const CROSS_ZONE_FACTOR = 100;
 /** Each delta has its own window of chunks, so this limits the memory that many shards use on one link. */
 const MAX_PULLS_PER_LINK = 8;
 
+/** A slow message counts as arriving for this long after its last progress. */
+const ARRIVING_MS = 1_000;
+
 /** Returns the number of missing writes that a link can supply, discounted if it leads to another zone. */
 const weighSource = (link: Link, bucket: BucketState): number =>
   findMissingDots(link, bucket).count() / (isCrossZone(link) ? CROSS_ZONE_FACTOR : 1);
@@ -132,6 +135,16 @@ export class PullScheduler {
     return 'started';
   }
 
+  /** Whether a delta from `source` would only repeat large values that are already arriving. */
+  #isAlreadyArriving({ now }: Turn, bucket: BucketState, source: Link): boolean {
+    let missing = findMissingDots(source, bucket);
+    for (const { requestedValues, receivingAt } of this.#core.links.values()) {
+      const requested = requestedValues.get(bucket.name);
+      if (requested && now - receivingAt < ARRIVING_MS) missing = missing.minus(requested);
+    }
+    return missing.size === 0;
+  }
+
   /**
    * Returns the neighbour that can supply the largest number of missing writes. Neighbours that failed
    * recently come last. Otherwise a faulty peer that advertises many writes would always be chosen.
@@ -143,6 +156,10 @@ export class PullScheduler {
       if (!link.shared.has(bucket.name)) continue;
       const count = weighSource(link, bucket);
       if (count === 0) continue;
+      if (this.#isAlreadyArriving(turn, bucket, link)) {
+        this.schedule(turn.now + ARRIVING_MS);
+        continue;
+      }
       // An outdated neighbour could send deleted values (rule "outdated neighbour").
       const current = findCurrentPeer(this.#core, link, bucket);
       if (current) {

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
-import type { VersionVector } from '../../model/vector/version-vector.js';
+import { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
@@ -36,6 +36,8 @@ const MAX_RANKED_RTT_MS = 100_000;
  * triggers a new request.
  */
 const LATE_MS = 1_000;
+/** The time that a value of 1 MiB takes at 64 kbit/s, with a margin. */
+const SLOWEST_VALUE_MS = 180_000;
 /** For each link, missing writes are tracked for at most this many writer ids. */
 const MAX_MISSING_PER_LINK = 1_024;
 
@@ -64,6 +66,7 @@ interface Missing extends WriteRange {
 /** Writes that were requested on a link. */
 interface PendingGraft extends WriteRange {
   readonly link: Link;
+  readonly isLarge: boolean;
   readonly askedAt: number;
   until: number;
 }
@@ -175,10 +178,20 @@ export class GraftRequester {
     }
     links.sort((a, b) => this.#compareLinks(a, b));
     for (const link of links) this.#requestDue(turn, link);
+    this.#recordRequestedValues(turn);
     this.#dueAt = Infinity;
     for (const { until } of this.#pending) this.#dueAt = Math.min(this.#dueAt, until);
     for (const tracked of this.#missing.values()) {
       for (const { dueAt } of tracked) this.#dueAt = Math.min(this.#dueAt, dueAt);
+    }
+  }
+
+  #recordRequestedValues({ now }: Turn): void {
+    for (const { requestedValues } of this.#core.links.values()) requestedValues.clear();
+    for (const { link, bucket, writerId, set, isLarge, askedAt } of this.#pending) {
+      // The slow message on the link may be another one, so a request must not delay deltas for ever.
+      if (!isLarge || now - askedAt > SLOWEST_VALUE_MS) continue;
+      getOrCreate(link.requestedValues, bucket.name, () => new VersionVector()).addAll(writerId, set);
     }
   }
 
@@ -255,7 +268,7 @@ export class GraftRequester {
     const until = turn.now + timeoutMs + getTransitMs(link);
     if (unrequested.length > 0) {
       getOrCreateVector(request, bucket).addAll(writerId, unrequested);
-      this.#pending.push({ bucket, writerId, set: unrequested, link, askedAt: turn.now, until });
+      this.#pending.push({ bucket, writerId, set: unrequested, link, isLarge, askedAt: turn.now, until });
       announced.tries++;
     }
     // Check again as soon as any request for this writer's writes times out.

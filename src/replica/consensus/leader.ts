@@ -316,7 +316,7 @@ export class Leader {
       // An earlier link may have lost messages, so a new link gets all uncommitted entries again.
       const base = link === progress.link ? Math.max(progress.sentIndex, commitIndex) : commitIndex;
       const frames = this.#uncommitted.filter(({ last }) => last > base);
-      // The bulk data of other buckets must not stop locks and small writes.
+      // The bulk data of other buckets must not stop locks and writes.
       if (!tryAdmitControl(link, EMPTY_APPEND_BYTES + weighFrames(frames))) continue;
       // The voters usually need the same message, which is then encoded once.
       if (encoded?.base !== base) encoded = { base, bytes: encodeMessage({ ...header, base, frames }) };

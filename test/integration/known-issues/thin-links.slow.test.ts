@@ -1,13 +1,20 @@
-import { World } from '../../../simulator/world.js';
+import { io } from 'socket.io-client';
 import { connect } from '../../../src/client/connect.js';
 import { Peer } from '../../../src/index.js';
+import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { describeKnownIssue } from './known-issue.js';
 
 const VALUE = 'x'.repeat(500_000);
+const CONFIG = {
+  port: 0,
+  storage: 'memory',
+  gossip: { discovery: false },
+  log: { level: 'silent' },
+} as const;
 
 describeKnownIssue('how often a cluster client uploads a slow write', 1, async () => {
-  await using peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  await using peer = await Peer.open(CONFIG);
   const proxy = await Proxy.to(peer.port);
   const db = await connect({ endpoints: [`127.0.0.1:${proxy.port}`], discover: false, timeoutMs: 100_000 });
   try {
@@ -20,14 +27,40 @@ describeKnownIssue('how often a cluster client uploads a slow write', 1, async (
   }
 });
 
-describeKnownIssue('how often a peer with two thin links receives a large write', 1, () => {
-  const world = new World(1, { network: { delayMs: [300, 300] } });
-  const writer = world.addPeer();
-  const other = world.addPeer({ peers: [writer.url] });
-  const remote = world.addPeer({ peers: [writer.url, other.url] });
-  world.network.getBytesPerMs = (from, to) => ([from, to].includes(remote) ? 8 : Infinity);
-  world.run(10_000);
-  writer.set('photo', JSON.stringify(VALUE));
-  world.run(300_000);
-  return Math.round(remote.replica.core.counters.bytesReceived / VALUE.length);
+describeKnownIssue(
+  'whether a plain Socket.IO client stays connected during a slow download',
+  true,
+  async () => {
+    await using peer = await Peer.open(CONFIG);
+    await peer.set('photo', VALUE);
+    const proxy = await Proxy.to(peer.port);
+    const socket = io(`http://127.0.0.1:${proxy.port}`, { transports: ['websocket'], reconnection: false });
+    try {
+      await socket.emitWithAck('set', 'online', true, { ephemeral: true });
+      proxy.bytesPerSecond = 50_000;
+      await Promise.allSettled([socket.emitWithAck('get', 'photo')]);
+      return socket.connected && (await peer.has('online'));
+    } finally {
+      socket.close();
+      await proxy.close();
+    }
+  },
+);
+
+describeKnownIssue('the first change while a large value delays relayed heartbeats', 'photo', async () => {
+  await using host = await Peer.open(CONFIG);
+  await using relay = await Peer.open({ ...CONFIG, peers: [host.url] });
+  const proxy = await Proxy.to(relay.port);
+  await using remote = await Peer.open({ ...CONFIG, peers: [proxy.port] });
+  try {
+    await host.set('online', true, { ephemeral: true });
+    await eventually('the key has spread', () => remote.has('online'));
+    const next = remote.watch().next();
+    proxy.bytesPerSecond = 50_000;
+    await relay.set('photo', VALUE);
+    const change = await next;
+    return change.done ? undefined : change.value.key;
+  } finally {
+    await proxy.close();
+  }
 });

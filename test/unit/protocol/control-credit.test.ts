@@ -19,6 +19,10 @@ test('a full link admits a burst of control messages, and then a quarter of what
   expect(countAdmittedKibibytes(link)).toBe(10);
 });
 
-test('a large message gets no credit', () => {
-  expect(tryAdmitControl(openFullLink(), 100_000)).toBe(false);
+test('a large message may overdraw its credit, and leaves that of the small ones', () => {
+  const link = openFullLink();
+  expect(tryAdmitControl(link, 2 * 2 ** 20)).toBe(true);
+  applyAck(link, 3 * 2 ** 20);
+  expect(tryAdmitControl(link, 2 * 2 ** 20)).toBe(false);
+  expect(countAdmittedKibibytes(link)).toBe(1_024);
 });
