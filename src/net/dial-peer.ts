@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { useSmallTlsRecords } from '../model/base/tls-records.js';
 import { assert, toRumeurError } from '../model/base/errors.js';
 import {
   formatRemoteAddress,
@@ -57,6 +58,7 @@ export function dialPeer(
     raw.once('upgrade', ({ socket }) => {
       remote = formatRemoteAddress(socket);
       upgradedSocket = socket;
+      useSmallTlsRecords(socket);
     });
     raw.once('unexpected-response', (_request, { statusCode }) => fail(describeRefusedUpgrade(statusCode)));
     reportEnd(raw, {

@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type WebSocket, WebSocketServer } from 'ws';
+import { useSmallTlsRecords } from '../model/base/tls-records.js';
 
 /**
  * Returns a class for the `wsEngine` option, which is the public way to reach the WebSockets of Engine.IO.
@@ -17,6 +18,7 @@ export function createWebSocketEngine(
       accept: (websocket: WebSocket, request: IncomingMessage) => void,
     ): void {
       super.handleUpgrade(request, socket, head, (websocket) => {
+        useSmallTlsRecords(socket);
         onWebSocket(websocket, request);
         accept(websocket, request);
       });

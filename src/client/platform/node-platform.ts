@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream';
 import type { Manager } from 'socket.io-client';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
 import type { ErrorBody } from '../../model/base/errors.js';
+import { useSmallTlsRecords } from '../../model/base/tls-records.js';
 import type { ClientPlatform, ConnectFailure } from './client-platform.js';
 import { toFailedAttempt } from './failed-attempt.js';
 import { explainHttpFailure } from './http-failure.js';
@@ -63,7 +64,10 @@ function trackSockets(manager: Manager, url: string, userAgent: unknown): void {
       signal.addEventListener('abort', () => socket.destroy());
       socket.once('close', () => open.delete(aborter));
     });
-    request.once('upgrade', (_response, socket) => acknowledgeDownloads(manager, socket));
+    request.once('upgrade', (_response, socket) => {
+      useSmallTlsRecords(socket);
+      acknowledgeDownloads(manager, socket);
+    });
     inner.addRequest(request, { ...options, signal });
   };
   const destroyAll = (): void => {

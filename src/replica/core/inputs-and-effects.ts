@@ -260,6 +260,7 @@ interface MessageGap {
 /** A heartbeat from a host of ephemeral keys. */
 interface HostHeartbeat {
   readonly host: string;
+  readonly sender: PeerSessionId;
 }
 
 /** Bytes of forwarded calls from a neighbour. `payload` is `null` if the link has closed. */

@@ -211,9 +211,9 @@ export class ReplicaInspector {
     return [...core.addresses.active()].some(({ record, failures }) => record.id === id && failures > 0);
   }
 
-  /** Returns when a slow message from a neighbour last made progress, as a `performance.now()` value. */
-  getReceivingAt(id: PeerId): number {
-    return findLink(this.#replica.core, id)?.receivingAt ?? -Infinity;
+  /** Returns a neighbour's `hello`, and when data last moved on its link, as `performance.now()` values. */
+  findLinkActivity(id: PeerId): Readonly<Pick<Link, 'hello' | 'receivingAt' | 'busyAt'>> | undefined {
+    return findLink(this.#replica.core, id);
   }
 
   /** Returns the cluster members that count towards write quorums. */

@@ -20,8 +20,10 @@ import type { BackupDependencies } from './backup-dependencies.js';
 /** How long a backup waits for the peer to become ready, or for replication to progress, in milliseconds. */
 export const MAX_STALL_MS = 12_000;
 export const POLL_MS = 10;
-/** A status query is repeated while a connected peer has not answered, up to this number of rounds. */
-const MAX_ROUNDS = 4;
+/** A status query is repeated while a neighbour has not answered, until its link is idle for this many rounds. */
+const MAX_IDLE_ROUNDS = 4;
+/** A round takes up to 3 s, so this many outlast the transfer of 1 MiB at 64 kbit/s. */
+const MAX_ROUNDS = 60;
 
 export interface CatchUpResult extends Pick<BackupHeader, 'unreachable' | 'unconfirmed'> {
   /** The selected buckets that this peer serves, and for which it has caught up. */
@@ -89,24 +91,36 @@ export async function takeBarriers(
   return { unreachable: [], unconfirmed, served: new Set(names) };
 }
 
+const isConnected = ({ inspector }: Engine, peer: { id: string }): boolean =>
+  inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
+
+/** Asks all peers for their vectors. The query or a response may wait behind a large value. */
+async function collectVectors({ engine, diagnostics }: CatchUpDependencies) {
+  let idleRounds = 0;
+  for (let rounds = 1; ; rounds++) {
+    const startedAt = performance.now();
+    const round = await diagnostics.monitor.queryVectors();
+    const slowNeighbours = round.silent.filter((peer) => isConnected(engine, peer));
+    if (slowNeighbours.length === 0) return round;
+    const links = slowNeighbours.map(({ id }) => engine.inspector.findLinkActivity(id as PeerId));
+    const isBusy = links.some((link) => link && link.busyAt > startedAt);
+    idleRounds = isBusy ? 0 : idleRounds + 1;
+    if (idleRounds === MAX_IDLE_ROUNDS || rounds === MAX_ROUNDS) return round;
+  }
+}
+
 /** Fetches the current writes of all peers. Returns the peers and buckets for which that failed. */
 async function fetchWrites(
-  { engine, diagnostics }: CatchUpDependencies,
+  dependencies: CatchUpDependencies,
   isSelected: BucketFilter,
 ): Promise<CatchUpResult> {
-  const isConnected = (peer: { id: string }): boolean =>
-    engine.inspector.peers().some(({ id, state }) => id === peer.id && state === 'connected');
-  let round = await diagnostics.monitor.queryVectors();
-  for (let rounds = 1; rounds < MAX_ROUNDS; rounds++) {
-    const hasSlowNeighbour = round.silent.some(isConnected);
-    if (!hasSlowNeighbour) break;
-    round = await diagnostics.monitor.queryVectors();
-  }
+  const { engine } = dependencies;
+  const round = await collectVectors(dependencies);
   // A peer with a failed store still answers status queries, but sends no writes.
   const failed = round.responses.filter(({ status }) => status.failure);
   const healthy = round.responses.filter(({ status }) => !status.failure);
   const ahead = await waitForWrites(engine, healthy, isSelected);
-  const stalled = ahead.find(isConnected);
+  const stalled = ahead.find((peer) => isConnected(engine, peer));
   if (stalled) throw createCatchingUpError(`the writes of ${stalled.name} have stopped arriving`);
   const others = [...round.silent, ...failed, ...ahead].filter(({ id }) => id !== engine.peerId);
   // Only a bucket with a definition can be fetched from its holders.
@@ -188,8 +202,10 @@ async function waitForWrites(
       stalledMs = 0;
     }
     // A missing write may be a large value that is still arriving.
-    const receivingAt = Math.max(...ahead.map(({ id }) => engine.inspector.getReceivingAt(id as PeerId)));
-    stalledMs = Math.min(stalledMs, performance.now() - receivingAt);
+    for (const { id } of ahead) {
+      const link = engine.inspector.findLinkActivity(id as PeerId);
+      if (link) stalledMs = Math.min(stalledMs, performance.now() - link.receivingAt);
+    }
     if (missing === 0 || stalledMs >= MAX_STALL_MS) return ahead;
     await sleep(POLL_MS);
     // Count polls, not elapsed time, so that a pause of this process does not end the wait.

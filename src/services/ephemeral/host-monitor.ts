@@ -1,5 +1,5 @@
 import { nanoid } from 'nanoid';
-import type { PeerId } from '../../model/base/ids.js';
+import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { Engine } from '../../runtime/engine.js';
 
@@ -38,6 +38,8 @@ export class HostMonitor {
   readonly #observer: HostObserver;
   /** For each tracked host, the milliseconds since its last heartbeat. */
   readonly #silentMs = new Map<string, number>();
+  /** For each host, the process that has sent its last heartbeat. */
+  readonly #senders = new Map<string, PeerSessionId>();
   #timer: NodeJS.Timeout | undefined;
   #ticks = 0;
 
@@ -63,8 +65,9 @@ export class HostMonitor {
     this.#setSilence(this.self, 0);
   }
 
-  onHeartbeat(host: string): void {
+  onHeartbeat(host: string, sender?: PeerSessionId): void {
     if (!this.#silentMs.has(host) && this.size >= MAX_HOSTS) return;
+    if (sender) this.#senders.set(host, sender);
     this.#setSilence(host, 0);
     this.#setLive(host, true);
   }
@@ -122,15 +125,22 @@ export class HostMonitor {
   #forget(host: string): void {
     this.#setLive(host, false);
     this.#silentMs.delete(host);
+    this.#senders.delete(host);
   }
 
   #hasTimedOut(host: string, silentMs: number): boolean {
     if (silentMs < UNREACHABLE_TIMEOUT_MS) return false;
-    const { inspector } = this.#engine;
-    const peer = getHostPeer(host);
-    // The heartbeats may be waiting behind a large value.
-    if (performance.now() - inspector.getReceivingAt(peer) < HOST_TIMEOUT_MS) return false;
-    return silentMs >= HOST_TIMEOUT_MS || inspector.isUnreachable(peer);
+    if (this.#isSendingSlowMessage(host)) return false;
+    return silentMs >= HOST_TIMEOUT_MS || this.#engine.inspector.isUnreachable(getHostPeer(host));
+  }
+
+  /** Whether the heartbeats of a host may be waiting behind a large value. */
+  #isSendingSlowMessage(host: string): boolean {
+    const link = this.#engine.inspector.findLinkActivity(getHostPeer(host));
+    if (!link) return false;
+    const sender = this.#senders.get(host);
+    const hasRestarted = sender !== undefined && sender !== link.hello?.session;
+    return !hasRestarted && performance.now() - link.receivingAt < HOST_TIMEOUT_MS;
   }
 
   stop(): void {

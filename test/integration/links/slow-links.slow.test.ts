@@ -5,7 +5,9 @@ import { connect } from '../../../src/client/connect.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
+import { SecurePeers } from '../../tools/secure-peers.js';
 import { waitForHolders } from '../placement/router/cluster.js';
 
 const track = closeAfterEach();
@@ -43,6 +45,58 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
   await listener.set('photo', 'x'.repeat(240_000));
   expect(await change).toMatchObject({ value: { key: 'photo' } });
 });
+
+test('a slow message from a restarted host does not keep the keys of its former process', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  await dialler.set('online', true, { ephemeral: true });
+  await eventually('the key has spread', () => listener.has('online'));
+  // The partition hides the shutdown, as a crash would.
+  proxy.partition();
+  await dialler.set('photo', 'x'.repeat(400_000));
+  await dialler.close();
+  const change = listener.watch().next();
+  proxy.bytesPerSecond = 40_000;
+  proxy.heal();
+  await peers.start('dialler', { gossip: { discovery: false }, peers: [proxy.port] });
+  await change;
+  expect(await listener.has('photo')).toBe(false);
+});
+
+test.each(['listener', 'dialler'] as const)(
+  'TLS does not hide the progress of a value from the %s at 64 kbit/s',
+  async (sender) => {
+    const secure = track(new SecurePeers());
+    // A full TLS record takes 2 s.
+    const gossip = { discovery: false, pingMs: 500, pingTimeoutMs: 1_800 };
+    const [port = 0] = await findFreePorts(1);
+    const proxy = track(await Proxy.to(port, { noDelay: true }));
+    const listener = await secure.open('listener', {
+      gossip,
+      port,
+      advertise: `http://127.0.0.1:${proxy.port}`,
+    });
+    const dialler = await secure.openInvited('dialler', listener, { gossip });
+    const { connections } = proxy;
+    proxy.bytesPerSecond = 8_000;
+    await { listener, dialler }[sender].set('photo', 'x'.repeat(35_000), { acks: 2, timeoutMs: 15_000 });
+    expect(proxy.connections).toBe(connections);
+  },
+);
+
+test.each(['listener', 'dialler'] as const)(
+  'a backup waits for a status response that a large value from the %s delays',
+  async (sender) => {
+    const pair = await startPair();
+    const { bytes } = pair.proxy;
+    pair.proxy.bytesPerSecond = 40_000;
+    await pair[sender].set('photo', 'x'.repeat(600_000));
+    await eventually('the transfer has begun', () => pair.proxy.bytes > bytes + 20_000);
+    await buffer(pair.dialler.backup());
+    expect(await pair.dialler.has('photo')).toBe(true);
+    expect(await pair.listener.has('photo')).toBe(true);
+  },
+  90_000,
+);
 
 test('a backup waits for a large value that is still arriving', async () => {
   const { listener, dialler, proxy } = await startPair();
