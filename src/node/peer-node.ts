@@ -161,6 +161,7 @@ export class PeerNode {
       refusalCounts: security?.refusalCounts,
       demoPeerUrls: faultInjector?.urls,
       diskSpace: () => measureDiskSpace(config),
+      readActivity: () => engine.inspector.activity,
       readTables: () => [...tables.read(), ...engine.inspector.tables()],
     });
     this.#socketIo = attachSocketIo(http.mount('/socket.io/'), this.dispatcher, {

@@ -185,6 +185,11 @@ export class Replica {
     return this.core.isPartialView ? { min: minLinks, max: degree } : undefined;
   }
 
+  /** How often the timer of each component has woken this replica. */
+  get wakeUpCounts(): ReadonlyMap<string, number> {
+    return this.#components.wakeUpCounts;
+  }
+
   /** Lists the pooled writer ids of which no write is missing. */
   listPooledWriterIds(): WriterId[] {
     return this.#writerReuse?.pool.listComplete() ?? [];
@@ -234,7 +239,7 @@ export class Replica {
       this.#components.dispatchInput(turn, input);
     }
     this.#components.end(turn);
-    const wakeAt = this.#components.nextWakeAt(now.mono);
+    const wakeAt = this.#components.scheduleWake(now.mono);
     core.pauses.afterInput(wakeAt);
     this.#storedWriterId = core.writerId;
     return turn.finish(wakeAt, {
@@ -329,6 +334,7 @@ function openCore(
       random,
     ),
     counters: createCounters(),
+    messageCounts: new Map(),
     idempotency: new IdempotencyTable(settings.idempotencyBytes),
     tables: new TableRegistry(),
     writerId,

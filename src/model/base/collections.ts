@@ -55,3 +55,7 @@ export class Fifo<T> {
     return this.#outgoing.pop();
   }
 }
+
+export function incrementCount<K>(counts: Map<K, number>, key: K): void {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+}

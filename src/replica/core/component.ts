@@ -4,7 +4,7 @@ import type { ReplicaEvent, ReplicaEventOf } from './component-events.js';
 import type { ReplicaInput, RequestOutcome } from './inputs-and-effects.js';
 import type { Turn } from './turn.js';
 import { toRumeurError } from '../../model/base/errors.js';
-import { getOrCreate } from '../../model/base/collections.js';
+import { getOrCreate, incrementCount } from '../../model/base/collections.js';
 
 /**
  * Handles a received message.
@@ -112,6 +112,9 @@ export class ComponentHost {
   readonly #events: ReadonlyMap<string, readonly Listener[]>;
   /** For each component whose `wake` has thrown, the earliest time at which it may be woken again. */
   readonly #backoffUntil = new Map<Component, number>();
+  /** The number of wake-ups, by the name of the component whose timer was due first. */
+  readonly wakeUpCounts = new Map<string, number>();
+  #firstDue: Component | undefined;
 
   constructor(components: readonly Component[]) {
     this.#components = components;
@@ -186,6 +189,7 @@ export class ComponentHost {
   };
 
   wake(turn: Turn): void {
+    if (this.#firstDue) incrementCount(this.wakeUpCounts, this.#firstDue.name);
     for (const component of this.#components) {
       if (!component.wake) continue;
       const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
@@ -200,14 +204,17 @@ export class ComponentHost {
     }
   }
 
-  nextWakeAt(now: number): number {
+  /** Returns the time of the next wake-up, and records which component needs it. */
+  scheduleWake(now: number): number {
     let next = Infinity;
     for (const component of this.#withTimers) {
       const wantedAt = component.nextWakeAt?.(now) ?? Infinity;
       if (wantedAt >= next) continue;
       const backoffUntil = this.#backoffUntil.get(component) ?? -Infinity;
       const dueAt = Math.max(wantedAt, backoffUntil);
-      next = Math.min(next, dueAt);
+      if (dueAt >= next) continue;
+      next = dueAt;
+      this.#firstDue = component;
     }
     return next;
   }

@@ -186,6 +186,8 @@ export interface ReplicaCore {
   readonly links: Map<LinkId, Link>;
   readonly addresses: AddressBook;
   readonly counters: ReplicaCounters;
+  /** The number of received messages of each type. */
+  readonly messageCounts: Map<string, number>;
   readonly idempotency: IdempotencyTable;
   /** Components register their variable-size tables here, so that the metrics can report their sizes. */
   readonly tables: TableRegistry;

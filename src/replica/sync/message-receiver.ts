@@ -1,3 +1,4 @@
+import { incrementCount } from '../../model/base/collections.js';
 import type { LinkId } from '../../model/base/ids.js';
 import { decodeMessage } from '../../protocol/codec.js';
 import { FRAME_KIND } from '../../protocol/frame/layout.js';
@@ -119,6 +120,7 @@ export class MessageReceiver {
     if (!link.hello && type !== 'hello' && type !== 'goodbye') {
       throw new MalformedMessage(`${type} before hello`);
     }
+    incrementCount(this.#core.messageCounts, type);
     acknowledge(turn, link, type, size);
     if (!chargeMessageQuota(link, message, turn.now)) {
       turn.reportViolation(link, `too many ${type} messages`);

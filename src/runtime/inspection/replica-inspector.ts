@@ -117,6 +117,11 @@ export class ReplicaInspector {
     return this.#replica.core.counters;
   }
 
+  /** The received messages by type, and the wake-ups by component, since the replica last started. */
+  get activity(): Record<'messages' | 'wakeUps', ReadonlyMap<string, number>> {
+    return { messages: this.#replica.core.messageCounts, wakeUps: this.#replica.wakeUpCounts };
+  }
+
   get memoryState(): MemoryState {
     return this.#replica.core.memory;
   }

@@ -160,6 +160,13 @@ test('the alerts and the dashboard use only metrics that peers export', async ()
   expect(findMissing({ text: 'rumeur_peers{state="gone"}', shown: ['key'] }, samples)).toHaveLength(2);
 });
 
+test.each([
+  /^rumeur_messages_received_total\{type="hello"\} [1-9]/m,
+  /^rumeur_timer_wakeups_total\{component="anti-entropy"\} [1-9]/m,
+])('counts the background activity %s', async (sample) => {
+  await eventually('the sample is exported', async () => sample.test(await fetchMetrics(peers[0] as Peer)));
+});
+
 test('exports latencies as summaries, and the replication lag in both directions', async () => {
   const [one, two] = peers as [Peer, Peer];
   await one.set('country', 'France');

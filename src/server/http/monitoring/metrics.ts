@@ -462,6 +462,7 @@ export interface MetricsOptions {
   readonly diskSpace: () => Promise<DiskSpace | undefined>;
   /** Returns the usage of every registered table. */
   readonly readTables: () => readonly TableUsage[];
+  readonly readActivity: () => Record<'messages' | 'wakeUps', ReadonlyMap<string, number>>;
   /** Set only on a secure peer. */
   readonly refusalCounts?: ReadonlyMap<string, number> | undefined;
 }
@@ -504,7 +505,29 @@ function getProcessRegistry(): Registry {
   return sharedRegistry;
 }
 
-function openRegistry({ meter, refusalCounts }: MetricsOptions, readScrape: () => Scrape): Registry {
+/** The counters that have a label. Each reads its counts by the value of that label. */
+const LABELLED_COUNTERS = [
+  {
+    name: 'refusals_total',
+    help: 'Connections and requests that a secure peer refused for their credentials, grants or quota.',
+    labelName: 'code',
+    read: ({ refusalCounts }: MetricsOptions) => refusalCounts ?? [],
+  },
+  {
+    name: 'messages_received_total',
+    help: 'Messages received from other peers.',
+    labelName: 'type',
+    read: ({ readActivity }: MetricsOptions) => readActivity().messages,
+  },
+  {
+    name: 'timer_wakeups_total',
+    help: 'Wake-ups of the replication protocol, by the component whose timer was due first.',
+    labelName: 'component',
+    read: ({ readActivity }: MetricsOptions) => readActivity().wakeUps,
+  },
+];
+
+function openRegistry(options: MetricsOptions, readScrape: () => Scrape): Registry {
   const registry = new Registry();
   const registers = [registry];
   // All metrics of one scrape share one snapshot of the status.
@@ -548,16 +571,18 @@ function openRegistry({ meter, refusalCounts }: MetricsOptions, readScrape: () =
       },
     });
   }
-  new Counter({
-    name: `${prefix}refusals_total`,
-    help: 'Connections and requests that a secure peer refused for their credentials, grants or quota.',
-    labelNames: ['code'],
-    registers,
-    collect() {
-      this.reset();
-      for (const [code, count] of refusalCounts ?? []) this.inc({ code }, count);
-    },
-  });
+  for (const { name, help, labelName, read } of LABELLED_COUNTERS) {
+    new Counter({
+      name: prefix + name,
+      help,
+      labelNames: [labelName],
+      registers,
+      collect() {
+        this.reset();
+        for (const [value, count] of read(options)) this.labels(value).inc(count);
+      },
+    });
+  }
   const durations = new Histogram({
     name: `${prefix}operation_duration_seconds`,
     help: 'Duration of operations requested over Socket.IO or HTTP, by outcome: ok or the error code.',
@@ -565,7 +590,8 @@ function openRegistry({ meter, refusalCounts }: MetricsOptions, readScrape: () =
     buckets: DURATIONS,
     registers,
   });
-  meter.observer = (operation, outcome, seconds) => durations.observe({ operation, outcome }, seconds);
+  options.meter.observer = (operation, outcome, seconds) =>
+    durations.observe({ operation, outcome }, seconds);
   return registry;
 }
 
