@@ -23,6 +23,8 @@ export interface Link {
   hello: Hello | undefined;
   /** The local zone that this peer's `hello` has announced. */
   zone: string | undefined;
+  /** Whether the link was dialled outside the partial view, to reach a leader, a voter or a holder. */
+  isOnDemand: boolean;
   /** Whether the link is closed or closing. If so, nothing more is sent or handled. */
   closing: boolean;
   /**
@@ -271,6 +273,7 @@ export function openLink(
     identity: undefined,
     hello: undefined,
     zone: undefined,
+    isOnDemand: false,
     closing: false,
     heardAt: awake,
     receivingAt: -Infinity,
@@ -323,7 +326,8 @@ const SAME_TIME_MS = 5_000;
  * links to the same peer. Both peers choose the same links, regardless of the order in which they see the
  * handshakes complete.
  * - Links to a previous process of the remote peer are closed.
- * - If both peers dialled at about the same time, the link dialled by the lower peer id is kept.
+ * - If both peers dialled at about the same time, an on-demand link is kept, because it may already carry a call.
+ *   Between links of one kind, the link dialled by the lower peer id is kept.
  * - If they dialled at different times, the newer link is kept. A peer dials only when it has no link, so the
  *   older link must be half-open.
  * - If both links are outgoing, the older link is kept. If both are incoming, the remote peer closes one of
@@ -341,7 +345,9 @@ export function findDuplicateLinks(link: Link, others: readonly Link[], self: Pe
     } else if (existing.direction !== link.direction) {
       const keptDirection = self < hello.peer ? 'out' : 'in';
       const isLater = link.openedAt - existing.openedAt > SAME_TIME_MS;
-      const keepsNewLink = isLater || link.direction === keptDirection;
+      const isSameKind = link.isOnDemand === existing.isOnDemand;
+      const isPreferred = isSameKind ? link.direction === keptDirection : link.isOnDemand;
+      const keepsNewLink = isLater || isPreferred;
       losers.push(keepsNewLink ? existing : link);
     } else if (link.direction === 'out') {
       losers.push(link);

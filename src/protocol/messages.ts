@@ -230,6 +230,7 @@ export const MESSAGE_TABLE = {
         // The buckets whose copy is not `serving`.
         copies: byBucket(copyState),
         zone: text,
+        onDemand: flag,
       },
     ),
   ],

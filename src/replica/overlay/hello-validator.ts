@@ -82,6 +82,7 @@ export class HelloValidator {
       ...(emptyAt !== undefined && { emptyAt }),
       ...(copies.length > 0 && { copies }),
       ...(zone !== undefined && { zone }),
+      ...(link.isOnDemand && { onDemand: true }),
     };
   }
 

@@ -43,19 +43,22 @@ export class LinkEvictionPolicy {
   }
 
   /**
-   * Returns the links that count towards the limits. Links that a bucket needs (pinned links) are
+   * Returns the links that count towards the limits. Links that a bucket needs at either end are
    * exempt. So are links to temporary peers, which cannot replace a closed link by linking to each other.
    */
   listUnpinned(active: readonly Link[]): Link[] {
-    return active.filter(({ hello }) => !hello?.temporary && !this.#core.addresses.isPinned(hello?.peer));
+    return active.filter((link) => isInView(link) && !this.#isPinned(link));
+  }
+
+  #isPinned({ hello }: Link): boolean {
+    return this.#core.addresses.isPinned(hello?.peer);
   }
 
   /**
    * Returns the number of links that count towards the target size of the partial view. At most a quarter of
    * that target can be filled by links to peers that have no dialable address.
    */
-  countLinks(all: readonly Link[]): number {
-    const active = this.listUnpinned(all);
+  countLinks(active: readonly Link[]): number {
     const undialable = active.filter((link) => !canBeDialled(link)).length;
     const reservedSlots = Math.floor(UNDIALABLE_SHARE * this.#limits.degree);
     const dialable = active.length - undialable;
@@ -83,12 +86,17 @@ export class LinkEvictionPolicy {
     return random.pick(this.#preferEstablished(candidates, now));
   }
 
-  /** Returns a random link to close if this peer has too many links, and `undefined` otherwise. */
+  /** Returns an on-demand link that is no longer needed, or a random link if this peer has too many. */
   pickSurplus(active: readonly Link[], now: number): Link | undefined {
+    // Only the peer that has dialled an on-demand link knows when its need ends.
+    const unused = active.find(
+      (link) => link.isOnDemand && link.direction === 'out' && !this.#isPinned(link),
+    );
+    if (unused) return unused;
     const { random } = this.#core;
     const { degree, maxLinks } = this.#limits;
     const { dialable, undialable } = this.#listEvictable(active);
-    const isTooMany = this.countLinks(active) > degree && dialable.length > 0;
+    const isTooMany = this.countLinks(this.listUnpinned(active)) > degree && dialable.length > 0;
     if (isTooMany) return random.pick(this.#preferEstablished(dialable, now));
     return this.listUnpinned(active).length > maxLinks ? random.pick(undialable) : undefined;
   }
@@ -127,6 +135,8 @@ export class LinkEvictionPolicy {
     return seeds;
   }
 }
+
+export const isInView = ({ hello, isOnDemand }: Link): boolean => !hello?.temporary && !isOnDemand;
 
 interface LinksByDialability {
   readonly dialable: Link[];

@@ -172,6 +172,9 @@ export class Overlay implements Component {
   ): void {
     const link = openLink(id, direction, remote, url, turn.now, this.#core.pauses.toAwakeTime(turn.now));
     link.identity = identity;
+    const { addresses, isPartialView } = this.#core;
+    if (isPartialView && url !== undefined)
+      link.isOnDemand = addresses.isPinned(addresses.get(url)?.record.id);
     this.#core.links.set(id, link);
     this.#recheckTrust(turn, link);
     turn.send(link, this.#validator.buildHello(link, turn.wall));
@@ -217,6 +220,7 @@ export class Overlay implements Component {
     const existingLinks = [...this.#core.links.values()].filter(
       (existing) => existing.hello?.peer === hello.peer && !existing.closing,
     );
+    if (link.direction === 'in') link.isOnDemand = hello.onDemand === true;
     // A second link to the same peer needs no slot, because only one of the two will remain.
     if (existingLinks.length === 0 && !this.#ensureSlot(turn, link, hello)) return;
     link.hello = hello;

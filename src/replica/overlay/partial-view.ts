@@ -2,7 +2,7 @@ import type { Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { SampleLimit } from '../../protocol/address-book.js';
 import { activeLinks, MAX_LINKS_FACTOR, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
-import { LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
+import { isInView, LinkEvictionPolicy, NEW_LINK_MS } from './link-eviction-policy.js';
 import type { Liveness } from './failure-detector.js';
 
 /**
@@ -12,8 +12,8 @@ import type { Liveness } from './failure-detector.js';
 const HYSTERESIS = 0.8;
 /** The average interval at which surplus links are closed. */
 const TRIM_MS = 1_000;
-/** Temporary peers may use this fraction of `limits.links`. The rest is reserved for permanent peers. */
-const TEMPORARY_LINK_SHARE = 0.75;
+/** Temporary peers and on-demand links may use this fraction of `limits.links`. The rest is reserved. */
+const EXTRA_LINK_SHARE = 0.75;
 /** A peer dials below this fraction of the target size. Inbound links fill the rest of the view. */
 const MIN_LINK_SHARE = 0.75;
 
@@ -76,7 +76,8 @@ export class PartialView {
 
   /** The number of links that count towards the target size of the partial view. */
   get linkCount(): number {
-    return this.#evictionPolicy.countLinks(activeLinks(this.#core));
+    // A link still counts after a call has pinned it. Otherwise each such call would cause another dial.
+    return this.#evictionPolicy.countLinks(activeLinks(this.#core).filter(isInView));
   }
 
   /** Returns the capacity of the address book, and which addresses must stay in it when it is full. */
@@ -154,11 +155,12 @@ export class PartialView {
     const active = activeLinks(this.#core);
     const { links } = this.#core.options;
     const isBelowLimit = active.length < links;
-    if (hello.temporary) {
-      const temporary = active.filter((existing) => existing.hello?.temporary);
-      const isWithinShare = temporary.length < TEMPORARY_LINK_SHARE * links;
-      return isBelowLimit && isWithinShare ? 'free' : 'full';
-    }
+    const extra = active.filter((existing) => !isInView(existing));
+    const hasExtraSlot = isBelowLimit && extra.length < EXTRA_LINK_SHARE * links;
+    if (hello.temporary) return hasExtraSlot ? 'free' : 'full';
+    if (link.isOnDemand && hasExtraSlot) return 'free';
+    // A voter or a holder that this peer needs may also use the reserve.
+    if (link.isOnDemand && !this.#core.addresses.isPinned(hello.peer)) return 'full';
     const unpinned = this.#evictionPolicy.listUnpinned(active);
     if (isBelowLimit && unpinned.length < this.maxLinks) return 'free';
     if (!this.#core.isPartialView) return 'full';

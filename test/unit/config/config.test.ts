@@ -54,7 +54,7 @@ describe('defaults', () => {
       limits: {
         valueBytes: 1048576,
         valueDepth: 256,
-        links: 64,
+        links: 256,
         clients: 1000,
         connectionsPerAddress: 256,
         connectsPerSecond: 100,
