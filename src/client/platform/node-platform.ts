@@ -16,7 +16,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
   ECONNRESET: 'connection reset',
   ENOTFOUND: 'no such host',
-  EAI_AGAIN: 'temporary failure in name resolution',
+  EAI_AGAIN: 'temporary DNS failure',
   EHOSTUNREACH: 'no route to the host',
   ENETUNREACH: 'no route to the network',
   HPE_INVALID_CONSTANT: 'the server is not a Rumeur peer',
@@ -100,7 +100,7 @@ function explainFailure(url: string, failure: ConnectFailure, tlsHint?: string):
     return {
       code: 'PEER_REFUSED',
       message: `the certificate of ${url} is not trusted (${code})`,
-      hint: 'pass tls: trustFingerprint(...) from rumeur/tls, or pass a CA as tls.ca and use a host name that the certificate lists',
+      hint: 'pass tls: trustFingerprint(...) from rumeur/tls, or tls.ca and a host name from the certificate',
     };
   }
   return {
