@@ -149,7 +149,7 @@ export class PeerNode {
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
     connectRemoteKeys(this.dispatcher.defaultCaller);
-    recoverOverdueTransactions(this.dispatcher.defaultCaller, config.leader.electionTimeoutMs, onLog);
+    recoverOverdueTransactions(this.dispatcher.defaultCaller, onLog);
     http.registerTables?.(tables);
     security?.registerTables(tables);
     if (security) http.mount('/membership/').on('request', security.serveMembershipProof);

@@ -72,6 +72,16 @@ export function getResponseTimeoutMs({ log, peers, options }: GroupContext): num
   const roundTrips = listVoters(log.voterSets).map(
     (voter) => peers.findVoterLink(voter)?.rtt.recentMinMs ?? 0,
   );
+  return fitTimeout(options, roundTrips);
+}
+
+/** Returns how long to wait for the coordinator of a transaction, which may be any neighbour. */
+export function getCoordinatorTimeoutMs({ core, options }: GroupContext): number {
+  const roundTrips = [...core.links.values()].map(({ rtt }) => rtt.recentMinMs);
+  return fitTimeout(options, roundTrips);
+}
+
+function fitTimeout(options: GroupContext['options'], roundTrips: readonly number[]): number {
   const rttMs = Math.min(Math.max(...roundTrips), SUPPORTED_RTT_MS);
   return Math.max(options.electionTimeoutMs, ROUND_TRIPS_PER_TIMEOUT * rttMs);
 }

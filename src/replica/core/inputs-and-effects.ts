@@ -272,6 +272,8 @@ export interface RelayedBytes {
 /** Asks the caller to run `recover`. The leader repeats it until the transaction's record is gone. */
 interface OverdueTransaction {
   readonly overdue: PendingTransaction;
+  /** How long each step of its recovery may take. */
+  readonly stepTimeoutMs: number;
 }
 
 /** A payload for a service. The replica carries most of them between peers without interpreting them. */

@@ -173,8 +173,8 @@ export class Overlay implements Component {
     const link = openLink(id, direction, remote, url, turn.now, this.#core.pauses.toAwakeTime(turn.now));
     link.identity = identity;
     const { addresses, isPartialView } = this.#core;
-    if (isPartialView && url !== undefined)
-      link.isOnDemand = addresses.isPinned(addresses.get(url)?.record.id);
+    const dialledPeer = url === undefined ? undefined : addresses.get(url)?.record.id;
+    link.isOnDemand = isPartialView && addresses.isPinned(dialledPeer);
     this.#core.links.set(id, link);
     this.#recheckTrust(turn, link);
     turn.send(link, this.#validator.buildHello(link, turn.wall));

@@ -27,8 +27,8 @@ import type { ParsedItem } from './items.js';
 import { sendStep, type StepService, withoutConnection } from './send-step.js';
 import type { ReplyOf } from '../../contract/operations/operation-map.js';
 
-/** The interval between the attempts of a commit while a backup pauses one of its buckets. */
-const PAUSED_RETRY_MS = 25;
+/** The interval between the attempts of a commit. */
+const RETRY_MS = 25;
 
 type CommitService = StepService | 'faultInjector' | 'kv' | 'placement';
 
@@ -52,11 +52,11 @@ export function commitTransaction(
         if (value.ok) await run.whenFinished();
         return options.session === undefined ? { value } : { value, ...run.extendSession() };
       } catch (thrown) {
-        // A backup must only delay a commit. The refused attempt has written nothing.
-        const isDelayed = run.wasPaused && toRumeurError(thrown).retryable;
-        if (!isDelayed || performance.now() >= deadline) throw thrown;
+        if (!run.mayRepeatAfter(toRumeurError(thrown)) || performance.now() >= deadline) throw thrown;
+        // A client that has left may have made later writes at another peer.
+        if (caller.disconnectSignal?.().aborted) throw thrown;
       }
-      await sleep(PAUSED_RETRY_MS);
+      await sleep(RETRY_MS);
       // Every attempt needs a new id.
       plan = buildPlan(caller, items, options);
     }
@@ -129,7 +129,9 @@ function toResult(
 /** Sends the steps of one transaction, and collects their session tokens. */
 class CoordinatorRun {
   /** Whether a pause has refused one of the prepares. */
-  wasPaused = false;
+  #wasPaused = false;
+  /** Whether the decider had no record left to decide, because recovery came first. */
+  #wasOverdue = false;
   readonly #caller: Caller<CommitService>;
   readonly #options: Options;
   readonly #tokens: string[] = [];
@@ -149,6 +151,12 @@ class CoordinatorRun {
       };
       this.#drive(plan, reply).catch(reject);
     });
+  }
+
+  /** A backup or a burst must only delay a commit. In both cases, the failed attempt has written nothing. */
+  mayRepeatAfter({ code, retryable }: RumeurError): boolean {
+    if (this.#wasPaused) return retryable;
+    return this.#wasOverdue && code === 'TRANSACTION_ABORTED';
   }
 
   async #drive(
@@ -183,7 +191,9 @@ class CoordinatorRun {
     const sent = await sendStep(this.#caller, step, stepOptions);
     if (sent.session !== undefined) this.#tokens.push(sent.session);
     if (command.do === 'finish' && sent.reply instanceof RumeurError) this.#unfinished.push(bucket);
-    if (sent.reply !== 'deleted' && 'isPaused' in sent.reply) this.wasPaused = true;
+    if (sent.reply === 'deleted' || sent.reply instanceof RumeurError) return sent.reply;
+    if ('isPaused' in sent.reply) this.#wasPaused = true;
+    if (command.do === 'decide' && !sent.reply.verdict) this.#wasOverdue = true;
     return sent.reply;
   }
 

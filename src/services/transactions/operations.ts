@@ -51,18 +51,15 @@ export const TRANSACTION_OPERATIONS: readonly Operation[] = [
 /** Recovers the transactions that a leader on this peer reports as overdue. */
 export function recoverOverdueTransactions(
   caller: Caller<StepService>,
-  electionTimeoutMs: number,
   onLog: (event: LogEvent) => void,
 ): void {
   let recovery: Promise<Drivers.TransactionRecovery> | undefined;
   caller.services.engine.addListener({
     onDelivery(delivery) {
       if (!('overdue' in delivery)) return;
-      recovery ??= loadDrivers().then(
-        ({ TransactionRecovery }) => new TransactionRecovery(caller, electionTimeoutMs, onLog),
-      );
+      recovery ??= loadDrivers().then(({ TransactionRecovery }) => new TransactionRecovery(caller, onLog));
       recovery
-        .then((loaded) => loaded.run(delivery.overdue))
+        .then((loaded) => loaded.run(delivery.overdue, delivery.stepTimeoutMs))
         .catch((thrown: unknown) =>
           onLog({
             level: 'error',

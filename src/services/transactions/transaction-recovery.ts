@@ -14,21 +14,19 @@ import { sendStep, type StepService } from './send-step.js';
 
 export class TransactionRecovery {
   readonly #caller: Caller<StepService>;
-  readonly #timeoutMs: number;
   readonly #onLog: (event: LogEvent) => void;
   /** The records that are being recovered. `MAX_PENDING_TRANSACTIONS` bounds their number in each bucket. */
   readonly #running = new Set<string>();
   readonly #throttle = new LogThrottle();
 
   /** @param caller a caller without limits and without a connection */
-  constructor(caller: Caller<StepService>, electionTimeoutMs: number, onLog: (event: LogEvent) => void) {
+  constructor(caller: Caller<StepService>, onLog: (event: LogEvent) => void) {
     this.#caller = caller;
-    this.#timeoutMs = 2 * electionTimeoutMs;
     this.#onLog = onLog;
   }
 
   /** Tries once to recover a record, unless that is in progress. If it fails, the leader reports again. */
-  async run(pending: PendingTransaction): Promise<void> {
+  async run(pending: PendingTransaction, stepTimeoutMs: number): Promise<void> {
     const name = `${pending.bucket} ${pending.id}`;
     if (this.#running.has(name)) return;
     this.#running.add(name);
@@ -37,7 +35,7 @@ export class TransactionRecovery {
       let next = machine.next();
       while (!next.done) {
         const { steps } = next.value;
-        const replies = await Promise.all(steps.map((step) => this.#send(pending, step)));
+        const replies = await Promise.all(steps.map((step) => this.#send(pending, step, stepTimeoutMs)));
         next = machine.next(replies);
       }
     } finally {
@@ -45,16 +43,16 @@ export class TransactionRecovery {
     }
   }
 
-  async #send(pending: PendingTransaction, step: TransactionStep): Promise<StepReply> {
-    const reply = await this.#route(step);
+  async #send(pending: PendingTransaction, step: TransactionStep, timeoutMs: number): Promise<StepReply> {
+    const reply = await this.#route(step, timeoutMs);
     if (step.command.do === 'resolve') this.#warn(pending, toUserName(step.bucket), reply);
     return reply;
   }
 
-  async #route(step: TransactionStep): Promise<StepReply> {
+  async #route(step: TransactionStep, timeoutMs: number): Promise<StepReply> {
     const { placement } = this.#caller.services.engine;
     if (placement.catalog.isDeleted(parseStoredName(step.bucket))) return 'deleted';
-    const { reply } = await sendStep(this.#caller, step, { timeoutMs: this.#timeoutMs });
+    const { reply } = await sendStep(this.#caller, step, { timeoutMs });
     return reply;
   }
 

@@ -3,6 +3,7 @@ import { connect } from '../../../src/client/connect.js';
 import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
+import { startBank } from '../transactions/remote-bank.js';
 import { describeKnownIssue } from './known-issue.js';
 
 const VALUE = 'x'.repeat(500_000);
@@ -64,3 +65,14 @@ describeKnownIssue('the first change while a large value delays relayed heartbea
     await proxy.close();
   }
 });
+
+describeKnownIssue(
+  'the outcome of a transaction whose values take 2 s to transfer',
+  'fulfilled',
+  async () => {
+    await using bank = await startBank(0);
+    bank.proxy.bytesPerSecond = VALUE.length / 2;
+    const [outcome] = await Promise.allSettled([bank.commit(VALUE)]);
+    return outcome.status;
+  },
+);

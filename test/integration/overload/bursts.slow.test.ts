@@ -56,7 +56,7 @@ test.each([
     const pages = track(await open(`127.0.0.1:${proxy.port}`)).bucket<string>('pages');
     await pages.set('page', 'x'.repeat(200_000));
     proxy.bytesPerSecond = 30_000_000;
-    await repeatAtOnce(600, async () => void (await pages.get('page', { consistency: 'linearizable' })));
+    await repeatAtOnce(600, () => pages.get('page', { consistency: 'linearizable' }));
     expect(proxy.connections).toBe(1);
   },
   timeoutMs,
@@ -99,7 +99,7 @@ test(
     const read = (): Promise<string> =>
       pages.get('page', { consistency: 'linearizable' }).then(
         () => 'OK',
-        ({ code }: { code: string }) => code,
+        (error: unknown) => (error as { code: string }).code,
       );
     expect(new Set(await repeatAtOnce(400, read))).toEqual(new Set(['OK', 'OVERLOADED']));
     expect(new Set(await repeatAtOnce(60, read))).toEqual(new Set(['OK']));

@@ -127,11 +127,14 @@ test('the leaders abort a transaction whose coordinator has stopped before the d
   const late = call(atOffice, 'txn', transfer('stopped'));
   await reached;
   for (const bucket of ['eu', 'us']) {
-    await eventually('the key is unlocked', () => office.bucket(bucket).set('stopped', 0));
+    await eventually('the key is unlocked', () => office.bucket(bucket).set('stopped', 100));
   }
+  expect(await readBoth('stopped')).toEqual([100, 100]);
   release();
-  expect((await late).error?.code).toMatch(/TRANSACTION_ABORTED|OUTCOME_UNKNOWN/);
-  expect(await readBoth('stopped')).toEqual([0, 0]);
+  // Within its deadline, the coordinator starts again. The aborted writes never appear.
+  const { error } = await late;
+  expect([undefined, 'TRANSACTION_ABORTED', 'OUTCOME_UNKNOWN']).toContain(error?.code);
+  expect(await readBoth('stopped')).toEqual(error ? [100, 100] : [95, 105]);
 });
 
 test.each([

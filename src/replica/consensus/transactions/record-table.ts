@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { RumeurError } from '../../../model/base/errors.js';
 import type { Entry } from '../../../model/entry.js';
 import type { Turn } from '../../core/turn.js';
-import type { GroupContext } from '../group-context.js';
+import { getCoordinatorTimeoutMs, type GroupContext } from '../group-context.js';
 import {
   createTooLargeError,
   MAX_CONSENSUS_VALUE_BYTES,
@@ -20,7 +20,7 @@ import {
   type TransactionRecord,
 } from './records.js';
 
-/** The age at which a record is overdue, and the interval between reports, in election timeouts. */
+/** The age at which a record is overdue, and the interval between reports, in coordinator timeouts. */
 const OVERDUE_TIMEOUTS = 2;
 const REPORT_TIMEOUTS = 1 / 2;
 /** A record from an earlier leader is overdue sooner, because the election has already delayed it. */
@@ -138,7 +138,8 @@ export class RecordTable {
     this.dueAt = Infinity;
     for (const row of this.#rows.values()) {
       if (row.dueAt <= turn.now) {
-        turn.deliver({ overdue: describeRecord(this.#context, row.record) });
+        const stepTimeoutMs = Math.ceil(OVERDUE_TIMEOUTS * getCoordinatorTimeoutMs(this.#context));
+        turn.deliver({ overdue: describeRecord(this.#context, row.record), stepTimeoutMs });
         row.dueAt = this.#toDeadline(turn, REPORT_TIMEOUTS);
       }
       this.dueAt = Math.min(this.dueAt, row.dueAt);
@@ -173,6 +174,6 @@ export class RecordTable {
   }
 
   #toDeadline({ now }: Turn, timeouts: number): number {
-    return roundDeadline(now + timeouts * this.#context.options.electionTimeoutMs);
+    return roundDeadline(now + timeouts * getCoordinatorTimeoutMs(this.#context));
   }
 }

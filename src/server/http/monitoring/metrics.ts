@@ -489,10 +489,7 @@ class DiskSpaceCache {
 const prefix = 'rumeur_';
 let sharedRegistry: Registry | undefined;
 
-/**
- * Returns the process metrics. All peers of a process share one registry, because its collectors cannot be
- * stopped.
- */
+/** All peers of a process share this registry, because its collectors cannot be stopped. */
 function getProcessRegistry(): Registry {
   if (sharedRegistry) return sharedRegistry;
   sharedRegistry = new Registry();

@@ -102,7 +102,10 @@ export class HolderChannel {
   /** Sends a reply once the link has room. Meanwhile, the holder starts no further call of this link. */
   async #sendWhenRoom(call: PacketOf<'call'>, reply: Reply): Promise<void> {
     const { callerId } = call;
-    if (!this.#isCongested(callerId)) return this.#send(call, reply);
+    if (!this.#isCongested(callerId)) {
+      this.#send(call, reply);
+      return;
+    }
     // A waiting reply uses memory, so a caller with a JWT may not wait.
     if (isSubject(callerId)) throw createCongestedError();
     const bytes = JSON.stringify(reply).length;

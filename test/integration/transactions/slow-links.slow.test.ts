@@ -1,0 +1,21 @@
+import { expect, test } from '@jest/globals';
+import { eventually } from '../../tools/eventually.js';
+import { startBank } from './remote-bank.js';
+
+test('a transaction across buckets commits over a round trip of 1 s', async () => {
+  await using bank = await startBank(500);
+  expect(await bank.commit('value')).toMatchObject({ ok: true });
+}, 60_000);
+
+test('a coordinator repeats a transaction that recovery has aborted during a delay', async () => {
+  await using bank = await startBank(0);
+  const countPending = async (): Promise<number> =>
+    (await bank.leader.status()).buckets['eu']?.leadership?.transactions?.pending ?? 0;
+  bank.proxy.hold('back');
+  const committed = bank.commit('value');
+  await eventually('the transaction is prepared', async () => (await countPending()) === 1);
+  await eventually('recovery has aborted it', async () => (await countPending()) === 0);
+  bank.proxy.heal();
+  expect(await committed).toMatchObject({ ok: true });
+  expect(await bank.leader.get('count', { bucket: 'eu' })).toBe(1);
+});
