@@ -4,7 +4,9 @@ const TLS_RECORD_BYTES = 2_048;
 /**
  * Lets the receiver see the progress of a slow transfer, which TLS delivers only in whole records.
  * It does nothing to a socket without TLS.
+ * @param socket `null` on Bun, which does not expose the socket of a dialled WebSocket
  */
-export function useSmallTlsRecords(socket: object): void {
-  (socket as { setMaxSendFragment?(bytes: number): void }).setMaxSendFragment?.(TLS_RECORD_BYTES);
+export function useSmallTlsRecords(socket: object | null): void {
+  const tlsSocket = socket as { setMaxSendFragment?(bytes: number): void } | null;
+  tlsSocket?.setMaxSendFragment?.(TLS_RECORD_BYTES);
 }
