@@ -189,7 +189,7 @@ export class GraftRequester {
   #recordRequestedValues({ now }: Turn): void {
     for (const { requestedValues } of this.#core.links.values()) requestedValues.clear();
     for (const { link, bucket, writerId, set, isLarge, askedAt } of this.#pending) {
-      // The slow message on the link may be another one, so a request must not delay deltas for ever.
+      // A recorded request delays deltas. It must expire, because the link may be busy with unrelated data.
       if (!isLarge || now - askedAt > SLOWEST_VALUE_MS) continue;
       getOrCreate(link.requestedValues, bucket.name, () => new VersionVector()).addAll(writerId, set);
     }

@@ -81,6 +81,7 @@ export function getCoordinatorTimeoutMs({ core, options }: GroupContext): number
   return fitTimeout(options, roundTrips);
 }
 
+/** Returns the election timeout, or more if the longest of these round trips needs it. */
 function fitTimeout(options: GroupContext['options'], roundTrips: readonly number[]): number {
   const rttMs = Math.min(Math.max(...roundTrips), SUPPORTED_RTT_MS);
   return Math.max(options.electionTimeoutMs, ROUND_TRIPS_PER_TIMEOUT * rttMs);

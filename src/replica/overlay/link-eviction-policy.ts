@@ -136,6 +136,7 @@ export class LinkEvictionPolicy {
   }
 }
 
+/** Whether a link belongs to the active view. */
 export const isInView = ({ hello, isOnDemand }: Link): boolean => !hello?.temporary && !isOnDemand;
 
 interface LinksByDialability {
