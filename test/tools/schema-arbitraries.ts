@@ -17,6 +17,8 @@ const TRICKY_STRINGS = [
   '👩‍👩‍👧‍👦',
 ];
 const anything = fc.jsonValue({ maxDepth: 3 });
+/** A peer closes the connection after a message of 5 MiB, and every later call of a test would time out. */
+const MAX_LIST_BYTES = 4 * 2 ** 20;
 /** Sample values of each JSON type. */
 const SAMPLES = [null, true, -1, 1.5, 'text', '', [], [[null]], {}, { key: 'a', then: 1 }];
 
@@ -84,12 +86,18 @@ export function invalidValues(original: Schema): fc.Arbitrary<unknown>[] {
   if (types.includes('array')) {
     if (minItems > 0) violations.push(fc.constant([]));
     if (maxItems !== undefined) {
-      violations.push(validValues(items ?? {}).map((item) => new Array<unknown>(maxItems + 1).fill(item)));
+      violations.push(validValues(items ?? {}).map((item) => repeatItem(item, maxItems + 1)));
     }
     for (const item of invalidValues(items ?? {})) violations.push(fc.tuple(validValues(items ?? {}), item));
   }
   if (properties) violations.push(...invalidRecords(properties, schema.required));
   return violations;
+}
+
+/** Repeats an item, or `null` if the list would be too large to send. */
+function repeatItem(item: unknown, count: number): unknown[] {
+  const bytes = count * Buffer.byteLength(JSON.stringify(item));
+  return new Array<unknown>(count).fill(bytes <= MAX_LIST_BYTES ? item : null);
 }
 
 /** Generates records with one invalid, missing or unknown property. */
