@@ -3,7 +3,8 @@ import { LIBRARY_HANDSHAKE } from './client-handshake.js';
 /**
  * The handshake of a cluster client. It adds four things to the protocol of the library:
  * - The peer sends `STOPPING_EVENT` before it shuts down, and keeps serving until the client disconnects.
- * - The peer rejects a request that it reads after the time in the request's `notAfter` option.
+ * - The peer rejects a request that it reads after the time in the request's `notAfter` option. A steady
+ *   upload extends that time, at most to the option `deadline`.
  * - The peer rejects a write that does not meet the `ReplayCondition` in its `requires` option.
  * - Every stream starts with a marker, which is an event without a key or topic. The marker of a watch has
  *   the cursor at which the watch starts, and further markers bring that cursor up to date.

@@ -97,7 +97,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
   };
   return z.discriminatedUnion('do', [
     z.object({ do: z.literal('commit'), ...part }),
-    z.object({ do: z.literal('prepare'), header: createHeaderSchema(), ...part }),
+    z.object({ do: z.literal('prepare'), header: createHeaderSchema(), transferMs: ms.optional(), ...part }),
     z.object({ do: z.literal('decide'), id, verdict: createVerdictSchema(), idempotency }),
     z.object({ do: z.literal('finish'), id, commit: z.boolean() }),
     z.object({ do: z.literal('forget'), id }),

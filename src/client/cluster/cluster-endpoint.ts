@@ -240,18 +240,21 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   /**
-   * Returns the `notAfter` option for a write that is sent now.
+   * Returns the options `notAfter` and `deadline` for a write that is sent now.
    * @param ageAtExpiryMs the age of the write when it last expired, or 0. Twice that time is added to its
-   *   allowance, so that the second attempt of a large write gets through a thin link.
+   *   allowance, so that a large write also gets through with long polling, which shows no progress.
    * @param deadline the time at which the caller stops waiting
    */
-  reserveExpiry(ageAtExpiryMs: number, deadline: number): number {
+  reserveExpiry(ageAtExpiryMs: number, deadline: number): { notAfter: number; deadline: number } {
     const baseMs = WRITE_EXPIRY_MS + 2 * ageAtExpiryMs;
     // The allowance counts from the peer's last reply, and includes one round trip.
     const allowanceMs = baseMs + this.lastRttMs - this.silentMs;
     const expiresAt = Math.min(deadline, performance.now() + allowanceMs);
     this.writesExpireAt = Math.max(this.writesExpireAt, expiresAt);
-    return Math.floor(expiresAt + this.#clockOffsetMs);
+    return {
+      notAfter: Math.floor(expiresAt + this.#clockOffsetMs),
+      deadline: Math.floor(deadline + this.#clockOffsetMs),
+    };
   }
 
   async send<N extends OperationName>(

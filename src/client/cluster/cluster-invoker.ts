@@ -117,13 +117,13 @@ export class ClusterInvoker implements Invoker {
     const attempt: PendingCall<ReplyOf<N, 'stored'>>['attempt'] = (endpoint, call) => {
       // One connection keeps the messages in order, so the next message need not wait for the reply.
       if (isMessage) this.#order.leave(call.ticket);
-      const notAfter = expires ? endpoint.reserveExpiry(call.ageAtExpiryMs, call.deadline) : undefined;
+      const expiry = expires ? endpoint.reserveExpiry(call.ageAtExpiryMs, call.deadline) : undefined;
       const requires = isReplayable(route) ? this.#chooseCondition(endpoint, call) : undefined;
       const timeoutMs = kind.isLong ? Infinity : Math.ceil(call.deadline - performance.now());
       const addsOptions = hasValidOptions && (kind.isWrite || session);
       if (!addsOptions) return endpoint.send(name, args, options, timeoutMs);
       // JSON omits the fields that are undefined. `Object.assign` is faster here than a spread.
-      const sent: Record<string, unknown> = Object.assign({}, route.options, { notAfter, requires });
+      const sent: Record<string, unknown> = Object.assign({}, route.options, expiry, { requires });
       if (session) sent['session'] = session.getToken();
       return endpoint.send(name, args, sent, timeoutMs);
     };

@@ -48,11 +48,11 @@ export function* coordinate(plan: TransactionPlan): StepMachine {
 }
 
 function* commitInTwoPhases(plan: TransactionPlan, decider: BucketName, buckets: BucketName[]): StepMachine {
-  const { id, startedAt } = plan;
+  const { id, startedAt, transferMs } = plan;
   const header = { id, startedAt, buckets };
   const idempotent = describeIdempotency(plan);
   const steps = buckets.map((bucket): TransactionStep => {
-    const command = { do: 'prepare', header, ...selectPart(plan, bucket) } as const;
+    const command = { do: 'prepare', header, transferMs, ...selectPart(plan, bucket) } as const;
     // Only the decider records the outcome.
     if (bucket === decider) return { bucket, command: { ...command, ...idempotent } };
     return { bucket, command };

@@ -37,6 +37,8 @@ export interface TransactionPlan {
   readonly checks: readonly InBucket<VersionCheck>[];
   readonly ops: readonly InBucket<TransactionOp>[];
   readonly idempotencyKey?: string | undefined;
+  /** How long the values may take to reach their leaders. Recovery waits that much longer. Default: 0 */
+  readonly transferMs?: number | undefined;
 }
 
 /** One row for each op of a committed transaction, or the indexes of the checks that failed. */
@@ -80,7 +82,8 @@ export type TransactionCommand =
   /** Commits a transaction that has only one bucket. */
   | ({ readonly do: 'commit' } & TransactionPart)
   /** Evaluates a part. If it can commit, locks its keys and logs the resulting values. */
-  | ({ readonly do: 'prepare'; readonly header: TransactionHeader } & TransactionPart)
+  | ({ readonly do: 'prepare'; readonly header: TransactionHeader } & TransactionPart &
+      Pick<TransactionPlan, 'transferMs'>)
   /** Commits at the decider if the verdict has rows. Otherwise it only records the idempotent outcome. */
   | {
       readonly do: 'decide';

@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import { count, type Intervals, NO_INTERVALS, subtract, union } from '../../model/base/intervals.js';
+import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
 import { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
@@ -36,8 +37,6 @@ const MAX_RANKED_RTT_MS = 100_000;
  * triggers a new request.
  */
 const LATE_MS = 1_000;
-/** The time that a value of 1 MiB takes at 64 kbit/s, with a margin. */
-const SLOWEST_VALUE_MS = 180_000;
 /** For each link, missing writes are tracked for at most this many writer ids. */
 const MAX_MISSING_PER_LINK = 1_024;
 
@@ -190,7 +189,7 @@ export class GraftRequester {
     for (const { requestedValues } of this.#core.links.values()) requestedValues.clear();
     for (const { link, bucket, writerId, set, isLarge, askedAt } of this.#pending) {
       // A recorded request delays deltas. It must expire, because the link may be busy with unrelated data.
-      if (!isLarge || now - askedAt > SLOWEST_VALUE_MS) continue;
+      if (!isLarge || now - askedAt > MAX_VALUE_TRANSFER_MS) continue;
       getOrCreate(link.requestedValues, bucket.name, () => new VersionVector()).addAll(writerId, set);
     }
   }

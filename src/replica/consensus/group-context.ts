@@ -1,3 +1,4 @@
+import { MAX_RTT_MS } from '../../model/base/supported-links.js';
 import QuickLRU from 'quick-lru';
 import type { PeerId } from '../../model/base/ids.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
@@ -62,8 +63,6 @@ export interface GroupContext {
   readonly areMembersKnown: (now: number) => boolean;
 }
 
-/** The longest round trip of the supported range. */
-const SUPPORTED_RTT_MS = 1_000;
 /** Candidates split the vote unless their jitter, which is half a timeout, exceeds a round trip. */
 const ROUND_TRIPS_PER_TIMEOUT = 3;
 
@@ -83,7 +82,7 @@ export function getCoordinatorTimeoutMs({ core, options }: GroupContext): number
 
 /** Returns the election timeout, or more if the longest of these round trips needs it. */
 function fitTimeout(options: GroupContext['options'], roundTrips: readonly number[]): number {
-  const rttMs = Math.min(Math.max(...roundTrips), SUPPORTED_RTT_MS);
+  const rttMs = Math.min(Math.max(...roundTrips), MAX_RTT_MS);
   return Math.max(options.electionTimeoutMs, ROUND_TRIPS_PER_TIMEOUT * rttMs);
 }
 

@@ -260,7 +260,8 @@ interface MessageGap {
 /** A heartbeat from a host of ephemeral keys. */
 interface HostHeartbeat {
   readonly host: string;
-  readonly sender: PeerSessionId;
+  /** The link on which the heartbeat has arrived. */
+  readonly link: LinkId;
 }
 
 /** Bytes of forwarded calls from a neighbour. `payload` is `null` if the link has closed. */

@@ -15,7 +15,7 @@ export class HostHeartbeats implements Component {
     this.handlers = {
       hostAlive: (turn, link, message) => {
         if (!transient.accept(turn, link, message)) return;
-        turn.deliver({ host: message.host, sender: message.sender });
+        turn.deliver({ host: message.host, link: link.id });
         transient.forward(turn, message, link);
       },
     };

@@ -9,6 +9,7 @@ import {
   type PeerId,
   TRUST_BUCKET,
   isSystemBucket,
+  type LinkId,
 } from '../../model/base/ids.js';
 import type { TableKind } from '../../model/base/table-definitions.js';
 import type { TableUsage } from '../../model/base/table-registry.js';
@@ -219,6 +220,11 @@ export class ReplicaInspector {
   /** Returns a neighbour's `hello`, and when data last moved on its link, as `performance.now()` values. */
   findLinkActivity(id: PeerId): Readonly<Pick<Link, 'hello' | 'receivingAt' | 'busyAt'>> | undefined {
     return findLink(this.#replica.core, id);
+  }
+
+  /** Returns when a slow message last made progress on a link, or `-Infinity` if the link has closed. */
+  getReceivingAt(id: LinkId): number {
+    return this.#replica.core.links.get(id)?.receivingAt ?? -Infinity;
   }
 
   /** Returns the cluster members that count towards write quorums. */

@@ -156,7 +156,7 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     if (auth.identity.name !== null) connectionLimiter.markActive(socket.conn);
     const connection = new ClientConnection(socket, auth, shared, socketAuth?.startRefresher(socket));
     socketAuth?.onEnd(socket, (error) => connection.failStreams(error));
-    whenWebSocket(socket.conn, (tcp) => acknowledgeUploads(socket.conn, tcp, connection.isClusterClient));
+    whenWebSocket(socket.conn, (tcp) => acknowledgeUploads(socket.conn, tcp, connection.expiry));
     // Also close the underlying connection. There is only one namespace, so after the client leaves that
     // namespace, its connection would only waste a client slot.
     socket.on('disconnect', () => socket.conn.close());

@@ -33,7 +33,7 @@ import { CLUSTER_HANDSHAKE, NOT_STARTED, PROBE_EVENT } from '../../contract/clus
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
 import { type Reply, usesSession } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
-import { type ClusterClients, consumeExpiry, consumeReplayCondition } from './cluster-clients.js';
+import { type ClusterClients, consumeReplayCondition, RequestExpiry } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
 import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
@@ -86,6 +86,8 @@ export class ClientConnection implements FullCaller {
   readonly watches: ConnectionWatches;
   /** Whether the client connected with `CLUSTER_HANDSHAKE`. */
   readonly isClusterClient: boolean;
+  /** Present for a cluster client. */
+  readonly expiry: RequestExpiry | undefined;
   /** Present if the client has asked for it in its handshake. */
   readonly session: ConnectionSession | undefined;
   readonly #shared: ServerState;
@@ -114,7 +116,10 @@ export class ClientConnection implements FullCaller {
     const isLibrary = socket.handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
     this.isClusterClient = socket.handshake.auth['failover'] === CLUSTER_HANDSHAKE.failover;
-    if (this.isClusterClient) shared.clusterClients.add(socket);
+    if (this.isClusterClient) {
+      shared.clusterClients.add(socket);
+      this.expiry = new RequestExpiry();
+    }
     const groups = auth.subjectGrants ? [shared.subjectOutboxes, shared.outboxes] : [shared.outboxes];
     const outbox = new Outbox(socket.conn, groups);
     this.#outbox = outbox;
@@ -295,8 +300,8 @@ export class ClientConnection implements FullCaller {
       if (this.#replies && event === CALLS_EVENT) throw createCallListError();
       let operation = findOperation(event);
       const { args, options } = parseCall(operation, payload);
-      if (this.isClusterClient) {
-        consumeExpiry(options);
+      if (this.expiry) {
+        this.expiry.consume(options);
         operation = consumeReplayCondition(this.services.placement, operation, options);
       }
       const session = usesSession(operation) ? this.#addSession(options) : undefined;

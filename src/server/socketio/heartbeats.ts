@@ -2,6 +2,7 @@
 import type { Readable } from 'node:stream';
 import type { Socket } from 'socket.io';
 import { createProgressMeter, PROGRESS_PAYLOAD } from '../../contract/progress-meter.js';
+import type { RequestExpiry } from './cluster-clients.js';
 
 const PING_MS = 1_000;
 /** A client is disconnected if it sends nothing during this many consecutive ping intervals. */
@@ -12,12 +13,11 @@ function sendPing(connection: Socket['conn'], payload?: string): void {
   (connection as unknown as { sendPacket(type: 'ping', payload?: string): void }).sendPacket('ping', payload);
 }
 
-/** While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends. */
-export function acknowledgeUploads(
-  connection: Socket['conn'],
-  tcp: Readable,
-  isClusterClient: boolean,
-): void {
+/**
+ * While bytes arrive from an admitted client, resets the heartbeat timeouts at both ends.
+ * @param expiry present for a cluster client
+ */
+export function acknowledgeUploads(connection: Socket['conn'], tcp: Readable, expiry?: RequestExpiry): void {
   let isPingQueued = false;
   connection.on('flush', () => {
     isPingQueued = false;
@@ -27,7 +27,8 @@ export function acknowledgeUploads(
     // Pings must not pile up for a client that does not read.
     if (isPingQueued) return;
     isPingQueued = true;
-    sendPing(connection, isClusterClient ? PROGRESS_PAYLOAD : undefined);
+    sendPing(connection, expiry ? PROGRESS_PAYLOAD : undefined);
+    expiry?.onProgress();
   };
   tcp.prependListener('data', createProgressMeter(onProgress));
 }

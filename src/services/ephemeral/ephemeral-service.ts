@@ -300,7 +300,7 @@ export class EphemeralService implements EngineListener {
   }
 
   onDelivery(delivery: Delivery): void {
-    if ('host' in delivery) this.#hosts.onHeartbeat(delivery.host, delivery.sender);
+    if ('host' in delivery) this.#hosts.onHeartbeat(delivery.host, delivery.link);
   }
 
   /**

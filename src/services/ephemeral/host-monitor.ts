@@ -1,5 +1,6 @@
 import { nanoid } from 'nanoid';
-import type { PeerId, PeerSessionId } from '../../model/base/ids.js';
+import type { LinkId, PeerId } from '../../model/base/ids.js';
+import { MAX_VALUE_TRANSFER_MS } from '../../model/base/supported-links.js';
 import type { ReadClock } from '../../model/ttl.js';
 import type { Engine } from '../../runtime/engine.js';
 
@@ -38,8 +39,8 @@ export class HostMonitor {
   readonly #observer: HostObserver;
   /** For each tracked host, the milliseconds since its last heartbeat. */
   readonly #silentMs = new Map<string, number>();
-  /** For each host, the process that has sent its last heartbeat. */
-  readonly #senders = new Map<string, PeerSessionId>();
+  /** For each host, the link on which its last heartbeat has arrived. */
+  readonly #links = new Map<string, LinkId>();
   #timer: NodeJS.Timeout | undefined;
   #ticks = 0;
 
@@ -65,9 +66,9 @@ export class HostMonitor {
     this.#setSilence(this.self, 0);
   }
 
-  onHeartbeat(host: string, sender?: PeerSessionId): void {
+  onHeartbeat(host: string, link?: LinkId): void {
     if (!this.#silentMs.has(host) && this.size >= MAX_HOSTS) return;
-    if (sender) this.#senders.set(host, sender);
+    if (link !== undefined) this.#links.set(host, link);
     this.#setSilence(host, 0);
     this.#setLive(host, true);
   }
@@ -125,22 +126,20 @@ export class HostMonitor {
   #forget(host: string): void {
     this.#setLive(host, false);
     this.#silentMs.delete(host);
-    this.#senders.delete(host);
+    this.#links.delete(host);
   }
 
   #hasTimedOut(host: string, silentMs: number): boolean {
     if (silentMs < UNREACHABLE_TIMEOUT_MS) return false;
-    if (this.#isSendingSlowMessage(host)) return false;
+    if (silentMs < MAX_VALUE_TRANSFER_MS && this.#isBehindSlowMessage(host)) return false;
     return silentMs >= HOST_TIMEOUT_MS || this.#engine.inspector.isUnreachable(getHostPeer(host));
   }
 
   /** Whether the heartbeats of a host may be waiting behind a large value. */
-  #isSendingSlowMessage(host: string): boolean {
-    const link = this.#engine.inspector.findLinkActivity(getHostPeer(host));
-    if (!link) return false;
-    const sender = this.#senders.get(host);
-    const hasRestarted = sender !== undefined && sender !== link.hello?.session;
-    return !hasRestarted && performance.now() - link.receivingAt < HOST_TIMEOUT_MS;
+  #isBehindSlowMessage(host: string): boolean {
+    const link = this.#links.get(host);
+    if (link === undefined) return false;
+    return performance.now() - this.#engine.inspector.getReceivingAt(link) < HOST_TIMEOUT_MS;
   }
 
   stop(): void {

@@ -8,6 +8,7 @@ import type { TransactionResult } from '../../contract/types/transactions.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { BucketName } from '../../model/base/ids.js';
 import { NEW_SESSION_TOKEN } from '../../model/base/session-token.js';
+import { getMaxTransferMs } from '../../model/base/supported-links.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { coordinate } from '../../model/transactions/coordinator.js';
 import {
@@ -42,12 +43,15 @@ export function commitTransaction(
   let bytes = 0;
   for (const { key } of plan.checks) bytes += key.length;
   for (const op of plan.ops) bytes += estimateOpSize(op);
+  const timeoutMs = options.timeoutMs ?? MAX_PREPARE_PAUSE_MS;
+  // A leader cannot see the progress of the values that are on their way to the other leaders.
+  const transferMs = Math.min(getMaxTransferMs(bytes), timeoutMs);
   return caller.trackWrite(bytes, async () => {
-    const deadline = performance.now() + (options.timeoutMs ?? MAX_PREPARE_PAUSE_MS);
+    const deadline = performance.now() + timeoutMs;
     for (;;) {
       const run = new CoordinatorRun(caller, options);
       try {
-        const outcome = await run.start(plan);
+        const outcome = await run.start({ ...plan, transferMs });
         const value = toResult(outcome, items, options);
         if (value.ok) await run.whenFinished();
         return options.session === undefined ? { value } : { value, ...run.extendSession() };

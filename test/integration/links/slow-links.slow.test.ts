@@ -46,6 +46,28 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
   expect(await change).toMatchObject({ value: { key: 'photo' } });
 });
 
+test('an ephemeral key stays while its relayed heartbeats wait behind a large value', async () => {
+  const { listener, dialler, proxy } = await startPair();
+  const host = await peers.start('host', { gossip: { discovery: false }, peers: [listener.url] });
+  await host.whenSynced();
+  await host.set('online', true, { ephemeral: true });
+  await eventually('the key has spread', () => dialler.has('online'));
+  const change = dialler.watch().next();
+  proxy.bytesPerSecond = 40_000;
+  await listener.set('photo', 'x'.repeat(240_000));
+  expect(await change).toMatchObject({ value: { key: 'photo' } });
+});
+
+test('a cluster client uploads a slow write once', async () => {
+  const peer = await peers.start('peer');
+  const proxy = track(await Proxy.to(peer.port));
+  const db = track(await connect({ endpoints: [`127.0.0.1:${proxy.port}`], discover: false }));
+  const value = 'x'.repeat(400_000);
+  proxy.bytesPerSecond = 100_000;
+  await db.set('photo', value);
+  expect(proxy.bytes).toBeLessThan(1.5 * value.length);
+});
+
 test('a slow message from a restarted host does not keep the keys of its former process', async () => {
   const { listener, dialler, proxy } = await startPair();
   await dialler.set('online', true, { ephemeral: true });

@@ -7,6 +7,12 @@ test('a transaction across buckets commits over a round trip of 1 s', async () =
   expect(await bank.commit('value')).toMatchObject({ ok: true });
 }, 60_000);
 
+test('a transaction commits although its values take 2 s to transfer', async () => {
+  await using bank = await startBank(0);
+  bank.proxy.bytesPerSecond = 250_000;
+  expect(await bank.commit('x'.repeat(500_000))).toMatchObject({ ok: true });
+});
+
 test('a coordinator repeats a transaction that recovery has aborted during a delay', async () => {
   await using bank = await startBank(0);
   const countPending = async (): Promise<number> =>

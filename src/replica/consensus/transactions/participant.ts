@@ -115,7 +115,7 @@ export class Participant {
   }
 
   #prepare(turn: Turn, command: CommandOf<'prepare'>): StepResult {
-    const { header, checks, ops, idempotency } = command;
+    const { header, checks, ops, idempotency, transferMs = 0 } = command;
     this.#checkAttempt(turn, header);
     const { verdict, entries, expiring } = evaluatePart(turn, this.#pending, command, () =>
       this.#readClock(turn),
@@ -140,13 +140,14 @@ export class Participant {
       expiresAt: meta?.expiresAt,
       tags: meta?.tags,
     }));
-    this.records.add(turn, {
+    const record: TransactionRecord = {
       header,
       state: 'prepared',
       exclusive: [...exclusive],
       shared: [...shared],
       writes,
-    });
+    };
+    this.records.add(turn, record, transferMs);
     this.#gate.onPrepared(header.buckets);
     // The writes get their versions only when they are applied.
     const rows = verdict.rows.map(({ found, sum }) => (sum === undefined ? { found } : { found, sum }));

@@ -53,7 +53,8 @@ export class RecordTable {
   constructor(context: GroupContext, pending: PendingState, turn: Turn) {
     this.#context = context;
     this.#pending = pending;
-    for (const stored of readRecords(context)) this.#insert(turn, stored, INHERITED_TIMEOUTS);
+    const dueAt = this.#toDeadline(turn, INHERITED_TIMEOUTS);
+    for (const stored of readRecords(context)) this.#insert(stored, dueAt);
   }
 
   get usage(): { readonly count: number; readonly bytes: number } {
@@ -68,8 +69,12 @@ export class RecordTable {
     return [...this.#rows.values()].map(({ record }) => record);
   }
 
-  /** Logs a prepare record and locks its keys. @throws RumeurError `TOO_LARGE`, `OVERLOADED` */
-  add(turn: Turn, record: TransactionRecord): void {
+  /**
+   * Logs a prepare record and locks its keys.
+   * @param transferMs see `TransactionPlan`
+   * @throws RumeurError `TOO_LARGE`, `OVERLOADED`
+   */
+  add(turn: Turn, record: TransactionRecord, transferMs: number): void {
     const value = JSON.stringify(record);
     const bytes = Buffer.byteLength(value);
     if (bytes > MAX_CONSENSUS_VALUE_BYTES) {
@@ -84,7 +89,7 @@ export class RecordTable {
     while (this.#slots.has(`${SLOT_PREFIX}${number}`)) number++;
     const slot = `${SLOT_PREFIX}${number}`;
     this.#append([], slot, value);
-    this.#insert(turn, { slot, bytes, record }, OVERDUE_TIMEOUTS);
+    this.#insert({ slot, bytes, record }, this.#toDeadline(turn, OVERDUE_TIMEOUTS) + transferMs);
   }
 
   /** Atomically logs `entries` and replaces the prepare record by the decision. Unlocks the keys. */
@@ -99,7 +104,7 @@ export class RecordTable {
     };
     const value = JSON.stringify(record);
     this.remove(id, entries, value);
-    this.#insert(turn, { slot, bytes: value.length, record }, OVERDUE_TIMEOUTS);
+    this.#insert({ slot, bytes: value.length, record }, this.#toDeadline(turn, OVERDUE_TIMEOUTS));
   }
 
   /** Atomically logs `entries` and deletes or overwrites the record. Unlocks the keys. */
@@ -164,8 +169,7 @@ export class RecordTable {
     this.#pending.appendTransaction([...entries, recordEntry]);
   }
 
-  #insert(turn: Turn, stored: StoredTransaction, timeouts: number): void {
-    const dueAt = this.#toDeadline(turn, timeouts);
+  #insert(stored: StoredTransaction, dueAt: number): void {
     this.#rows.set(stored.record.header.id, { ...stored, dueAt });
     this.#slots.add(stored.slot);
     this.#bytes += stored.bytes;

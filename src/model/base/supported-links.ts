@@ -1,0 +1,10 @@
+/** The slowest link of the supported range (docs/internals/invariants.md#supported-range). */
+
+/** 64 kbit/s. */
+const MIN_BYTES_PER_MS = 8;
+export const MAX_RTT_MS = 1_000;
+/** The time that a value of 1 MiB takes on the slowest link, with a margin. */
+export const MAX_VALUE_TRANSFER_MS = 180_000;
+
+/** Returns the time that the slowest link needs for these bytes. */
+export const getMaxTransferMs = (bytes: number): number => Math.ceil(bytes / MIN_BYTES_PER_MS);
