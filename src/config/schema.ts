@@ -139,18 +139,18 @@ const gossip = section(
     lazyPushIntervalMs: integerField(
       1,
       60_000,
-      'The interval between announcements of new writes, in milliseconds. Announcements go to one neighbour at a time, in round-robin order. The neighbour then fetches any writes that it lacks.',
-    ).default(100),
+      'The longest time until a peer announces new writes to the neighbours that may lack them, in milliseconds. After a link has closed or a write was missed, it takes a tenth of that time.',
+    ).default(1000),
     fullMeshMaxPeers: integerField(
       1,
       1024,
-      'The maximum number of peers that form a full mesh. In a larger cluster, each peer links to only a few others, and remembers only a sample of the addresses.',
-    ).default(50),
+      'The maximum number of other peers with which a peer forms a full mesh. In a larger cluster, each peer links to only a few others.',
+    ).default(12),
     activeViewSize: integerField(
       2,
       64,
       'The target number of links per peer in a cluster larger than fullMeshMaxPeers. A peer opens new links while it has fewer than 75% of the target, and accepts incoming links up to 150% of the target.',
-    ).default(8),
+    ).default(5),
     antiEntropyMs: rangeField(
       10,
       HOUR_MS,
@@ -181,7 +181,7 @@ const gossip = section(
     durableWatermarkIntervalMs: integerField(
       10,
       HOUR_MS,
-      'How often a peer with a durable store announces which writes it has on disk, in milliseconds. The peer skips the announcement if nothing has changed. A tombstone is garbage-collected once all members have announced that they have it on disk.',
+      'How often a peer with a durable store announces which writes it has on disk, in milliseconds. A tombstone is garbage-collected once all members have announced that they have it on disk. The interval grows in proportion beyond 10 members, and is 12 times as long while no tombstone or handover waits.',
     ).default(5000),
     evictAfterMs: integerField(
       1000,

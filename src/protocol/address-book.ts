@@ -265,6 +265,10 @@ export class AddressBook {
     return false;
   }
 
+  isPinnedBy(group: string, id: PeerId | undefined): boolean {
+    return this.#pinned.get(group)?.some(({ peer }) => peer === id) ?? false;
+  }
+
   dialStarted(url: string): void {
     const address = this.#addresses.get(url);
     if (address) address.dialing = true;

@@ -25,6 +25,10 @@ export interface Link {
   zone: string | undefined;
   /** Whether the link was dialled outside the partial view, to reach a leader, a voter or a holder. */
   isOnDemand: boolean;
+  /** When a forwarded call or its reply last used the link. */
+  calledAt: number;
+  /** When a topic message last used the link. */
+  publishedAt: number;
   /** Whether the link is closed or closing. If so, nothing more is sent or handled. */
   closing: boolean;
   /**
@@ -37,6 +41,8 @@ export interface Link {
   busyAt: number;
   /** When the last ping was sent. */
   pingSentAt: number;
+  /** Equals `flow.sent` while this peer has sent nothing but pongs since its last ping. */
+  pingedBytes: number;
   ping: PendingPing | undefined;
   rttMs: number | null;
   readonly rtt: RttEstimator;
@@ -153,6 +159,15 @@ export function applyAck({ flow }: Link, totalBytes: number): void {
 /** Returns the time from which the timeout of a request counts (rule "slow is not dead"). */
 export const getProgressAt = ({ receivingAt }: Link, requestedAt: number): number =>
   Math.max(requestedAt, receivingAt);
+
+/** A peer does not close a link to make room for this long after a call has used it. */
+export const CALL_PROTECTION_MS = 60_000;
+
+/**
+ * Whether the link was closed to make room. Its recent calls that got no reply were then never executed, so
+ * they are safe to send again, as after HTTP/2's GOAWAY.
+ */
+export const isClosedAsSurplus = ({ goodbye }: Link): boolean => goodbye === 'SURPLUS';
 
 /** Whether both ends have announced a zone, and the zones differ. Both ends get the same result. */
 export const isCrossZone = ({ zone, hello }: Link): boolean =>
@@ -274,11 +289,14 @@ export function openLink(
     hello: undefined,
     zone: undefined,
     isOnDemand: false,
+    calledAt: -Infinity,
+    publishedAt: -Infinity,
     closing: false,
     heardAt: awake,
     receivingAt: -Infinity,
     busyAt: -Infinity,
     pingSentAt: 0,
+    pingedBytes: 0,
     ping: undefined,
     rttMs: null,
     rtt: new RttEstimator(),

@@ -185,6 +185,18 @@ export function formatAnnouncement({
   return JSON.stringify([name, url, writerIds, rows, copies, labels, isVacating, borrowedUpTo?.toString()]);
 }
 
+/** Whether a record has changed in more than its vectors, so that all peers should learn of it at once. */
+export function isNews(previous: MemberRecord | undefined, next: MemberRecord): boolean {
+  return !previous || describeState(previous) !== describeState(next);
+}
+
+function describeState(record: MemberRecord): string {
+  const { name, url, vectors, copies, labels, isVacating } = record;
+  const status = [isDown(record), isEvicted(record), isBanned(record)];
+  const buckets = vectors.map(([bucket]) => bucket);
+  return JSON.stringify([status, name, url, buckets, copies, labels, isVacating]);
+}
+
 /**
  * The address and name of a peer. `url` is `null` if the peer listens on all interfaces and does not
  * advertise an address.

@@ -309,7 +309,7 @@ export const MESSAGE_TABLE = {
     21,
     withPatches(record({ records: withWriterIds((idField) => eachMember(memberRecord(idField))) })),
   ],
-  have: [22, record({ buckets: vectors, onRequest: flag, lossTimeoutMs: uint })],
+  have: [22, record({ buckets: vectors, onRequest: flag })],
   graft: [23, record({ buckets: graftDots, eager: flag })],
   prune: [24, withOptional(record({ writerIds: eachWriterId(writerId, MAX_WRITER_IDS) }), { bucket })],
   probe: [25, record({ id: uint, peer })],
@@ -396,6 +396,7 @@ export const MESSAGE_TABLE = {
     record({ vectors: withWriterIds((idField) => listOf(vectorField(idField), MAX_BUCKETS)) }),
   ],
   topicSeqs: [64, record({ senders: listOf(record({ sender: session, seq, ageMs: uint }), MAX_SENDERS) })],
+  joinView: [65, record({})],
 } satisfies Record<string, [typeNumber: number, fields: unknown]>;
 
 type Table = typeof MESSAGE_TABLE;

@@ -112,7 +112,7 @@ export class Replica {
     const catalog = core.buckets.get(CATALOG_BUCKET);
     const placementComponents = catalog ? [new Placement(core, placement, catalog, stored)] : [];
     const createStrategy = settings.broadcast ?? plumtree;
-    const broadcast = createStrategy(() => !core.isPartialView && isFullMesh(core));
+    const broadcast = createStrategy(() => isFullMesh(core));
     const transient = new TransientBroadcast(core);
     const consensus = new Consensus(core, stored, (bucket) => buildConsensusOptions(settings, core, bucket), {
       isSuspect: (peer) => this.liveness.isSuspect(peer),
@@ -350,6 +350,7 @@ function openCore(
     isEvicted: false,
     liveHosts: new Set(),
     isPartialView: false,
+    sparseBuckets: new Set(),
     flushes: 0,
     isRecovered: !stored.isPartial,
     isVacating: false,

@@ -8,7 +8,7 @@ import type { Effects } from '../replica/core/inputs-and-effects.js';
 const BUSY_TURN_WRITES = 8;
 /** The peer is under load if a busy turn follows another within this time. */
 const LOAD_WINDOW_MS = 10;
-/** How long a push may wait for later ones. It is half the shortest loss timeout of lazy push. */
+/** How long a push may wait for later ones. */
 const HOLD_MS = 10;
 
 /**

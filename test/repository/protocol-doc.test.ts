@@ -88,6 +88,7 @@ const TYPES: Readonly<Record<PeerMessage['type'], number | undefined>> = {
   writerTransfer: 55,
   vectorPart: 63,
   topicSeqs: 64,
+  joinView: 65,
 };
 
 const page = readPage('docs/internals/protocol.md');

@@ -7,7 +7,7 @@ import { MAX_SENT_INTERVALS, PUSH_WINDOW_BYTES } from '../../protocol/limits.js'
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketDigest, Digest, SameMessage, Vectors } from '../../protocol/messages.js';
 import { type BucketState, hasUncoveredDeletes, isPurgedAheadOfVector } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, getSharedBucket, gossipLinks, type ReplicaCore } from '../core/replica-core.js';
 import { checkRemoteVector, findMissingDots } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import type { PullScheduler } from './pull-scheduler.js';
@@ -263,26 +263,26 @@ export class DigestExchange {
     const { random } = this.#core;
     const intervalFactor = 1 - INTERVAL_JITTER + INTERVAL_JITTER * random.float();
     this.#nextRoundAt = turn.now + this.#intervalMs * intervalFactor;
-    const links = activeLinks(this.#core);
+    const links = gossipLinks(this.#core);
     const differing = links.filter(({ differsSince }) => differsSince.size > 0);
     const isRecheck = differing.length > 0 && random.float() < RECHECK_PROBABILITY;
     const link = random.pick(isRecheck ? differing : links);
     if (!link) return;
     this.#rounds.sendDigest(turn, link);
     // Few neighbours may hold a placed bucket, so a random neighbour would rarely be one of them.
-    const holder = this.#pickOtherHolder(link, links);
+    const holder = this.#pickOtherHolder(link);
     if (holder) this.#rounds.sendDigest(turn, holder);
   }
 
   /** Picks a placed bucket that `compared` does not share, and returns a link that shares it. */
-  #pickOtherHolder(compared: Link, links: readonly Link[]): Link | undefined {
-    const { buckets, placement, random } = this.#core;
+  #pickOtherHolder(compared: Link): Link | undefined {
+    const { buckets, placement, random, sparseBuckets } = this.#core;
     const skipped = [...buckets.keys()].filter(
-      (name) => !compared.shared.has(name) && placement.isPlaced(name),
+      (name) => !compared.shared.has(name) && (placement.isPlaced(name) || sparseBuckets.has(name)),
     );
     if (skipped.length === 0) return undefined;
     const name = random.pick(skipped) as BucketName;
-    return random.pick(links.filter(({ shared }) => shared.has(name)));
+    return random.pick(activeLinks(this.#core).filter(({ shared }) => shared.has(name)));
   }
 
   nextWakeAt(now: number): number {

@@ -6,7 +6,6 @@ import { GraftHandler } from './graft-handler.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { GraftRequester } from './graft-requester.js';
 import { EagerPush } from './eager-push.js';
-import { SentFrames } from './recent-dots.js';
 
 /**
  * The component that spreads new writes to all peers. It combines Plumtree's eager push, lazy push and
@@ -21,28 +20,16 @@ export class Broadcast implements Component {
   readonly on: EventListeners;
 
   constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
-    const sent = new SentFrames();
     const lazyPush = new LazyPush(core);
     const grafts = new GraftRequester(core, broadcast);
-    const graftHandler = new GraftHandler(core, broadcast, sent);
-    const pushes = new EagerPush(core, broadcast, lazyPush, grafts, sent);
+    const graftHandler = new GraftHandler(core, broadcast);
+    const pushes = new EagerPush(core, broadcast, lazyPush, grafts);
     this.#lazyPush = lazyPush;
     this.#grafts = grafts;
     this.#graftHandler = graftHandler;
     this.handlers = {
       push: (turn, link, message) => pushes.onPush(turn, link, message),
-      // Push-pull: request the writes that this peer lacks, and send those that the neighbour lacks.
-      have: (turn, link, message) => {
-        const isAccepted = grafts.onHave(turn, link, message);
-        if (!isAccepted) return;
-        // An offer of a large value lists only that value, so it does not show what the neighbour lacks.
-        if (message.onRequest) return;
-        const lacking = lazyPush.findLostDots(turn, link, message.lossTimeoutMs);
-        sent.removeSent(link, lacking);
-        for (const [bucket, dots] of lacking) {
-          if (!bucket.withholdsWrites) graftHandler.enqueue(link, bucket, dots);
-        }
-      },
+      have: (turn, link, message) => grafts.onHave(turn, link, message),
       graft: (turn, link, message) => graftHandler.onGraft(turn, link, message),
       prune: (turn, link, message) => graftHandler.onPrune(turn, link, message),
     };
@@ -58,7 +45,6 @@ export class Broadcast implements Component {
         broadcast.linkUp(link.id);
       },
       unshared: (_turn, { link, bucket }) => {
-        sent.forget(link, bucket);
         grafts.forget(link, bucket);
         graftHandler.forget(link, bucket);
       },
@@ -68,7 +54,11 @@ export class Broadcast implements Component {
         }
       },
       bucketClosed: (_turn, { bucket }) => lazyPush.forget(bucket),
-      unlinked: (_turn, { link }) => broadcast.linkDown(link.id),
+      unlinked: (turn, { link }) => {
+        broadcast.linkDown(link.id);
+        lazyPush.hurry(turn);
+        grafts.onLinkDown(turn, link);
+      },
       resumed: (_turn, { link }) => broadcast.linkUp(link.id),
     };
   }

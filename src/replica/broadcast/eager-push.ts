@@ -22,7 +22,7 @@ import {
 } from '../../protocol/push-message-codec.js';
 import type { BucketState } from '../core/bucket-state.js';
 import { checkVectorGrowth, isFragmented, enforceWriterLimit } from '../state/vector-limits.js';
-import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import { carriesWrites, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { applyRemoteFrame, applyRemoteWrite } from '../sync/apply-remote.js';
 import { remoteHas, addRemoteDots, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
@@ -31,7 +31,6 @@ import type { Turn } from '../core/turn.js';
 import type { LazyPush } from './lazy-push.js';
 import type { GraftRequester } from './graft-requester.js';
 import { isInOwnZone, isZoneRouted, listZoneTargets } from './zone-routes.js';
-import type { SentFrames } from './recent-dots.js';
 import { isOutdatedNeighbour } from '../sync/outdated-neighbours.js';
 
 interface PushedWrites {
@@ -58,20 +57,12 @@ export class EagerPush {
   readonly #broadcast: BroadcastStrategy;
   readonly #lazyPush: LazyPush;
   readonly #grafts: GraftRequester;
-  readonly #sent: SentFrames;
 
-  constructor(
-    core: ReplicaCore,
-    broadcast: BroadcastStrategy,
-    lazyPush: LazyPush,
-    grafts: GraftRequester,
-    sent: SentFrames,
-  ) {
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy, lazyPush: LazyPush, grafts: GraftRequester) {
     this.#core = core;
     this.#broadcast = broadcast;
     this.#lazyPush = lazyPush;
     this.#grafts = grafts;
-    this.#sent = sent;
   }
 
   /**
@@ -178,7 +169,7 @@ export class EagerPush {
       for (const frame of frames) applyRemoteFrame(this.#core, turn, bucket, frame);
     }
     turn.cover(bucket, writerId, seqs);
-    this.#onNewWrites(turn, link, bucket, received);
+    this.#onNewWrites(link, bucket, received);
     if (!subset) {
       this.#forward(turn, bucket, received);
     } else {
@@ -228,18 +219,15 @@ export class EagerPush {
     const count = countWrites(frames);
     this.#count(link, count, count);
     addRemoteDots(link, bucket, writerId, seqs);
-    // A resent write has not travelled along the tree, so it is no reason to prune the link.
-    if (hops === 0) {
-      this.#lazyPush.onNeedlessRepair(turn, bucket, writerId, seqs);
-      return;
-    }
+    // A requested write has not travelled along the tree, so it is no reason to prune the link.
+    if (hops === 0) return;
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
     const shouldPrune = this.#broadcast.duplicate(tree, link.id);
     if (shouldPrune) this.#lazyPush.prune(turn, link, bucket, writerId);
   }
 
   /** Records that a link has delivered new writes. */
-  #onNewWrites(turn: Turn, link: Link, bucket: BucketState, { frames, seqs, hops }: PushedWrites): void {
+  #onNewWrites(link: Link, bucket: BucketState, { frames, hops }: PushedWrites): void {
     const { counters } = this.#core;
     const { writerId } = frames[0];
     counters.usefulBytesReceived += countBytes(frames);
@@ -247,11 +235,9 @@ export class EagerPush {
       counters.hopsCounted++;
       counters.hops += hops;
       counters.hopsMax = Math.max(counters.hopsMax, hops);
-      // Only regular push messages affect the broadcast tree. A resent write (0 hops) does not show which
+      // Only regular push messages affect the broadcast tree. A requested write (0 hops) does not show which
       // path is fastest.
       this.#broadcast.delivered(toTreeId(this.#core.placement, bucket.name, writerId), link.id);
-    } else {
-      this.#lazyPush.onRepaired(turn, bucket, writerId, seqs);
     }
     this.#grafts.onPush(link);
   }
@@ -297,6 +283,7 @@ export class EagerPush {
     // The neighbours request these writes after they have sent their vectors.
     if (bucket.withholdsWrites && writerId === this.#core.writerId) {
       this.#lazyPush.announce(turn, bucket, writerId, seqs);
+      this.#lazyPush.hurry(turn);
       return;
     }
     const tree = toTreeId(this.#core.placement, bucket.name, writerId);
@@ -305,10 +292,11 @@ export class EagerPush {
     const treeHops = isFromOwnZone ? Math.min(hops, 1) : hops;
     for (const id of this.#broadcast.targets(tree, from?.id, treeHops)) {
       const link = this.#core.links.get(id);
-      if (link && !isZoneRouted(this.#core, link)) targets.push(link);
+      if (!link || isZoneRouted(this.#core, link)) continue;
+      if (carriesWrites(this.#core, link, bucket.name)) targets.push(link);
     }
-    const isResent = from !== undefined && hops === 0;
-    const nextHops = isResent ? 0 : Math.min(hops + 1, MAX_HOPS);
+    const wasMissed = from !== undefined && hops === 0;
+    const nextHops = wasMissed ? 0 : Math.min(hops + 1, MAX_HOPS);
     let bytes: Uint8Array | undefined;
     for (const link of targets) {
       if (link.closing || !link.shared.has(bucket.name)) continue;
@@ -321,12 +309,12 @@ export class EagerPush {
         bytes ??= encodePush(frames, nextHops);
         turn.sendBytes(link, bytes);
         addRemoteDots(link, bucket, writerId, seqs);
-        this.#sent.add(link, bucket, writerId, seqs);
         link.traffic.pushesSent += count;
         this.#core.counters.pushesSent += count;
       }
     }
     this.#lazyPush.announce(turn, bucket, writerId, seqs);
+    if (wasMissed) this.#lazyPush.hurry(turn);
   }
 }
 

@@ -1,7 +1,7 @@
 import { getOrCreate } from '../../model/base/collections.js';
 import type { WriterId } from '../../model/base/ids.js';
 import type { Entry } from '../../model/entry.js';
-import { atMost, highest, type Intervals, pairs } from '../../model/base/intervals.js';
+import { highest, type Intervals, pairs } from '../../model/base/intervals.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
 import { BatchCutter, estimateSize } from '../../protocol/atomic-batch-size.js';
@@ -16,7 +16,7 @@ import { getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
 import { addRemoteDots } from '../sync/remote-vectors.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
-import { getOrCreateVector, type SentFrames } from './recent-dots.js';
+import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
 
 /** The base cost of a `graft` or `prune` message against the link's quota. Each row in the message adds 1. */
 const GRAFT_BASE_COST = 16;
@@ -26,18 +26,14 @@ const GRAFT_BASE_COST = 16;
  */
 const ROWS_PER_VIOLATION = 1_000;
 
-/** The versions that a neighbour has requested but that have not been sent yet. */
-type Pending = Map<BucketState, VersionVector>;
-
 /** Serves `graft` requests from the store, and applies grafts and prunes to the broadcast trees. */
 export class GraftHandler {
   readonly #core: ReplicaCore;
   readonly #broadcast: BroadcastStrategy;
-  readonly #sent: SentFrames;
-  readonly #pending = new Map<Link, Pending>();
+  /** The versions that each neighbour has requested but that have not been sent yet. */
+  readonly #pending = new Map<Link, DotsByBucket>();
 
-  constructor(core: ReplicaCore, broadcast: BroadcastStrategy, sent: SentFrames) {
-    this.#sent = sent;
+  constructor(core: ReplicaCore, broadcast: BroadcastStrategy) {
     this.#core = core;
     this.#broadcast = broadcast;
   }
@@ -63,6 +59,7 @@ export class GraftHandler {
     this.#core.counters.graftsReceived++;
     const intervals = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), 0);
     if (!this.#chargeQuota(turn, link, intervals)) return;
+    if (eager && buckets.length === 0) this.#broadcast.graftAll?.(link.id);
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
       if (!bucket) continue;
@@ -71,7 +68,7 @@ export class GraftHandler {
           this.#broadcast.graft(toTreeId(this.#core.placement, name, writerId), link.id);
         }
       }
-      this.enqueue(link, bucket, vector.intersect(bucket.vector));
+      this.#enqueue(link, bucket, vector.intersect(bucket.vector));
     }
   }
 
@@ -84,7 +81,7 @@ export class GraftHandler {
   }
 
   /** Queues writes to be sent on a link. */
-  enqueue(link: Link, bucket: BucketState, requested: VersionVector): void {
+  #enqueue(link: Link, bucket: BucketState, requested: VersionVector): void {
     if (requested.size === 0) return;
     const pending = getOrCreate(this.#pending, link, () => new Map());
     const queued = getOrCreateVector(pending, bucket);
@@ -120,7 +117,13 @@ export class GraftHandler {
     }
   }
 
-  #serveOne(turn: Turn, link: Link, pending: Pending, bucket: BucketState, requested: VersionVector): void {
+  #serveOne(
+    turn: Turn,
+    link: Link,
+    pending: DotsByBucket,
+    bucket: BucketState,
+    requested: VersionVector,
+  ): void {
     const [first] = requested.entries();
     if (!first) {
       pending.delete(bucket);
@@ -130,9 +133,6 @@ export class GraftHandler {
     const { entries, upTo } = this.#read(bucket, writerId, seqs);
     const firstSeq = seqs[0] as number;
     requested.removeAll(writerId, [firstSeq, upTo]);
-    // Mark the whole examined range as sent, including superseded writes. Superseded writes are no longer
-    // stored, and without the mark they would be looked up repeatedly.
-    this.#sent.add(link, bucket, writerId, atMost(seqs, upTo));
     const allFrames = Array.from(splitIntoFrames(entries), (part) => Frame.of(bucket.name, part));
     for (const frames of groupIntoPushes(allFrames)) {
       const bytes = encodePush(frames, 0);

@@ -7,14 +7,14 @@ import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, getSharedBucket, isFullMesh, type ReplicaCore } from '../core/replica-core.js';
 import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
 import { type BroadcastStrategy, toTreeId } from './plumtree.js';
-import { getOrCreateVector } from './recent-dots.js';
+import { type DotsByBucket, getOrCreateVector } from './dots-by-bucket.js';
 
 /**
  * How long to wait, in addition to one round trip, before requesting a write that a neighbour has announced.
@@ -70,9 +70,6 @@ interface PendingGraft extends WriteRange {
   until: number;
 }
 
-/** The versions to request on one link during one `Replica.handle` call. */
-type GraftRequest = Map<BucketState, VersionVector>;
-
 const isSameSource = (a: WriteRange, b: WriteRange): boolean =>
   a.bucket === b.bucket && a.writerId === b.writerId;
 
@@ -105,14 +102,13 @@ export class GraftRequester {
     this.#broadcast = broadcast;
   }
 
-  /** Handles a `have` message. Returns `false` if the message exceeded a size or rate limit. */
-  onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): boolean {
+  onHave(turn: Turn, link: Link, { buckets, onRequest: isLarge }: Have): void {
     this.#core.counters.havesReceived++;
     const rows = buckets.reduce((sum, [, vector]) => sum + vector.intervalCount(), HAVE_BASE_COST);
     const isFragmented = buckets.some(([, vector]) => hasTooManyGaps(vector));
     if (isFragmented || !trySpend(link.quotas.haves, turn.now, rows)) {
       turn.reportViolation(link, 'too many have messages', 1 + Math.floor(rows / ROWS_PER_VIOLATION));
-      return false;
+      return;
     }
     for (const [name, vector] of buckets) {
       const bucket = getSharedBucket(this.#core, link, name);
@@ -128,7 +124,6 @@ export class GraftRequester {
         this.#addMissing(turn, link, { bucket, writerId, set, isLarge, dueAt: Infinity, tries: 0 });
       }
     }
-    return true;
   }
 
   #addMissing({ now }: Turn, link: Link, fresh: Missing): void {
@@ -159,6 +154,19 @@ export class GraftRequester {
   /** Records that a push on this link has delivered new writes. */
   onPush(link: Link): void {
     this.#unanswered.delete(link);
+  }
+
+  /**
+   * Asks the remaining neighbours to push all writers again, because the closed link may have been this peer's
+   * only one in some trees. Their next writes would otherwise wait for an announcement.
+   */
+  onLinkDown(turn: Turn, { traffic }: Link): void {
+    // In a full mesh, the closed link carried only the writes of the peer at its other end.
+    if (traffic.pushesReceived === 0 || isFullMesh(this.#core)) return;
+    for (const link of activeLinks(this.#core)) {
+      this.#broadcast.graftAll?.(link.id);
+      turn.send(link, { type: 'graft', buckets: [], eager: true });
+    }
   }
 
   forget(link: Link, bucket: BucketState): void {
@@ -198,8 +206,8 @@ export class GraftRequester {
   #requestDue(turn: Turn, link: Link): void {
     const tracked = this.#missing.get(link);
     if (!tracked) return;
-    const small: GraftRequest = new Map();
-    const large: GraftRequest = new Map();
+    const small: DotsByBucket = new Map();
+    const large: DotsByBucket = new Map();
     const remaining: Missing[] = [];
     for (const announced of tracked) {
       if (announced.dueAt <= turn.now) {
@@ -249,7 +257,7 @@ export class GraftRequester {
    * Adds the announced writes that are still missing to `request`. Returns whether to try this link again
    * later.
    */
-  #requestMissing(turn: Turn, link: Link, announced: Missing, request: GraftRequest): boolean {
+  #requestMissing(turn: Turn, link: Link, announced: Missing, request: DotsByBucket): boolean {
     const { bucket, writerId, isLarge } = announced;
     const deferred = bucket.deferred.get(link.id)?.dots.get(writerId) ?? NO_INTERVALS;
     const notReceived = subtract(announced.set, bucket.vector.get(writerId));
@@ -275,7 +283,7 @@ export class GraftRequester {
     return announced.tries < tries;
   }
 
-  #sendGraft(turn: Turn, link: Link, request: GraftRequest, mode: 'eager' | 'once'): void {
+  #sendGraft(turn: Turn, link: Link, request: DotsByBucket, mode: 'eager' | 'once'): void {
     if (request.size === 0) return;
     const eager = mode === 'eager';
     const buckets = [...request].map(([{ name }, vector]) => [name, vector] as const);

@@ -34,6 +34,8 @@ export interface BroadcastStrategy {
   prune(id: TreeId, link: LinkId): void;
   /** Makes the link eager again for this writer id. Called when the peer at either end has missed a write. */
   graft(id: TreeId, link: LinkId): void;
+  /** Makes the link eager again in every tree. Called when the peer at either end has lost another link. */
+  graftAll?(link: LinkId): void;
   /** Makes all links eager. Called when this peer becomes the writer of a tree that led to another peer. */
   reset?(id: TreeId): void;
 }
@@ -181,5 +183,9 @@ export class Plumtree implements BroadcastStrategy {
     const tree = this.#trees.get(id);
     tree?.lazy.delete(link);
     tree?.duplicates.delete(link);
+  }
+
+  graftAll(link: LinkId): void {
+    for (const { lazy } of this.#trees.values()) lazy.delete(link);
   }
 }

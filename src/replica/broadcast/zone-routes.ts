@@ -12,23 +12,25 @@ const GATEWAY_PING_MS = 1_000;
 /** A congested or joining neighbour becomes the gateway only if its zone has no better one. */
 const PENALTY_MS = 1_000;
 
-/** Gateways need a full mesh, because a gateway must be linked to its whole zone. */
 const isMesh = ({ options, isPartialView }: ReplicaCore): boolean => options.discovery && !isPartialView;
 
-/**
- * Whether the link carries writes only if the neighbour is a gateway. That excludes a neighbour without an
- * address, which may have no link to its gateway.
- */
-export const isZoneRouted = (core: ReplicaCore, link: Link): boolean =>
-  isCrossZone(link) && link.hello?.url !== null && isMesh(core);
+/** Whether the link carries writes only if the neighbour is a gateway. The neighbour must be linked to its zone. */
+export function isZoneRouted(core: ReplicaCore, link: Link): boolean {
+  const { hello } = link;
+  if (!hello || !isCrossZone(link)) return false;
+  // A neighbour without an address may have no link to its gateway.
+  if (hello.url === null) return false;
+  // In a partial view, only the members of a zone form its ring.
+  return core.isPartialView ? core.members.get(hello.peer) !== undefined : core.options.discovery;
+}
 
-/** Whether a neighbour in the local zone may be a gateway, which reaches the whole zone as a writer does. */
+/** Whether a neighbour in the local zone may be a gateway of a full mesh, which reaches the whole zone directly. */
 export const isInOwnZone = (core: ReplicaCore, { zone, hello }: Link): boolean =>
   zone !== undefined && zone === hello?.zone && isMesh(core);
 
 /**
  * Returns the links that must get a write regardless of the broadcast tree: the gateways for a local write,
- * and the local zone for a write from another zone.
+ * and in a full mesh the local zone for a write from another zone.
  */
 export function listZoneTargets(
   core: ReplicaCore,

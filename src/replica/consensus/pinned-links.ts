@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import type { Voter } from '../../protocol/bootstrap-config.js';
+import { isSuccessor } from '../../protocol/member-records.js';
 import type { Turn } from '../core/turn.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
 
@@ -15,7 +15,7 @@ export class PinnedLinks {
   /** The time at which the next pin expires, as of the last `publish`. */
   dueAt = Infinity;
   readonly #context: GroupContext;
-  readonly #recent = new Map<PeerId, { readonly target: Voter; until: number }>();
+  readonly #recent = new Map<PeerId, { readonly target: VoterCandidate; until: number }>();
   #published: readonly VoterCandidate[] = [];
 
   constructor(context: GroupContext) {
@@ -24,9 +24,22 @@ export class PinnedLinks {
 
   /** Keeps the link to `peer` open for `PIN_MS`. */
   pin({ now }: Turn, peer: PeerId): void {
-    const { log, peers } = this.#context;
-    const target = this.#recent.get(peer)?.target ?? log.findVoter(peer) ?? peers.toVoter(peer);
+    const { core, log, peers } = this.#context;
+    const known = this.#recent.get(peer)?.target ?? log.findVoter(peer);
+    const target = known ?? peers.toVoter(peer) ?? core.members.get(peer);
     if (target) this.#recent.set(peer, { target, until: now + PIN_MS });
+  }
+
+  /** Pins the members that have taken the place of a voter. The leader can replace a voter only by a neighbour. */
+  pinSuccessors(turn: Turn): void {
+    const { core, log, peers } = this.#context;
+    if (!core.isPartialView) return;
+    for (const voter of log.voters) {
+      if (peers.isConnected(voter)) continue;
+      const former = core.members.get(voter.peer) ?? voter;
+      const successor = core.members.listActive().find((member) => isSuccessor(former, member));
+      if (successor) this.pin(turn, successor.peer);
+    }
   }
 
   /** Sends the list of pinned peers to the overlay component, if the list has changed. */

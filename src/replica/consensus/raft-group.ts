@@ -13,7 +13,7 @@ import type {
   Vote,
 } from '../../protocol/messages.js';
 import type { Turn } from '../core/turn.js';
-import { ProposalQueue } from './proposals/proposal-queue.js';
+import { type PendingProposal, ProposalQueue } from './proposals/proposal-queue.js';
 import { Election, PRE_VOTE_DELAY_TIMEOUTS } from './election.js';
 import { Follower } from './follower.js';
 import { Bootstrapper } from './bootstrapper.js';
@@ -474,10 +474,20 @@ export class RaftGroup {
     if (leader.hasCommittedInTerm && !turn.hasWritten) {
       this.#handler ??= new ProposalHandler(this.context, leader, turn);
     }
-    if (this.#handler) this.#handler.drain(turn, this.queue.next);
+    this.#pinnedLinks.pinSuccessors(turn);
+    if (this.#handler) this.#handler.drain(turn, () => this.#takeProposal(turn));
     else leader.replicate(turn);
     // Advance again, because a group with a single voter can commit without waiting for other peers.
     leader.advance(turn);
+  }
+
+  #takeProposal(turn: Turn): PendingProposal | undefined {
+    const proposal = this.queue.next();
+    // In a partial view, the proposed voters may not be neighbours yet.
+    if (proposal?.command.do === 'voters') {
+      for (const peer of proposal.command.peers) this.#pinnedLinks.pin(turn, peer);
+    }
+    return proposal;
   }
 
   #readSystemKeys(turn: Turn): void {

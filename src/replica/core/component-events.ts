@@ -24,7 +24,8 @@ export type ReplicaEvent =
   | { readonly kind: 'unlinked'; readonly link: Link }
   /**
    * Another link to the same peer has closed, and `link` is now the active link. If `link` is the older of
-   * the two, messages sent on the closed link may have been lost.
+   * the two, messages sent on the closed link may have been lost. An on-demand link that joins the partial
+   * view has missed messages too, and causes the same event.
    */
   | { readonly kind: 'resumed'; readonly link: Link; readonly isOlder: boolean }
   /**
@@ -149,6 +150,8 @@ export type ReplicaEvent =
   /** A component requests a local write on its own behalf. No caller waits for the result. */
   | { readonly kind: 'internalWrite'; readonly write: LocalWrite }
   /** The failure detector has confirmed that `peer` is down. */
-  | { readonly kind: 'down'; readonly peer: PeerId };
+  | { readonly kind: 'down'; readonly peer: PeerId }
+  /** The member table now shows `peer` as down, on the report of this peer or of another. */
+  | { readonly kind: 'memberDown'; readonly peer: PeerId };
 
 export type ReplicaEventOf<K extends ReplicaEvent['kind']> = Extract<ReplicaEvent, { kind: K }>;

@@ -268,6 +268,8 @@ interface HostHeartbeat {
 export interface RelayedBytes {
   readonly link: LinkId;
   readonly payload: Uint8Array | null;
+  /** See `isClosedAsSurplus`. */
+  readonly isSurplus?: boolean;
 }
 
 /** Asks the caller to run `recover`. The leader repeats it until the transaction's record is gone. */

@@ -15,6 +15,7 @@ const CONTROL_MESSAGES: ReadonlySet<PeerMessage['type']> = new Set([
   'deltaRequest',
   'repairRequired',
   'roster',
+  'joinView',
   'ackRequest',
   'ackResponse',
   'seenSeqs',

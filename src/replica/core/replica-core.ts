@@ -219,6 +219,8 @@ export interface ReplicaCore {
   liveHosts: ReadonlySet<string>;
   /** Whether the cluster is too large for a full mesh. */
   isPartialView: boolean;
+  /** In a partial view, the local buckets that only some members hold. */
+  sparseBuckets: ReadonlySet<BucketName>;
   /** The number of flushes requested so far. */
   flushes: number;
   /**
@@ -253,6 +255,28 @@ export function activeLinks(core: ReplicaCore): Link[] {
     byPeer.set(link.hello.peer, newest);
   }
   return [...byPeer.values()];
+}
+
+/** Whether a link lies outside the partial view. Such a link carries calls, and little or no gossip. */
+export const isOnDemand = (core: ReplicaCore, link: Link): boolean => link.isOnDemand && core.isPartialView;
+
+/** Returns the active links that carry all gossip. In a full mesh, every link does. */
+export const gossipLinks = (core: ReplicaCore): Link[] =>
+  activeLinks(core).filter((link) => !isOnDemand(core, link));
+
+/** The group under which a peer pins the links that keep its zone connected. */
+export const ZONE_PINS = '@zone';
+
+/** Whether this peer pushes and announces the writes of a bucket on a link. */
+export function carriesWrites(core: ReplicaCore, link: Link, bucket: BucketName): boolean {
+  if (link.closing || !link.shared.has(bucket)) return false;
+  if (!isOnDemand(core, link)) return true;
+  // The partial view may contain no other holder.
+  if (core.sparseBuckets.has(bucket)) return true;
+  const { addresses } = core;
+  const peer = link.hello?.peer;
+  // The voters and callers of a leader bucket wait for its writes.
+  return addresses.isPinnedBy(bucket, peer) || addresses.isPinnedBy(ZONE_PINS, peer);
 }
 
 /**
@@ -294,9 +318,10 @@ export const buildDigest = (bucket: BucketState): BucketDigest => ({
 });
 
 /**
- * Estimates whether all peers are connected to each other, or soon will be. Returns `true` if discovery is on
- * and every neighbour can be dialled. The result is meaningless in a partial view, and can be wrong while
+ * Estimates whether all peers are connected to each other, or soon will be. The result can be wrong while
  * peers join or leave. Callers use it to avoid redundant forwarding.
  */
-export const isFullMesh = (core: ReplicaCore): boolean =>
-  core.options.discovery && activeLinks(core).every(({ hello }) => hello?.url !== null);
+export function isFullMesh(core: ReplicaCore): boolean {
+  if (core.isPartialView || !core.options.discovery) return false;
+  return activeLinks(core).every(({ hello }) => hello?.url !== null);
+}

@@ -1,9 +1,9 @@
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import type { WriterId } from '../../model/base/ids.js';
+import type { BucketName, WriterId } from '../../model/base/ids.js';
 import { formatLabels } from '../../model/placement/selectors.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { nextStamp, type Stamp, STAMP_ZERO, stampMillis } from '../../model/timestamp.js';
-import { countBucketIntervals } from '../../model/vector/version-vector.js';
+import { countBucketIntervals, type VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_REMOTE_INTERVALS, MAX_SENT_INTERVALS } from '../../protocol/limits.js';
 import {
   createOmittedVector,
@@ -34,6 +34,10 @@ const INTERVAL_BYTES = 8;
  * often.
  */
 const CLUSTER_BYTES_PER_SECOND = 16 * 2 ** 10;
+/** Beyond this many members, the interval grows in proportion, so that each peer receives a constant rate. */
+const MEMBERS_PER_INTERVAL = 10;
+/** Writes for which no peer waits are announced this many times less often. */
+const UNAWAITED_INTERVALS = 12;
 /**
  * Limits how often this peer sends an immediate announcement to refute false information, such as a newer
  * record or a report that this peer is down. Further refutations wait for the regular interval, so that false
@@ -92,10 +96,7 @@ export class DurableWatermarkPublisher {
   wake(turn: Turn): void {
     if (this.#flushing || turn.now < this.nextWakeAt()) return;
     this.#checkAt = turn.now + this.#core.options.durableWatermarkIntervalMs;
-    const isIntervalOver = turn.now - this.#begunAt >= this.getIntervalMs();
-    const mayAnnounce = isIntervalOver || this.#maySkipInterval;
-    const hasUpdate = mayAnnounce && (this.#mustRefute || this.#hasChanged());
-    if (!hasUpdate && !this.#isUrgent(turn)) return;
+    if (!this.#isUpdateDue(turn) && !this.#isUrgent(turn)) return;
     this.#begunAt = turn.now;
     this.#maySkipInterval = false;
     this.#flushing = {
@@ -130,16 +131,40 @@ export class DurableWatermarkPublisher {
     return ageMs >= options.evictAfterMs / ANNOUNCEMENTS_BEFORE_EVICTION;
   }
 
-  #hasChanged(): boolean {
-    const { buckets } = this.#core;
+  #isUpdateDue({ now }: Turn): boolean {
+    if (this.#mustRefute || this.#haveCopiesChanged()) return true;
     const announced = new Map(this.#members.own?.vectors);
-    const announcedCopies = this.#members.own?.copies ?? [];
-    if (announcedCopies.join() !== listCopyStates(this.#core).join()) return true;
-    if (announced.size !== buckets.size) return true;
+    const elapsedMs = now - this.#begunAt;
+    const intervalMs = this.getIntervalMs();
     for (const [name, vector] of listVectorsToAnnounce(this.#core)) {
-      if (!announced.get(name)?.equals(vector)) return true;
+      const before = announced.get(name);
+      if (before?.equals(vector)) continue;
+      if (!before || this.#maySkipInterval || this.#isBeingHandedOver(name)) return true;
+      const intervals = this.#isAwaited(name, before) ? 1 : UNAWAITED_INTERVALS;
+      if (elapsedMs >= intervals * intervalMs) return true;
     }
     return false;
+  }
+
+  #haveCopiesChanged(): boolean {
+    const { vectors = [], copies = [] } = this.#members.own ?? {};
+    if (vectors.length !== this.#core.buckets.size) return true;
+    return copies.join() !== listCopyStates(this.#core).join();
+  }
+
+  /** A leaving copy is dropped only after the other holders have announced its writes. */
+  #isBeingHandedOver(name: BucketName): boolean {
+    return this.#core.placement.listCopies(name).some(({ state }) => state === 'leaving');
+  }
+
+  /** Whether other peers may need the new writes of a bucket to be announced. */
+  #isAwaited(name: BucketName, announced: VersionVector): boolean {
+    const { tombstones, gcWatermark } = this.#core.buckets.get(name) as BucketState;
+    // The first writes show that the bucket is in use (rule "meet before bootstrap").
+    if (announced.size === 0) return true;
+    // Only an announcement shows that this peer has the collected deletes (rule "outdated neighbour").
+    if (!gcWatermark.within(announced)) return true;
+    return tombstones > 0;
   }
 
   /**
@@ -147,12 +172,12 @@ export class DurableWatermarkPublisher {
    * interval.
    */
   getIntervalMs(): number {
-    const own = this.#members.own;
-    const bytes = own ? RECORD_BYTES + INTERVAL_BYTES * this.#sentIntervals : 0;
-    const totalBytes = bytes * this.#members.listActive().length;
+    const memberCount = this.#members.listActive().length;
+    const bytes = this.#members.own ? RECORD_BYTES + INTERVAL_BYTES * this.#sentIntervals : 0;
+    const sizeFactor = Math.max(1, memberCount / MEMBERS_PER_INTERVAL);
     return Math.max(
-      this.#core.options.durableWatermarkIntervalMs,
-      (1000 * totalBytes) / CLUSTER_BYTES_PER_SECOND,
+      sizeFactor * this.#core.options.durableWatermarkIntervalMs,
+      (1000 * bytes * memberCount) / CLUSTER_BYTES_PER_SECOND,
     );
   }
 

@@ -3,6 +3,7 @@ import {
   type MemberRecord,
   isBanned,
   isDown,
+  isNews,
   getLatestStamp,
   maxStamp,
   hashMemberVersion,
@@ -70,6 +71,8 @@ export const ANNOUNCEMENTS_BEFORE_EVICTION = 8;
 export interface MembersObserver {
   /** Called when this peer has marked a member as down. */
   markedDown(turn: Turn, record: MemberRecord): void;
+  /** Called when a received record has changed in more than its vectors. */
+  learnedNews(turn: Turn, peer: PeerId): void;
   /** Called when a received copy of this peer's own member record is newer, or reports this peer as down. */
   contradicted(turn: Turn): void;
 }
@@ -245,6 +248,7 @@ export class MemberTable {
     this.#putRecord(down);
     turn.putMember(down);
     this.#observer.markedDown(turn, down);
+    turn.emit({ kind: 'memberDown', peer });
   }
 
   /** Whether the member was confirmed down and has not announced itself since. `false` for non-members. */
@@ -322,7 +326,10 @@ export class MemberTable {
     }
     for (const victim of victims) this.#displace(turn, victim, next);
     this.#replace(turn, previous, next);
-    if (next.peer === this.#core.self.peer && isDown(next)) this.#observer.contradicted(turn);
+    if (isNews(previous, next)) this.#observer.learnedNews(turn, next.peer);
+    if (!isDown(next)) return;
+    if (next.peer === this.#core.self.peer) this.#observer.contradicted(turn);
+    else if (previous && !isDown(previous)) turn.emit({ kind: 'memberDown', peer: next.peer });
   }
 
   #replace(turn: Turn, previous: MemberRecord | undefined, next: MemberRecord): void {

@@ -9,7 +9,7 @@ import {
   toMemberVersion,
 } from '../../protocol/member-records.js';
 import type { MembersMessage, RosterMessage } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, gossipLinks, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
 import type { MemberTable } from './member-table.js';
 import type { DepartedMembers } from './departed-members.js';
 import type { Turn } from '../core/turn.js';
@@ -44,6 +44,8 @@ const MESSAGE_INTERVALS = TARGET_PART_INTERVALS;
 const SEND_RATE = { burst: 2 ** 17, perMs: 1_000 };
 /** A response ends after this many intervals. The next roster requests the remaining records. */
 const RESPONSE_INTERVALS = 2 ** 20;
+/** News is collected for this long and then forwarded together, because peers often join or fail together. */
+const FORWARD_DELAY_MS = 100;
 
 interface LinkState {
   readonly link: Link;
@@ -54,6 +56,8 @@ interface LinkState {
   fullAt: number;
   /** The version of the local member table when the last roster was sent. */
   sentVersion: number;
+  /** Whether the remote peer has sent a roster since the link opened. */
+  hasRequested: boolean;
   /** Whether the remote peer has sent its records since the link opened. */
   hasResponded: boolean;
   /**
@@ -66,7 +70,7 @@ interface LinkState {
 
 /**
  * Replicates member records. A member sends its own record directly to its neighbours, and anti-entropy
- * spreads it from there.
+ * spreads it from there. In a partial view, peers also forward the news in a record, such as a join or a failure.
  *
  * When two peers have different records, one of them sends a *roster*, which lists its record versions. The
  * other peer responds with the records that are newer. The first roster on a link lists every member. Most
@@ -80,6 +84,9 @@ export class MembershipSync {
   /** The link on which this peer is waiting for a response. */
   #pendingLink: LinkId | undefined;
   #deadline = 0;
+  /** The members whose records are forwarded at `#forwardAt`. */
+  readonly #news = new Set<PeerId>();
+  #forwardAt = Infinity;
 
   constructor(core: ReplicaCore, members: MemberTable, departed: DepartedMembers) {
     this.#core = core;
@@ -105,6 +112,7 @@ export class MembershipSync {
         requestedAt: now - REQUEST_INTERVAL_MS,
         fullAt: -Infinity,
         sentVersion: 0,
+        hasRequested: false,
         hasResponded: false,
         remoteVersions: new Map(),
         budget: new TokenBucket(now, SEND_RATE),
@@ -119,14 +127,40 @@ export class MembershipSync {
     const state = this.#getState(turn, link);
     if (turn.now - state.requestedAt < REQUEST_INTERVAL_MS) return;
     state.needsRecords = true;
-    this.wake(turn);
+    this.#requestNext(turn);
+  }
+
+  /** Schedules a record to be sent to the neighbours that lack it. In a full mesh, its source reaches them all. */
+  forward({ now }: Turn, peer: PeerId): void {
+    if (!this.#core.isPartialView) return;
+    this.#news.add(peer);
+    this.#forwardAt = Math.min(this.#forwardAt, now + this.#core.random.jitter(FORWARD_DELAY_MS));
+  }
+
+  wake(turn: Turn): void {
+    if (turn.now >= this.#forwardAt) this.#forwardNews(turn);
+    this.#requestNext(turn);
+  }
+
+  #forwardNews(turn: Turn): void {
+    const records = [...this.#news].flatMap((peer) => this.#members.get(peer) ?? []);
+    this.#news.clear();
+    this.#forwardAt = Infinity;
+    for (const link of gossipLinks(this.#core)) {
+      const { hasRequested, remoteVersions } = this.#getState(turn, link);
+      // A new neighbour gets the records in the response to its first roster.
+      if (!hasRequested || !canPush(link)) continue;
+      const lacking = records.filter((record) => hasNewerStamps(record, remoteVersions.get(record.peer)));
+      if (lacking.length === 0) continue;
+      for (const part of splitIntoMessages(limitResponse(lacking))) this.#send(turn, link, part);
+    }
   }
 
   /**
    * Sends a roster to the neighbour that was asked least recently. Only one neighbour is asked at a time, to
    * avoid receiving the same records several times.
    */
-  wake(turn: Turn): void {
+  #requestNext(turn: Turn): void {
     if (this.#pendingLink !== undefined && turn.now < this.#deadline) return;
     const waiting = [...this.#states.values()].filter(
       ({ needsRecords, link }) => needsRecords && !link.closing,
@@ -148,7 +182,7 @@ export class MembershipSync {
   #finishRequest(turn: Turn, link: LinkId): void {
     if (this.#pendingLink !== link) return;
     this.#pendingLink = undefined;
-    this.wake(turn);
+    this.#requestNext(turn);
   }
 
   /**
@@ -158,6 +192,7 @@ export class MembershipSync {
   onRoster(turn: Turn, link: Link, { full, members }: RosterMessage): void {
     const state = this.#getState(turn, link);
     const { remoteVersions, budget } = state;
+    state.hasRequested = true;
     if (full) remoteVersions.clear();
     for (const version of members) {
       recordRemoteVersion(state, version);
@@ -196,12 +231,12 @@ export class MembershipSync {
     if (isLast) this.#finishRequest(turn, link.id);
   }
 
-  /**
-   * Sends a record to all neighbours immediately. They do not forward it, which avoids a flood. Anti-entropy
-   * spreads it to the other peers.
-   */
+  /** Sends a record to the neighbours immediately. */
   publish(turn: Turn, record: MemberRecord): void {
     for (const link of activeLinks(this.#core)) {
+      // A neighbour that hands over a copy waits for the announcements of the other holders.
+      const isHandingOver = [...link.shared.values()].includes('leaving');
+      if (isOnDemand(this.#core, link) && !isHandingOver) continue;
       if (canPush(link)) this.#send(turn, link, [record]);
     }
   }
@@ -211,13 +246,14 @@ export class MembershipSync {
    * have the record.
    */
   publishVersion(turn: Turn, record: MemberRecord): void {
-    for (const link of activeLinks(this.#core)) {
+    for (const link of gossipLinks(this.#core)) {
       if (canPush(link)) turn.send(link, { type: 'roster', full: false, members: [toMemberVersion(record)] });
     }
   }
 
   nextWakeAt(): number {
-    return this.#pendingLink === undefined ? Infinity : this.#deadline;
+    const timeoutAt = this.#pendingLink === undefined ? Infinity : this.#deadline;
+    return Math.min(timeoutAt, this.#forwardAt);
   }
 
   /**

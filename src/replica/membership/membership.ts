@@ -47,6 +47,7 @@ export class Membership implements Component {
   constructor(core: ReplicaCore, stored: readonly MemberRecord[], listVoters: () => PeerId[]) {
     const members = new MemberTable(core, stored, {
       markedDown: (turn, record) => sync.publishVersion(turn, record),
+      learnedNews: (turn, peer) => sync.forward(turn, peer),
       contradicted: (turn) => publisher.refute(turn.now),
     });
     this.#departed = new DepartedMembers(core, members, listVoters);

@@ -63,6 +63,7 @@ export class PubSub implements Component {
 
   #receive(turn: Turn, link: Link, message: Topic): void {
     if (!this.#transient.accept(turn, link, message)) return;
+    link.publishedAt = turn.now;
     if (!isJson(message.message)) {
       turn.reportViolation(link, 'topic message is not valid JSON');
       return;

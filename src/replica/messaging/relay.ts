@@ -1,5 +1,5 @@
 import { CATALOG_BUCKET, type PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
+import { isClosedAsSurplus, type Link } from '../../protocol/link-state.js';
 import type { Component, EventListeners, InputHandlers, MessageHandlers } from '../core/component.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
@@ -32,7 +32,7 @@ export class Relay implements Component {
       const link = this.#core.links.get(id);
       if (!link || link.closing) {
         // A `null` payload reports that the link has closed.
-        turn.deliver({ link: id, payload: null });
+        turn.deliver({ link: id, payload: null, isSurplus: link !== undefined && isClosedAsSurplus(link) });
         return;
       }
       this.#use(turn, link);
@@ -48,7 +48,10 @@ export class Relay implements Component {
 
   readonly on: EventListeners = {
     unlinked: (turn, { link }) => {
-      if (this.#used.has(link)) turn.deliver({ link: link.id, payload: null });
+      if (!this.#used.has(link)) return;
+      turn.deliver({ link: link.id, payload: null, isSurplus: isClosedAsSurplus(link) });
+      // The next call dials again. A pin would make this peer redial a dead holder until the pin ends.
+      if (link.hello && this.#pinned.delete(link.hello.peer)) this.#publish(turn);
     },
   };
 
@@ -58,6 +61,7 @@ export class Relay implements Component {
 
   #use(turn: Turn, link: Link): void {
     this.#used.add(link);
+    link.calledAt = turn.now;
     if (link.hello) this.#pin(turn, link.hello.peer);
   }
 

@@ -7,7 +7,7 @@ import { encodeMessage } from '../../protocol/codec.js';
 import { MAX_HOPS, MAX_MEMBERS, MAX_SUMMARY_BYTES } from '../../protocol/limits.js';
 import { type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import { gossipLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { MessageHandlers, InputHandlers, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
@@ -83,7 +83,7 @@ export class ScatterGather implements Component {
 
   #flood(turn: Turn, request: StatusRequest, from?: Link): void {
     const bytes = encodeMessage(request);
-    for (const link of activeLinks(this.#core)) {
+    for (const link of gossipLinks(this.#core)) {
       if (link !== from) trySend(turn, link, bytes);
     }
   }

@@ -1,10 +1,10 @@
 import type { PeerSessionId } from '../../model/base/ids.js';
 import { add, has, type Intervals, NO_INTERVALS } from '../../model/base/intervals.js';
 import { encodeMessage } from '../../protocol/codec.js';
-import { MAX_HOPS } from '../../protocol/limits.js';
+import { MAX_HOPS, MAX_SENDERS } from '../../protocol/limits.js';
 import { canPush, type Link, tryAdmitControl } from '../../protocol/link-state.js';
 import type { PeerMessage, TransientHeader } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
+import { gossipLinks, type ReplicaCore, isFullMesh } from '../core/replica-core.js';
 import type { MessageHandlers, EventListeners, Component } from '../core/component.js';
 import { trySpend } from '../core/rate-limits.js';
 import type { Turn } from '../core/turn.js';
@@ -103,8 +103,10 @@ export class TransientBroadcast implements Component {
         }
         this.#subscribe(turn, link, missed);
       },
-      subscribeSender: (_turn, link, { senders, wanted }) => {
+      subscribeSender: (turn, link, { senders, wanted }) => {
         for (const id of senders) this.#senders.get(id)?.wanted.set(link, wanted);
+        // A parent that subscribes to its child has lost its own path to the sender.
+        if (wanted) this.#leaveParent(turn, link, senders);
       },
     };
     this.on = { unlinked: (turn, { link }) => this.#onLinkDown(turn, link) };
@@ -185,21 +187,28 @@ export class TransientBroadcast implements Component {
     turn.send(link, { type: 'subscribeSender', senders, wanted: true });
   }
 
-  /**
-   * Handles a closed link. For each sender whose messages came over that link, this peer subscribes to all
-   * neighbours. Normal pruning then selects a new parent.
-   */
   #onLinkDown(turn: Turn, link: Link): void {
-    const orphans: PeerSessionId[] = [];
-    for (const [id, sender] of this.#senders) {
+    for (const sender of this.#senders.values()) {
       sender.wanted.delete(link);
       sender.pruned.delete(link);
-      if (sender.parent !== link) continue;
+    }
+    this.#leaveParent(turn, link, this.#senders.keys());
+  }
+
+  /** Subscribes to all other neighbours for the senders whose parent is `link`. Pruning then selects a new parent. */
+  #leaveParent(turn: Turn, link: Link, ids: Iterable<PeerSessionId>): void {
+    const orphans: PeerSessionId[] = [];
+    for (const id of ids) {
+      const sender = this.#senders.get(id);
+      if (sender?.parent !== link) continue;
       sender.parent = undefined;
       sender.level = Infinity;
-      if (turn.now - sender.at <= QUIET_MS && orphans.length < MAX_COMPARED) orphans.push(id);
+      if (orphans.length < MAX_SENDERS) orphans.push(id);
     }
-    for (const neighbour of activeLinks(this.#core)) this.#subscribe(turn, neighbour, orphans);
+    if (orphans.length === 0) return;
+    for (const neighbour of gossipLinks(this.#core)) {
+      if (neighbour !== link) this.#subscribe(turn, neighbour, orphans);
+    }
   }
 
   /**
@@ -214,9 +223,9 @@ export class TransientBroadcast implements Component {
   listTargets(turn: Turn, message: TransientMessage, from: Link | undefined): Link[] {
     const wanted = this.#get(turn, message.sender)?.wanted;
     // In a full mesh, every peer gets the message directly from the sender.
-    const hasReachedAll = from !== undefined && message.hops <= 1 && this.#isFullMesh();
+    const hasReachedAll = from !== undefined && message.hops <= 1 && isFullMesh(this.#core);
     const isWantedByDefault = !hasReachedAll;
-    return activeLinks(this.#core).filter(
+    return gossipLinks(this.#core).filter(
       (link) => link !== from && (wanted?.get(link) ?? isWantedByDefault),
     );
   }
@@ -235,12 +244,9 @@ export class TransientBroadcast implements Component {
       bytes ??= encodeMessage({ ...message, hops });
       // The heartbeats of this host are too few to need a limit.
       if (isHeartbeat && from && !tryAdmitControl(link, bytes.length)) continue;
+      if (message.type === 'topic') link.publishedAt = turn.now;
       turn.sendBytes(link, bytes);
     }
-  }
-
-  #isFullMesh(): boolean {
-    return !this.#core.isPartialView && isFullMesh(this.#core);
   }
 
   /** Returns the link on which a sender's messages arrive. A response takes that link back. */
@@ -255,7 +261,7 @@ export class TransientBroadcast implements Component {
    */
   wake(turn: Turn): void {
     if (turn.now < this.#compareAt) return;
-    const links = activeLinks(this.#core);
+    const links = gossipLinks(this.#core);
     const link = links.length > 0 ? links[this.#nextLinkIndex % links.length] : undefined;
     this.#nextLinkIndex++;
     const senders: [PeerSessionId, number][] = [];

@@ -1,5 +1,9 @@
+import { isCanonicalUrl } from '../../model/base/address-checks.js';
+import { getBackoffMs } from '../../model/base/backoff.js';
 import { explainLinkFailure, type LinkFailure } from '../../model/links/link-failure.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
+import type { Link } from '../../protocol/link-state.js';
+import { isDown } from '../../protocol/member-records.js';
 import { activeLinks, type ReplicaCore, linkedPeers } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { Liveness } from './failure-detector.js';
@@ -13,7 +17,11 @@ const MAX_DIALS = 16;
  */
 const MAX_URGENT_DIALS = 8;
 /** In a partial view, a peer with enough links still dials one more address at about this interval. */
-const RENEW_MS = 60_000;
+const RENEWAL_BACKOFF = { firstMs: 60_000, maxMs: 960_000 };
+/** In a partial view, a peer dials one of the members that are down at about this interval. */
+const RECONNECT_MS = 60_000;
+/** In a partial view, the minimum interval between two dials of unreached seeds. A config may list every peer. */
+const SEED_INTERVAL_MS = 1_000;
 /**
  * In a partial view, a verified address is removed after this many failed dials. An unverified address is
  * removed after a single failure.
@@ -44,10 +52,17 @@ function takeEarliest(candidates: KnownAddress[], count: number, now: number): K
   return candidates.sort((a, b) => getDialAt(a) - getDialAt(b)).slice(0, count);
 }
 
+/** Makes an on-demand link a part of the partial view. Both ends of the link do this. */
+export function addToView(turn: Turn, link: Link): void {
+  if (!link.isOnDemand) return;
+  link.isOnDemand = false;
+  turn.emit({ kind: 'resumed', link, isOlder: true });
+}
+
 /**
  * Decides which addresses to dial. In a full mesh, it dials every address. In a partial view, it dials random
- * addresses until this peer has enough links, and then occasionally dials one more. That extra dial replaces
- * old links over time, tests addresses, and reconnects the two sides after a long partition.
+ * addresses until this peer has enough links. Two rare dials follow: a *renewal* mixes the links and tests an
+ * address, and a *reconnection* tries a member that is down, which rejoins the sides of a partition.
  */
 export class Dialer {
   readonly #core: ReplicaCore;
@@ -55,7 +70,12 @@ export class Dialer {
   readonly #liveness: Liveness;
   /** The number of consecutive failed dials. The more dials fail, the more are started in parallel. */
   #consecutiveFailures = 0;
-  #renewAt = 0;
+  /** The number of renewals since the last sign that the cluster has changed. */
+  #renewals = 0;
+  #renewAt: number | undefined;
+  #reconnectAt: number | undefined;
+  #downMembers = 0;
+  #seedAt = 0;
 
   constructor(core: ReplicaCore, view: PartialView, liveness: Liveness) {
     this.#core = core;
@@ -65,54 +85,122 @@ export class Dialer {
 
   /** Starts the dials that are due, and returns the time at which the next dial is due. */
   wake(turn: Turn): number {
-    const { addresses, random } = this.#core;
-    const isRenewing = this.#core.isPartialView && turn.now >= this.#renewAt;
-    // The first renewal only starts the timer.
-    const isTimerStarted = this.#renewAt > 0;
-    const needsExtraDial = isRenewing && isTimerStarted;
+    return this.#core.isPartialView ? this.#fillView(turn) : this.#fillMesh(turn);
+  }
+
+  #fillMesh(turn: Turn): number {
+    const slots = Math.min(MAX_DIALS, this.#core.options.links - activeLinks(this.#core).length);
+    const freeSlots = slots - this.#listDialing().length;
+    return this.#dialDue(turn, takeEarliest(this.#listIdle(), freeSlots, turn.now));
+  }
+
+  #fillView(turn: Turn): number {
+    const { now } = turn;
+    const { random } = this.#core;
+    this.#renewAt ??= now + random.jitter(RENEWAL_BACKOFF.firstMs);
+    this.#reconnectAt ??= now + random.jitter(RECONNECT_MS);
+    if (now >= this.#reconnectAt) this.#reconnect(turn);
+    const idle = this.#listIdle();
+    random.shuffle(idle);
+    const urgentAt = this.#dialUrgent(turn, idle);
+    const seedAt = this.#dialSeed(turn, idle);
+    const regularAt = this.#dialRegular(turn, idle, now >= this.#renewAt);
+    if (now >= this.#renewAt) {
+      this.#renewals++;
+      this.#renewAt = now + random.jitter(getBackoffMs(RENEWAL_BACKOFF, this.#renewals + 1));
+    }
+    return Math.min(urgentAt, seedAt, regularAt, this.#renewAt, this.#reconnectAt);
+  }
+
+  #listIdle(): KnownAddress[] {
+    return [...this.#core.addresses.idle(linkedPeers(this.#core))];
+  }
+
+  #listDialing(): KnownAddress[] {
+    return [...this.#core.addresses.active()].filter((address) => address.dialing);
+  }
+
+  /** Dials the addresses that are due, and returns the time at which the first of the others is due. */
+  #dialDue(turn: Turn, addresses: readonly KnownAddress[]): number {
     let next = Infinity;
-    for (const { record, dueAt } of this.#selectAddresses(turn.now, needsExtraDial)) {
+    for (const { record, dueAt } of addresses) {
       if (dueAt > turn.now) {
         next = Math.min(next, dueAt);
       } else {
-        addresses.dialStarted(record.url);
+        this.#core.addresses.dialStarted(record.url);
         turn.dial(record.url);
       }
     }
-    if (isRenewing) this.#renewAt = turn.now + random.jitter(RENEW_MS);
-    return this.#core.isPartialView ? Math.min(next, this.#renewAt) : next;
+    return next;
   }
 
-  /**
-   * Returns the addresses to dial next. Some of them may not be due yet.
-   * @param isRenewing if true, selects at least one address even if this peer has enough links
-   */
-  #selectAddresses(now: number, isRenewing: boolean): KnownAddress[] {
-    const { addresses, options, random } = this.#core;
-    const dialing = [...addresses.active()].filter((address) => address.dialing);
-    const idle = [...addresses.idle(linkedPeers(this.#core))];
-    if (!this.#core.isPartialView) {
-      const slots = Math.min(MAX_DIALS, options.links - activeLinks(this.#core).length);
-      return takeEarliest(idle, slots - dialing.length, now);
-    }
-    random.shuffle(idle);
+  #dialUrgent(turn: Turn, idle: readonly KnownAddress[]): number {
     const isUrgent = (address: KnownAddress): boolean => this.#isUrgent(address);
-    const urgentDials = dialing.filter(isUrgent).length;
-    const urgent = takeEarliest(idle.filter(isUrgent), MAX_URGENT_DIALS - urgentDials, now);
+    const dialing = this.#listDialing();
+    const slots = Math.min(MAX_URGENT_DIALS - dialing.filter(isUrgent).length, MAX_DIALS - dialing.length);
+    return this.#dialDue(turn, takeEarliest(idle.filter(isUrgent), slots, turn.now));
+  }
 
-    // Unreached seeds are dialled one at a time.
+  /** Unreached seeds are dialled one at a time. */
+  #dialSeed(turn: Turn, idle: readonly KnownAddress[]): number {
     const isUnreachedSeed = (address: KnownAddress): boolean => this.#isUnreachedSeed(address);
-    const seeds = dialing.some(isUnreachedSeed) ? [] : takeEarliest(idle.filter(isUnreachedSeed), 1, now);
+    if (this.#listDialing().some(isUnreachedSeed)) return Infinity;
+    const unreached = idle.filter((address) => !address.dialing && isUnreachedSeed(address));
+    const seeds = takeEarliest(unreached, 1, turn.now);
+    if (seeds.length === 0) return Infinity;
+    if (turn.now < this.#seedAt) return this.#seedAt;
+    const dueAt = this.#dialDue(turn, seeds);
+    if (dueAt === Infinity) this.#seedAt = turn.now + SEED_INTERVAL_MS;
+    return dueAt;
+  }
 
-    const regularDials = dialing.length - urgentDials;
-    let missing = this.#countMissingLinks() - regularDials;
-    if (isRenewing) missing = Math.max(missing, 1);
-    const candidates = idle.filter((address) => !isUrgent(address) && this.#isCandidate(address));
-    const regular = takeEarliest(candidates, missing, now);
+  /** @param isRenewing whether to dial an address even if this peer has enough links */
+  #dialRegular(turn: Turn, idle: readonly KnownAddress[], isRenewing: boolean): number {
+    const dialing = this.#listDialing();
+    const regularDials = dialing.filter((address) => !this.#isUrgent(address)).length;
+    const missing = this.#countMissingLinks() - regularDials;
+    // A view that keeps more links than its target has no link that it could close.
+    const renewals = isRenewing && this.#view.linkCount <= this.#view.degree ? 1 : 0;
+    const count = Math.min(Math.max(missing, renewals), MAX_DIALS - dialing.length);
+    if (count <= 0) return Infinity;
+    const candidates = idle.filter((address) => this.#isCandidate(address));
+    const selected = takeEarliest(candidates, count, turn.now);
+    const due = selected.filter(({ dueAt }) => dueAt <= turn.now);
+    if (regularDials + due.length === 0) this.#adoptOnDemandLinks(turn);
+    return this.#dialDue(turn, selected);
+  }
 
-    const wanted = new Set([...urgent, ...seeds, ...regular]);
-    const freeSlots = Math.max(0, MAX_DIALS - dialing.length);
-    return [...wanted].slice(0, freeSlots);
+  /** Fills the view from the on-demand links. A peer that calls many others may have no other peer to dial. */
+  #adoptOnDemandLinks(turn: Turn): void {
+    const links = activeLinks(this.#core).filter(({ isOnDemand, hello }) => isOnDemand && !hello?.temporary);
+    this.#core.random.shuffle(links);
+    for (const link of links) {
+      if (this.#view.linkCount >= this.#view.minLinks) return;
+      turn.send(link, { type: 'joinView' });
+      addToView(turn, link);
+    }
+  }
+
+  #reconnect(turn: Turn): void {
+    const { addresses, members, random } = this.#core;
+    this.#reconnectAt = turn.now + random.jitter(RECONNECT_MS);
+    const down = members.listActive().filter(isDown);
+    // The sides of a healed partition are joined by only a few links.
+    if (down.length < this.#downMembers) this.#renewSoon(turn.now);
+    this.#downMembers = down.length;
+    const member = random.pick(down);
+    if (!member?.url || !isCanonicalUrl(member.url)) return;
+    addresses.learn(member.url, member.peer, member.name);
+    const idle = this.#listIdle().filter(({ record }) => record.url === member.url);
+    this.#dialDue(turn, idle);
+  }
+
+  #renewSoon(now: number): void {
+    this.#renewals = 0;
+    this.#renewAt = Math.min(
+      this.#renewAt ?? Infinity,
+      now + this.#core.random.jitter(RENEWAL_BACKOFF.firstMs),
+    );
   }
 
   /**
@@ -130,12 +218,20 @@ export class Dialer {
    * retried forever, because a peer may later start there with no seed addresses of its own. That peer can
    * join only by being dialled.
    */
-  #isUnreachedSeed({ record: { id, source } }: KnownAddress): boolean {
-    if (source === 'gossip') return false;
-    return id === undefined || this.#liveness.isDown(id);
+  #isUnreachedSeed({ record, hasAnswered, lastFailure }: KnownAddress): boolean {
+    if (record.source === 'gossip') return false;
+    // The seed has answered, but this peer had no room for the link.
+    if (hasAnswered && !lastFailure && record.id === undefined) return false;
+    const { members } = this.#core;
+    const peer = record.id ?? members.listActive().find(({ url }) => url === record.url)?.peer;
+    if (peer === undefined || this.#liveness.isDown(peer)) return true;
+    // No peer reports the failure of a peer that is not a member.
+    return lastFailure !== undefined && !members.get(peer);
   }
 
-  #isCandidate({ record: { id, source } }: KnownAddress): boolean {
+  #isCandidate(address: KnownAddress): boolean {
+    if (address.dialing || this.#isUrgent(address)) return false;
+    const { id, source } = address.record;
     // A seed is dialled even if its peer is down.
     if (source !== 'gossip') return true;
     return id === undefined || !this.#liveness.isDown(id);
@@ -160,6 +256,8 @@ export class Dialer {
     addresses.dialFailed(url, now);
     const address = addresses.get(url);
     if (!address) return;
+    // Other addresses may be stale too, and only renewals test them.
+    if (this.#core.isPartialView && address.failures === 1) this.#renewSoon(now);
     const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;
     const hasFailedTooOften = this.#core.isPartialView && address.failures >= maxFailures;
     if (address.record.temporary || hasFailedTooOften || this.#isAbandoned(address, now)) {

@@ -59,7 +59,7 @@ interface Suspicion {
    * time is set once other peers report that they still hear from the suspect.
    */
   closeAt: number;
-  /** Whether a dial has failed at a verified address of the suspect. */
+  /** Whether a dial has failed at an address of the suspect. */
   isUnreachable: boolean;
   /**
    * Set once this peer has declared the suspect down. The verdict lasts until the time `until`, or until the
@@ -89,7 +89,8 @@ export class FailureDetector implements Liveness {
   }
 
   /** Starts suspecting a peer, because it has not answered pings or its last link has closed. */
-  suspect(turn: Turn, { hello, heardAt }: Link): void {
+  suspect(turn: Turn, link: Link): void {
+    const { hello, heardAt } = link;
     if (!hello) return;
     const { peer, name } = hello;
     const previous = this.#suspected.get(peer);
@@ -99,12 +100,14 @@ export class FailureDetector implements Liveness {
     const [oldest] = this.#suspected.keys();
     if (oldest !== undefined && this.#suspected.size >= MAX_SUSPICIONS) this.#suspected.delete(oldest);
     const since = this.#core.pauses.toAwakeTime(turn.now);
+    const { pingMs, pingTimeoutMs } = this.#core.options;
+    const silentSince = this.#heartbeat.isIdle(link) ? Math.max(heardAt, since - pingMs) : heardAt;
     this.#suspected.set(peer, {
       peer,
       name,
       since,
       heardAt,
-      deadline: heardAt + this.#core.options.pingTimeoutMs,
+      deadline: silentSince + pingTimeoutMs,
       round: undefined,
       roundAt: -Infinity,
       // The end of the first round doubles this to `FIRST_PAUSE_MS`.
@@ -119,7 +122,15 @@ export class FailureDetector implements Liveness {
   onLeave(turn: Turn, link: Link): void {
     this.suspect(turn, link);
     const suspicion = this.#suspected.get(link.hello?.peer as PeerId);
-    if (suspicion) this.#markDown(suspicion, this.#core.pauses.toAwakeTime(turn.now));
+    if (!suspicion) return;
+    // In a partial view, most peers have not received the goodbye.
+    if (this.#core.isPartialView) turn.emit({ kind: 'down', peer: suspicion.peer });
+    this.#markDown(suspicion, this.#core.pauses.toAwakeTime(turn.now));
+  }
+
+  /** A `hello` shows that a peer is alive, even if there is no room for its link. */
+  onHello(peer: PeerId): void {
+    this.#suspected.delete(peer);
   }
 
   #markDown(suspicion: Suspicion, awake: number): void {
@@ -153,7 +164,8 @@ export class FailureDetector implements Liveness {
     const awake = this.#core.pauses.toAwakeTime(turn.now);
     const suspectLink = findLink(this.#core, peer);
     const isSelf = peer === this.#core.self.peer;
-    const lastContact = suspectLink ?? this.#suspected.get(peer);
+    const isIdle = suspectLink !== undefined && this.#heartbeat.isIdle(suspectLink);
+    const lastContact = isIdle ? undefined : (suspectLink ?? this.#suspected.get(peer));
     const heardAt = isSelf ? awake : lastContact?.heardAt;
     if (suspectLink && awake - suspectLink.heardAt > RECENT_MS) this.#heartbeat.ping(turn, suspectLink);
     const heardMsAgo = heardAt === undefined ? null : Math.max(0, Math.round(awake - heardAt));
@@ -176,10 +188,8 @@ export class FailureDetector implements Liveness {
   }
 
   dialFailed(url: string): void {
-    const address = this.#core.addresses.get(url);
-    // An unverified address may be forged, so its failure proves nothing about the peer.
-    if (!address?.isVerified || address.record.id === undefined) return;
-    const suspicion = this.#suspected.get(address.record.id);
+    const peer = this.#core.addresses.get(url)?.record.id;
+    const suspicion = peer && this.#suspected.get(peer);
     if (suspicion) suspicion.isUnreachable = true;
   }
 

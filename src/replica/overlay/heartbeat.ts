@@ -2,7 +2,7 @@ import type { LinkId } from '../../model/base/ids.js';
 import type { Link, PendingPing } from '../../protocol/link-state.js';
 import type { Ping, Pong } from '../../protocol/messages.js';
 import { getClockOffset, CLOCK_JUMP_MS } from '../core/clock-offset.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import { activeLinks, isOnDemand, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { countWritesFromOthers } from '../sync/remote-vectors.js';
 
@@ -11,6 +11,8 @@ import { countWritesFromOthers } from '../sync/remote-vectors.js';
  * keep its round-trip time and clock offset up to date.
  */
 const MAX_PING_INTERVALS = 4;
+/** An idle on-demand link is pinged this many times less often. That still keeps it open in a NAT table. */
+const IDLE_PING_INTERVALS = 12;
 const MIN_CHECK_INTERVAL_MS = 1_000;
 /** This many response timeouts fit in `pingTimeoutMs`, which leaves time for two pings and the probes. */
 const TIMEOUTS_PER_VERDICT = 4;
@@ -63,12 +65,12 @@ export class Heartbeat {
 
   /** Sends the pings that are due and handles timeouts. Returns the next wake time. */
   wake(turn: Turn): number {
-    const { options, links, pauses } = this.#core;
+    const { links, pauses } = this.#core;
     const awake = pauses.toAwakeTime(turn.now);
     let next = Infinity;
     for (const link of links.values()) {
       if (!link.hello || link.closing) continue;
-      if (awake - link.heardAt >= options.pingTimeoutMs) {
+      if (awake >= this.#getCloseAt(link)) {
         turn.log('warn', 'heartbeat-timeout', `${link.hello.name} has stopped responding`, {
           peer: link.hello.peer,
         });
@@ -85,11 +87,7 @@ export class Heartbeat {
         }
       }
       if (turn.now >= this.#getNextPingAt(link)) this.ping(turn, link);
-      next = Math.min(
-        next,
-        this.#getNextPingAt(link),
-        pauses.toMonotonicTime(link.heardAt + options.pingTimeoutMs),
-      );
+      next = Math.min(next, this.#getNextPingAt(link), pauses.toMonotonicTime(this.#getCloseAt(link)));
       const overdueAt = link.ping ? this.#getPongDeadline(link, link.ping) : Infinity;
       // Do not schedule another wake-up for a ping timeout that has already been reported. As a result, this
       // peer may be slow to notice if the link goes silent a second time. That happens if traffic resumes
@@ -105,10 +103,25 @@ export class Heartbeat {
    * Returns when to send the next ping. Any received message postpones the ping, so on an idle link only one
    * end sends pings.
    */
-  #getNextPingAt({ pingSentAt, heardAt }: Link): number {
+  #getNextPingAt(link: Link): number {
     const { options, pauses } = this.#core;
-    const silentAt = Math.max(pingSentAt, pauses.toMonotonicTime(heardAt)) + options.pingMs;
-    return Math.min(silentAt, pingSentAt + MAX_PING_INTERVALS * options.pingMs);
+    const { pingSentAt, heardAt } = link;
+    const intervalMs = this.isIdle(link) ? IDLE_PING_INTERVALS * options.pingMs : options.pingMs;
+    const silentAt = Math.max(pingSentAt, pauses.toMonotonicTime(heardAt)) + intervalMs;
+    return Math.min(silentAt, pingSentAt + MAX_PING_INTERVALS * intervalMs);
+  }
+
+  /** Whether a link is on demand, and has answered everything that this peer has sent. Its silence is normal. */
+  isIdle(link: Link): boolean {
+    if (!isOnDemand(this.#core, link) || link.ping) return false;
+    return link.flow.sent === link.pingedBytes;
+  }
+
+  /** Returns when a silent link is closed, in awake time. Silence counts from one interval before the ping. */
+  #getCloseAt({ ping, heardAt }: Link): number {
+    if (!ping) return Infinity;
+    const { pingMs, pingTimeoutMs } = this.#core.options;
+    return Math.max(heardAt, ping.awakeAt - pingMs) + pingTimeoutMs;
   }
 
   /** Returns when a ping times out, in awake time (which excludes local pauses). */
@@ -134,10 +147,13 @@ export class Heartbeat {
     link.confirmedWrites ??= writeCount;
     link.ping ??= { id: ++this.#lastPing, sentAt: turn.now, awakeAt, repeatedAt: undefined, writeCount };
     turn.send(link, { type: 'ping', id: link.ping.id, clock: turn.wall });
+    link.pingedBytes = link.flow.sent;
   }
 
   onPing(turn: Turn, link: Link, message: Ping): void {
+    const wasIdle = this.isIdle(link);
     turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
+    if (wasIdle) link.pingedBytes = link.flow.sent;
   }
 
   onPong(turn: Turn, link: Link, message: Pong): void {

@@ -3,7 +3,7 @@ import { isTrusted } from '../../protocol/authenticated-peer-identity.js';
 import { checkHello, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import { LogThrottle } from '../core/rate-limits.js';
-import { activeLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
+import { activeLinks, gossipLinks, type ReplicaCore, buildDigest } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import type { BanList } from './ban-list.js';
 import { checkGeneration, findEmptyAt } from './generation-check.js';
@@ -74,7 +74,7 @@ export class HelloValidator {
       clock: wall,
       version: options.version,
       buckets: buckets.map((bucket) => ({ ...buildDigest(bucket), policy: bucket.policy.name })),
-      links: activeLinks(this.#core).length,
+      links: gossipLinks(this.#core).length,
       partialViewPeers: this.#view.advertisedPeerCount,
       ...(large.length > 0 && { large: large.map(({ name }) => name) }),
       ...(options.temporary && { temporary: true }),

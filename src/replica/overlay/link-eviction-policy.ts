@@ -1,6 +1,5 @@
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
-import type { PeerId } from '../../model/base/ids.js';
-import type { Link } from '../../protocol/link-state.js';
+import { CALL_PROTECTION_MS, type Link } from '../../protocol/link-state.js';
 import type { Hello } from '../../protocol/messages.js';
 import type { ReplicaCore } from '../core/replica-core.js';
 import { trySpend } from '../core/rate-limits.js';
@@ -15,6 +14,8 @@ export const NEW_LINK_MS = 5_000;
  * seconds.
  */
 const EVICTION_RATE: Rate = { burst: 16, perMs: 1 / 2_000 };
+/** A link counts as part of a topic's tree for this long after its last message. */
+const TOPIC_USE_MS = 60_000;
 /** The share of a partial view that is reserved for peers without a dialable address. */
 const UNDIALABLE_SHARE = 0.25;
 
@@ -42,16 +43,9 @@ export class LinkEvictionPolicy {
     this.#limits = limits;
   }
 
-  /**
-   * Returns the links that count towards the limits. Links that a bucket needs at either end are
-   * exempt. So are links to temporary peers, which cannot replace a closed link by linking to each other.
-   */
-  listUnpinned(active: readonly Link[]): Link[] {
-    return active.filter((link) => isInView(link) && !this.#isPinned(link));
-  }
-
-  #isPinned({ hello }: Link): boolean {
-    return this.#core.addresses.isPinned(hello?.peer);
+  /** Whether a bucket or a call needs a link. Such a link is never closed to make room. */
+  #isNeeded({ hello, calledAt }: Link, now: number): boolean {
+    return now - calledAt < CALL_PROTECTION_MS || this.#core.addresses.isPinned(hello?.peer);
   }
 
   /**
@@ -65,78 +59,82 @@ export class LinkEvictionPolicy {
     return dialable + Math.min(undialable, reservedSlots);
   }
 
-  /** Returns the link to close to make room for a new link, or `undefined` if no link may be closed. */
-  pickVictim(link: Link, hello: Hello, active: readonly Link[], now: number): Link | undefined {
-    const { random } = this.#core;
+  /**
+   * Decides what happens to a new link if the view is full.
+   * @returns `free`, `full`, or the existing link that must be closed
+   */
+  makeRoom(link: Link, hello: Hello, active: readonly Link[], now: number): 'free' | 'full' | Link {
+    const { addresses, options } = this.#core;
     const isRemoteIsolated = hello.links === 0;
-    const isUrgent =
-      isRemoteIsolated || link.direction === 'out' || this.#core.addresses.isPinned(hello.peer);
-    const { dialable, undialable } = this.#listEvictable(active);
+    const isUrgent = isRemoteIsolated || link.direction === 'out' || addresses.isPinned(hello.peer);
+    const { dialable, undialable } = this.#listEvictable(active, now);
     const outranksUndialable = isUrgent || canBeDialled(link, hello);
     if (outranksUndialable && undialable.length > 0) {
-      if (!trySpend(this.#undialableEvictions, now, 1)) return undefined;
-      return random.pick(undialable);
+      return trySpend(this.#undialableEvictions, now, 1) ? this.#pickVictim(undialable, now) : 'full';
     }
     // The remote peer has other links, so it can look for a free slot elsewhere.
-    if (!isUrgent) return undefined;
+    if (!isUrgent) return 'full';
+    if (!trySpend(this.#evictions, now, 1)) return 'full';
     // The oldest links lose their protection if there are no others.
-    const candidates = dialable.length > 0 ? dialable : this.#listDiscovered(active).dialable;
-    if (candidates.length === 0) return undefined;
-    if (!trySpend(this.#evictions, now, 1)) return undefined;
-    return random.pick(this.#preferEstablished(candidates, now));
+    const candidates = dialable.length > 0 ? dialable : this.#listUnneeded(active, now).dialable;
+    if (candidates.length > 0) return this.#pickVictim(candidates, now);
+    // Calls must not keep a new peer out. The view shrinks again when they have ended.
+    return active.length < options.links ? 'free' : 'full';
   }
 
   /** Returns an on-demand link that is no longer needed, or a random link if this peer has too many. */
   pickSurplus(active: readonly Link[], now: number): Link | undefined {
     // Only the peer that has dialled an on-demand link knows when its need ends.
     const unused = active.find(
-      (link) => link.isOnDemand && link.direction === 'out' && !this.#isPinned(link),
+      (link) => link.isOnDemand && link.direction === 'out' && !this.#isNeeded(link, now),
     );
     if (unused) return unused;
-    const { random } = this.#core;
     const { degree, maxLinks } = this.#limits;
-    const { dialable, undialable } = this.#listEvictable(active);
-    const isTooMany = this.countLinks(this.listUnpinned(active)) > degree && dialable.length > 0;
-    if (isTooMany) return random.pick(this.#preferEstablished(dialable, now));
-    return this.listUnpinned(active).length > maxLinks ? random.pick(undialable) : undefined;
+    const { dialable, undialable } = this.#listEvictable(active, now);
+    const view = active.filter(isInView);
+    const isOverLimit = view.length > maxLinks;
+    // Closing a link loses the topic messages in transit, which a smaller view is not worth.
+    const candidates = isOverLimit ? dialable : dialable.filter((link) => !carriesTopics(link, now));
+    if (this.countLinks(view) > degree && candidates.length > 0) return this.#pickVictim(candidates, now);
+    return isOverLimit && undialable.length > 0 ? this.#pickVictim(undialable, now) : undefined;
   }
 
-  #preferEstablished(links: Link[], now: number): Link[] {
-    const established = links.filter(({ openedAt }) => now - openedAt > NEW_LINK_MS);
-    return established.length > 0 ? established : links;
+  /** Picks one of the links, preferably one that is established and carries no topics. */
+  #pickVictim(links: Link[], now: number): Link {
+    const established = preferMatching(links, ({ openedAt }) => now - openedAt > NEW_LINK_MS);
+    const unused = preferMatching(established, (link) => !carriesTopics(link, now));
+    return this.#core.random.pick(unused) as Link;
   }
 
-  #listEvictable(active: readonly Link[]): LinksByDialability {
+  #listEvictable(active: readonly Link[], now: number): LinksByDialability {
     const { degree } = this.#limits;
-    const { dialable, undialable } = this.#listDiscovered(active);
+    const { dialable, undialable } = this.#listUnneeded(active, now);
     // The oldest links of each kind are protected.
     const protectedDialable = Math.floor(degree / 2);
     const protectedUndialable = Math.max(1, Math.floor(UNDIALABLE_SHARE * degree));
     return { dialable: dialable.slice(protectedDialable), undialable: undialable.slice(protectedUndialable) };
   }
 
-  /** Returns the unpinned links, oldest first. Links to seed peers are left out. */
-  #listDiscovered(active: readonly Link[]): LinksByDialability {
-    const seeds = this.#listSeedPeers();
-    const links = this.listUnpinned(active).filter(({ hello }) => hello && !seeds.has(hello.peer));
+  /** Returns the links of the view that no bucket or call needs, oldest first. */
+  #listUnneeded(active: readonly Link[], now: number): LinksByDialability {
+    const links = active.filter((link) => isInView(link) && !this.#isNeeded(link, now));
     links.sort((a, b) => a.openedAt - b.openedAt);
     return {
       dialable: links.filter((link) => canBeDialled(link)),
       undialable: links.filter((link) => !canBeDialled(link)),
     };
   }
-
-  /** Returns the peers whose addresses came from the config or from `addPeer`. */
-  #listSeedPeers(): Set<PeerId> {
-    const seeds = new Set<PeerId>();
-    for (const { record } of this.#core.addresses.active()) {
-      if (record.source !== 'gossip' && record.id !== undefined) seeds.add(record.id);
-    }
-    return seeds;
-  }
 }
 
-/** Whether a link belongs to the active view. */
+const carriesTopics = ({ publishedAt }: Link, now: number): boolean => now - publishedAt < TOPIC_USE_MS;
+
+/** Returns the links that match, or all links if none does. */
+function preferMatching(links: Link[], matches: (link: Link) => boolean): Link[] {
+  const matching = links.filter(matches);
+  return matching.length > 0 ? matching : links;
+}
+
+/** Whether a link belongs to the active view. A temporary peer does not, because it cannot be dialled. */
 export const isInView = ({ hello, isOnDemand }: Link): boolean => !hello?.temporary && !isOnDemand;
 
 interface LinksByDialability {

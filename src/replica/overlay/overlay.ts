@@ -16,14 +16,15 @@ import {
 } from '../core/component.js';
 import type { ReplicaInput } from '../core/inputs-and-effects.js';
 import { activeLinks, type ReplicaCore, findLink, resolvePeerId } from '../core/replica-core.js';
-import { Dialer, explainLastFailure } from './dialer.js';
+import { addToView, Dialer, explainLastFailure } from './dialer.js';
 import { Discovery, toAddresses } from './discovery.js';
 import { expireRefusedPeers, hasData } from './generation-check.js';
 import { HelloValidator, createDuplicateIdError } from './hello-validator.js';
 import { getRemoteHost } from '../core/remote-host.js';
 import { BanList } from './ban-list.js';
 import { Shuffles } from './shuffles.js';
-import { HolderLinks } from './holder-links.js';
+import { RingLinks } from './ring-links.js';
+import { SuccessorCheck } from './successor-check.js';
 import { Heartbeat } from './heartbeat.js';
 import { FailureDetector } from './failure-detector.js';
 import { PartialView } from './partial-view.js';
@@ -70,7 +71,8 @@ export class Overlay implements Component {
   readonly #shuffles: Shuffles;
   readonly #discovery: Discovery;
   readonly #dialer: Dialer;
-  readonly #holderLinks: HolderLinks;
+  readonly #ringLinks: RingLinks;
+  readonly #successorCheck: SuccessorCheck;
   readonly #logThrottle = new LogThrottle();
   readonly #banList = new BanList();
   readonly #validator: HelloValidator;
@@ -96,7 +98,8 @@ export class Overlay implements Component {
     this.#discovery = discovery;
     this.#shuffles = shuffles;
     this.#dialer = new Dialer(core, view, failureDetector);
-    this.#holderLinks = new HolderLinks(core);
+    this.#ringLinks = new RingLinks(core);
+    this.#successorCheck = new SuccessorCheck(core, view);
     this.#validator = new HelloValidator(core, view, this.#banList);
     this.handlers = {
       // Pings and pongs do not clear the cached wake time, because they schedule nothing. If they did clear
@@ -108,6 +111,7 @@ export class Overlay implements Component {
         goodbye: (turn, link, message) => this.#onGoodbye(turn, link, message),
         probe: (turn, link, message) => failureDetector.onProbe(turn, link, message),
         probed: (turn, link, message) => failureDetector.onProbeResponse(turn, link, message),
+        joinView: (turn, link) => addToView(turn, link),
         peers: (_, link, { addresses }) => discovery.learn(link, addresses),
         shuffle: (turn, link, message) => shuffles.onShuffle(turn, link, message),
         shuffled: (turn, link, message) => shuffles.onShuffleResponse(turn, link, message),
@@ -147,6 +151,11 @@ export class Overlay implements Component {
         ),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
+      memberDown: (turn, { peer }) => {
+        const link = findLink(core, peer);
+        if (link && heartbeat.isIdle(link)) heartbeat.ping(turn, link);
+        this.#successorCheck.onMemberDown(turn, peer);
+      },
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => this.#onBanned(turn, peer),
       forgotten: (_turn, { peer }) => this.#forgetPeer(peer),
@@ -208,12 +217,14 @@ export class Overlay implements Component {
   #onHello(turn: Turn, link: Link, received: Hello): void {
     if (link.hello) throw new MalformedMessage('duplicate hello');
     const hello = { ...received, url: getUsableUrl(link, received) };
+    if (link.url !== undefined) this.#successorCheck.onDialEnded(turn, link.url, 'answered');
     const rejection = this.#validator.checkHello(turn, link, hello);
     if (rejection) {
       const level = rejection.level ?? this.#logThrottle.level(hello.peer, rejection.code, turn.now);
       this.#refuse(turn, link, rejection.code, rejection.reason, level);
       return;
     }
+    this.failureDetector.onHello(hello.peer);
     if (link.url !== undefined) this.#core.addresses.dialAnswered(link.url);
     if (hello.url !== null) this.#core.addresses.onClaimed(hello.url, hello.peer, hello.name);
     this.#discovery.learn(link, toAddresses(hello.url, hello.peer, hello.name));
@@ -383,6 +394,7 @@ export class Overlay implements Component {
 
   #onDialFailed(turn: Turn, url: string, failed: FailedLink): void {
     this.failureDetector.dialFailed(url);
+    this.#successorCheck.onDialEnded(turn, url, 'failed');
     this.#dialer.failed(url, turn.now);
     const address = this.#core.addresses.get(url);
     const previous = address && explainLastFailure(this.#core, address);
@@ -432,13 +444,13 @@ export class Overlay implements Component {
   }
 
   nextWakeAt(): number {
-    const holderLinksAt = this.#leaving ? Infinity : this.#holderLinks.nextWakeAt();
-    return Math.min(this.#wakeAt ?? 0, holderLinksAt);
+    const ringLinksAt = this.#leaving ? Infinity : this.#ringLinks.nextWakeAt();
+    return Math.min(this.#wakeAt ?? 0, ringLinksAt);
   }
 
   /** Performs the work that is due, and returns the next wake time. */
   #evaluate(turn: Turn): number {
-    this.#holderLinks.wake(turn.now);
+    this.#ringLinks.wake(turn.now);
     let next = Math.min(
       this.views.wake(turn.now, (link) => this.#evictLink(turn, link)),
       this.#dialer.wake(turn),

@@ -16,6 +16,8 @@ const TRIM_MS = 1_000;
 const EXTRA_LINK_SHARE = 0.75;
 /** A peer dials below this fraction of the target size. Inbound links fill the rest of the view. */
 const MIN_LINK_SHARE = 0.75;
+/** The passive view has room for a whole cluster of the supported size. */
+const MIN_PASSIVE_VIEW = 128;
 
 /**
  * Chooses between a full mesh and a partial view, and sets the size of the partial view. A partial view
@@ -53,6 +55,11 @@ export class PartialView {
     return Math.min(this.#core.options.fullMeshMaxPeers, this.#core.options.links);
   }
 
+  /** Whether this peer knows few enough live peers to return to a full mesh. */
+  get isSmall(): boolean {
+    return this.#livePeers < HYSTERESIS * this.#fullMeshLimit;
+  }
+
   get maxLinks(): number {
     const { links, activeViewSize } = this.#core.options;
     if (!this.#core.isPartialView) return links;
@@ -76,22 +83,21 @@ export class PartialView {
 
   /** The number of links that count towards the target size of the partial view. */
   get linkCount(): number {
-    // A link still counts after a call has pinned it. Otherwise each such call would cause another dial.
     return this.#evictionPolicy.countLinks(activeLinks(this.#core).filter(isInView));
   }
 
   /** Returns the capacity of the address book, and which addresses must stay in it when it is full. */
   getSampleLimit(): SampleLimit {
-    const capacity = this.#core.isPartialView ? 2 * this.#core.options.fullMeshMaxPeers : Infinity;
+    const passiveView = Math.max(MIN_PASSIVE_VIEW, 2 * this.#core.options.fullMeshMaxPeers);
+    const capacity = this.#core.isPartialView ? passiveView : Infinity;
     return { capacity, isLinked: linkedPeers(this.#core) };
   }
 
   /**
    * Counts the live peers, and chooses between a full mesh and a partial view.
    *
-   * Unverified addresses alone never trigger a switch to a partial view. For that switch, this peer must also
-   * have at least half as many links as it would have in the largest full mesh. A new peer may know only a
-   * few addresses, so it also switches if most of its neighbours report that they use a partial view.
+   * Gossiped addresses alone never trigger a switch to a partial view. A new peer may know only a few
+   * addresses, so it also switches if most of its neighbours report that they use a partial view.
    *
    * New inbound links are ignored, so that a burst of short-lived connections cannot switch a small cluster
    * to a partial view.
@@ -119,8 +125,12 @@ export class PartialView {
     if (this.#core.isPartialView) return Math.max(claimed, livePeers) >= lowerLimit;
     // Most neighbours use a partial view.
     if (claimed > 0 && claimed >= lowerLimit) return true;
-    // Addresses can be forged, so the links must confirm that the cluster is large.
-    return livePeers > limit && links.length >= limit / 2;
+    if (livePeers <= limit) return false;
+    // Gossiped addresses can be stale, so the links, the members or the seeds must confirm the size.
+    if (links.length >= limit / 2) return true;
+    const { addresses, members, options } = this.#core;
+    const seeds = [...addresses.active()].filter(({ record }) => record.source !== 'gossip');
+    return Math.max(members.listActive().length, seeds.length) > options.fullMeshMaxPeers;
   }
 
   /**
@@ -161,10 +171,9 @@ export class PartialView {
     if (link.isOnDemand && hasExtraSlot) return 'free';
     // A voter or a holder that this peer needs may also use the reserve.
     if (link.isOnDemand && !this.#core.addresses.isPinned(hello.peer)) return 'full';
-    const unpinned = this.#evictionPolicy.listUnpinned(active);
-    if (isBelowLimit && unpinned.length < this.maxLinks) return 'free';
+    if (isBelowLimit && active.length - extra.length < this.maxLinks) return 'free';
     if (!this.#core.isPartialView) return 'full';
-    return this.#evictionPolicy.pickVictim(link, hello, active, now) ?? 'full';
+    return this.#evictionPolicy.makeRoom(link, hello, active, now);
   }
 
   /**

@@ -1,13 +1,14 @@
+import { getBackoffMs } from '../../model/base/backoff.js';
 import type { LinkId } from '../../model/base/ids.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { Shuffle, Shuffled } from '../../protocol/messages.js';
-import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
+import { gossipLinks, type ReplicaCore } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { type Discovery, toAddresses } from './discovery.js';
 import type { PartialView } from './partial-view.js';
 
-/** The average interval between shuffles in a partial view. */
-const SHUFFLE_MS = 10_000;
+/** The average interval between shuffles. It doubles each time, because a passive view soon has enough addresses. */
+const SHUFFLE_BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 /**
  * The number of hops in a shuffle's random walk. That is enough for the walk to end at a nearly random peer.
  */
@@ -44,6 +45,7 @@ export class Shuffles {
   readonly #discovery: Discovery;
   readonly #routes = new Map<number, Route>();
   #lastId = 0;
+  #rounds = 0;
   #dueAt = 0;
 
   constructor(core: ReplicaCore, view: PartialView, discovery: Discovery) {
@@ -55,8 +57,14 @@ export class Shuffles {
   /** Starts a shuffle if one is due, and returns the next wake time. */
   wake(turn: Turn): number {
     if (!this.#core.isPartialView) return Infinity;
+    // Shuffles carry the estimates of the cluster's size, which must agree before a return to a full mesh.
+    if (this.#view.isSmall) {
+      this.#rounds = 0;
+      this.#dueAt = Math.min(this.#dueAt, turn.now + 2 * SHUFFLE_BACKOFF.firstMs);
+    }
     if (turn.now < this.#dueAt) return this.#dueAt;
-    this.#dueAt = turn.now + this.#core.random.jitter(SHUFFLE_MS);
+    this.#rounds++;
+    this.#dueAt = turn.now + this.#core.random.jitter(getBackoffMs(SHUFFLE_BACKOFF, this.#rounds));
     const link = this.#core.random.pick(this.#listLinksWithQuota(turn.now));
     if (!link) return this.#dueAt;
     const { options, self } = this.#core;
@@ -74,7 +82,7 @@ export class Shuffles {
    * this peer flood its neighbours with shuffles.
    */
   #listLinksWithQuota(now: number): Link[] {
-    return activeLinks(this.#core).filter(({ quotas }) => quotas.shufflesSent.readyAt(now) <= now);
+    return gossipLinks(this.#core).filter(({ quotas }) => quotas.shufflesSent.readyAt(now) <= now);
   }
 
   #send(

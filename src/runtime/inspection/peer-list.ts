@@ -24,7 +24,7 @@ export interface MembershipView {
   readonly members: MemberTable;
 }
 
-/** Returns one row for each peer that is currently connected, or is disconnected but still known. */
+/** Returns one row for each peer that is currently connected, or is disconnected but still known, in any order. */
 export function listPeers(core: ReplicaCore, links: readonly Link[], membership: MembershipView): PeerInfo[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
   const rows: PeerInfo[] = [];
@@ -60,8 +60,11 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
   if (membership.isPartialView || core.options.usesDns) {
     rows.push(...listUnaddressedMembers(core, listed, membership));
   }
-  return rows.sort((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
+  return rows;
 }
+
+export const sortByUrl = <Row extends Pick<PeerInfo, 'url'>>(rows: readonly Row[]): Row[] =>
+  rows.toSorted((a, b) => compareNaturally(a.url ?? '', b.url ?? ''));
 
 /** Fills in the peer of an address. The record itself gets an id only after a successful dial. */
 function withPresumedPeer(
@@ -197,7 +200,7 @@ export function describeOverlay(
   );
   const { activeView } = membership;
   return {
-    ...(unreachedSeeds.length > 0 && { unreachedSeeds }),
+    ...(unreachedSeeds.length > 0 && { unreachedSeeds: sortByUrl(unreachedSeeds) }),
     ...(activeView && { activeView }),
   };
 }

@@ -53,6 +53,7 @@ import {
   listReplacedMembers,
   listPeers,
   describeOverlay,
+  sortByUrl,
 } from './peer-list.js';
 import { describeCluster } from './describe-cluster.js';
 import { findWriteError } from './find-write-error.js';
@@ -289,7 +290,7 @@ export class ReplicaInspector {
   /** Returns one row for each peer that is currently connected, or is disconnected but still known. */
   peers(): PeerInfo[] {
     const { core } = this.#replica;
-    const rows = addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
+    const rows = addRefusedPeers(core, sortByUrl(listPeers(core, this.#links, this.#replica)));
     return rows.map((row) => ({ ...row, ...describeLabels(core, row.id) }));
   }
 
@@ -319,11 +320,19 @@ export class ReplicaInspector {
     return isCopyIsolated(this.#replica.core, this.#links, stored);
   }
 
+  /** Lists the peers that are suspected or down. It is cheaper than filtering the result of `peers`. */
+  silentPeers(): PeerInfo[] {
+    const { core } = this.#replica;
+    const rows = addRefusedPeers(core, listPeers(core, this.#links, this.#replica));
+    return sortByUrl(rows.filter(({ state }) => state === 'down' || state === 'suspect'));
+  }
+
   /** Like `peers`, and also lists the members without a known address. */
   knownPeers(): KnownPeer[] {
     const { core, liveness, members, lastSeen } = this.#replica;
     // `listPeers` adds the members without an address to a partial view, so request one even in a full mesh.
-    return listPeers(core, this.#links, { liveness, members, isPartialView: true }).map((peer) => ({
+    const peers = listPeers(core, this.#links, { liveness, members, isPartialView: true });
+    return sortByUrl(peers).map((peer) => ({
       ...peer,
       disconnectedAt: peer.id === null ? undefined : lastSeen.get(peer.id)?.at,
     }));

@@ -1,6 +1,6 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import type { ReplicaCore } from '../../replica/core/replica-core.js';
+import { carriesWrites, type ReplicaCore } from '../../replica/core/replica-core.js';
 import { mayShare } from '../../replica/sync/bucket-sharing.js';
 import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
@@ -9,7 +9,7 @@ import type { VersionVector } from '../../model/vector/version-vector.js';
 import { isEvicted, isOmitted } from '../../protocol/member-records.js';
 import type { Replica } from '../../replica/replica.js';
 import type { BucketLag, PeerInfo, PeerSync } from '../../contract/schemas/status.js';
-import { listPeers } from './peer-list.js';
+import { listPeers, sortByUrl } from './peer-list.js';
 
 /** Counts the writes that a neighbour is known to have and this peer lacks. */
 export function countBehind(bucket: BucketState, link: Link): number {
@@ -68,7 +68,8 @@ type PeerLag = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' 
  */
 export function listPeerLags(core: ReplicaCore, links: readonly Link[], membership: Replica): PeerSync[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
-  return listPeers(core, links, membership).flatMap(({ id, url, name, state }: PeerInfo) => {
+  const peers = sortByUrl(listPeers(core, links, membership));
+  return peers.flatMap(({ id, url, name, state }: PeerInfo) => {
     if (id === null) return [];
     const link = byId.get(id);
     const { buckets, ...more } = link ? measureLinkLag(core, link) : findLastKnownLag(core, id, membership);
@@ -108,7 +109,8 @@ const toUnconfirmedField = (unconfirmed: number): Pick<PeerSync, 'unconfirmed'> 
 function measureBucketLags(core: ReplicaCore, link: Link): Record<string, BucketLag> {
   const lags: [string, BucketLag][] = [];
   for (const bucket of core.buckets.values()) {
-    if (!link.shared.has(bucket.name)) continue;
+    // The known vector of an on-demand link falls behind, although its peer does not.
+    if (!carriesWrites(core, link, bucket.name)) continue;
     const lag = { behind: countBehind(bucket, link), ahead: countAhead(bucket, link) };
     const since = link.differsSince.get(bucket.name) ?? null;
     if (lag.behind + lag.ahead > 0) lags.push([bucket.name, { ...lag, since }]);

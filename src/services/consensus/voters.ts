@@ -1,4 +1,5 @@
-import { RumeurError } from '../../model/base/errors.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isId, type PeerId } from '../../model/base/ids.js';
 import type { Leadership, QuorumRecoveryResult } from '../../model/consensus/leadership.js';
 import { MAX_VOTERS } from '../../protocol/limits.js';
@@ -8,6 +9,9 @@ import { checkQuorumIsLost } from '../cluster/recovery-checks.js';
 import type { Services } from '../services.js';
 import { quote } from '../../contract/did-you-mean.js';
 import { invalidArgument } from '../../contract/parameter-builders.js';
+import type { ConsensusBucket } from './consensus-bucket.js';
+
+const RETRY_MS = 100;
 
 /**
  * Replaces the voters of a bucket.
@@ -35,8 +39,23 @@ export async function setVoters(
     const isDuplicate = peers.indexOf(peer) < i;
     if (isDuplicate) throw invalidArgument(`${quote(names[i] as string)} is listed twice as a voter`);
   }
-  await group.propose({ do: 'voters', peers });
+  await proposeVoters(group, peers);
   return group.whenReadable(() => group.state.leadership);
+}
+
+/** Repeats the proposal while the leader dials a new voter that is outside its partial view. */
+async function proposeVoters(group: ConsensusBucket, peers: readonly PeerId[]): Promise<void> {
+  const deadline = performance.now() + group.defaultTimeoutMs;
+  for (;;) {
+    try {
+      await group.propose({ do: 'voters', peers });
+      return;
+    } catch (thrown) {
+      const isDialling = toRumeurError(thrown).details?.['isDialling'] === true;
+      if (!isDialling || performance.now() >= deadline) throw thrown;
+    }
+    await sleep(RETRY_MS);
+  }
 }
 
 interface QuorumRecoveryOptions {

@@ -121,7 +121,7 @@ function measureShard({ state }: Engine, bucket: BucketName): Pick<BucketSummary
 }
 
 function listUnreachable({ engine }: LocalState): NodeSummary['unreachable'] {
-  const silent = engine.inspector.peers().filter(({ state }) => state === 'down' || state === 'suspect');
+  const silent = engine.inspector.silentPeers();
   const identified = silent.flatMap(({ id, name, url }) => (id === null ? [] : { id, name, url }));
   return identified.slice(0, MAX_LISTED_PEERS);
 }

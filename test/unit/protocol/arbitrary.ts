@@ -210,7 +210,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   }),
   goodbye: messageOf('goodbye', { code: text, reason: text }),
   push: messageOf('push', { hops: fc.nat(127), frame }),
-  have: messageOf('have', { buckets: rows(vector), onRequest: fc.boolean(), lossTimeoutMs: fc.nat() }),
+  have: messageOf('have', { buckets: rows(vector), onRequest: fc.boolean() }),
   graft: messageOf('graft', { buckets: rows(fewDots), eager: fc.boolean() }),
   prune: messageOf('prune', { writerIds: fc.uniqueArray(writerId, { maxLength: 3 }) }),
   digest: fc.oneof(
@@ -275,6 +275,7 @@ export const MESSAGES: Readonly<Record<PeerMessage['type'], fc.Arbitrary<PeerMes
   shuffle: messageOf('shuffle', { id: count, hops: count, partialViewPeers: count, addresses }),
   shuffled: messageOf('shuffled', { id: count, partialViewPeers: count, addresses }),
   probed: messageOf('probed', { id: count, peer, heardMsAgo: fc.option(count) }),
+  joinView: messageOf('joinView', {}),
   topicSeqs: messageOf('topicSeqs', {
     senders: fc.array(fc.record({ sender: peerSession, seq, ageMs: count }), { maxLength: 3 }),
   }),

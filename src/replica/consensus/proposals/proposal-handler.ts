@@ -164,11 +164,14 @@ export class ProposalHandler {
       }
       const voter = this.#context.peers.toVoter(peer) ?? current.find((existing) => existing.peer === peer);
       if (voter) return voter;
+      const { isPartialView, members } = this.#context.core;
+      const isDialling = isPartialView && members.get(peer) !== undefined && !members.isDown(peer);
       throw new RumeurError(
         'PEER_UNREACHABLE',
         `the leader is not connected to ${peer}, or that peer does not replicate this bucket`,
         {
           hint: 'start that peer with the bucket in its config, then call addPeer on the leader with its address',
+          ...(isDialling && { details: { isDialling } }),
         },
       );
     });

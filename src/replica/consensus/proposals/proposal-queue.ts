@@ -1,7 +1,7 @@
 import { RumeurError } from '../../../model/base/errors.js';
 import type { LeaderCommand, CommandResult } from '../../../model/consensus/leader-command-types.js';
 import type { Turn } from '../../core/turn.js';
-import { canPush, type Link } from '../../../protocol/link-state.js';
+import { CALL_PROTECTION_MS, canPush, isClosedAsSurplus, type Link } from '../../../protocol/link-state.js';
 import type { Forward, ForwardResult } from '../../../protocol/messages.js';
 import {
   MAX_PENDING_REQUESTS,
@@ -27,6 +27,7 @@ export interface PendingProposal {
 }
 
 interface QueuedProposal extends PendingProposal {
+  readonly queuedAt: number;
   readonly deadline: number;
   /** The request id, if the caller is on this peer. Only such local requests are forwarded to the leader. */
   readonly request: number | undefined;
@@ -74,6 +75,7 @@ export class ProposalQueue {
 
   /** Queues a command that a neighbour has forwarded. */
   submitForwarded(turn: Turn, from: Link, { bucket, request, command, withinMs }: Forward): void {
+    from.calledAt = turn.now;
     this.#enqueue(turn, { command, from, withinMs }, (later, outcome) => {
       const response = outcome instanceof RumeurError ? { error: outcome.toBody() } : outcome;
       later.send(from, {
@@ -105,6 +107,7 @@ export class ProposalQueue {
       command,
       from,
       request,
+      queuedAt: turn.now,
       deadline: turn.now + withinMs,
       isDeclined: false,
       isPending: () => this.#inFlight.has(pending),
@@ -168,6 +171,7 @@ export class ProposalQueue {
       this.#markInFlight(pending);
       this.#forwarded.set(request, pending);
       const withinMs = Math.max(0, Math.ceil(deadline - turn.now));
+      leaderLink.calledAt = turn.now;
       turn.send(leaderLink, { type: 'forward', bucket: log.bucket.name, request, withinMs, command });
     }
   }
@@ -209,6 +213,7 @@ export class ProposalQueue {
    * return to the front of the queue instead.
    */
   failInFlight(turn: Turn): void {
+    if (this.#leaderLink && isClosedAsSurplus(this.#leaderLink)) this.#declineRecent(turn);
     this.#leaderLink = undefined;
     const repeated: QueuedProposal[] = [];
     for (const pending of this.#inFlight) {
@@ -226,6 +231,13 @@ export class ProposalQueue {
       pending.respond(turn, failure);
     }
     if (repeated.length > 0) this.#queued = new Set([...repeated, ...this.#queued]);
+  }
+
+  /** The leader would have kept the link open if it had received one of these commands. */
+  #declineRecent(turn: Turn): void {
+    for (const pending of this.#forwarded.values()) {
+      if (turn.now - pending.queuedAt < CALL_PROTECTION_MS) this.#decline(turn, pending);
+    }
   }
 
   /** Fails all proposals. Other voters may still commit those that are in flight. */

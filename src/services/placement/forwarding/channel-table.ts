@@ -101,8 +101,9 @@ export class ChannelTable {
     }
   }
 
-  receive({ link, payload }: RelayedBytes): void {
+  receive({ link, payload, isSurplus }: RelayedBytes): void {
     if (payload === null) {
+      if (isSurplus) this.#refuseRecentCalls(link);
       this.#closeLink(link);
       return;
     }
@@ -181,6 +182,17 @@ export class ChannelTable {
     const error = toRumeurError(thrown);
     const isDraining = error.code === 'READ_ONLY' && this.#engine.writeRefusal !== undefined;
     return isDraining ? new RumeurError('BUCKET_UNAVAILABLE', 'the holder is draining') : error;
+  }
+
+  /** Makes the calls that have crossed the close of a surplus link try another holder. */
+  #refuseRecentCalls(link: LinkId): void {
+    const opened = this.#links.get(link)?.opened.values() ?? [];
+    const recent = [...opened].filter(({ isOverdue }) => !isOverdue);
+    const error = new RumeurError(
+      'BUCKET_UNAVAILABLE',
+      'the link has closed before the holder read the call',
+    );
+    for (const channel of recent) channel.close(error);
   }
 
   #closeLink(link: LinkId): void {

@@ -5,7 +5,7 @@ import { toStoredName } from '../../../../src/model/placement/stored-names.js';
 import type { Quorum } from '../../../../src/model/quorum.js';
 import type { ReplicaReply } from '../../../../src/replica/core/inputs-and-effects.js';
 import { findLink } from '../../../../src/replica/core/replica-core.js';
-import { selectRingNeighbours } from '../../../../src/replica/overlay/holder-links.js';
+import { selectRingNeighbours } from '../../../../src/replica/overlay/ring-links.js';
 import type { ReplicaSettings } from '../../../../src/replica/replica.js';
 import { CatalogCluster, read } from '../core/cluster.js';
 

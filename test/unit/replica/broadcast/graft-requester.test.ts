@@ -8,7 +8,6 @@ const have = (rows: string, { onRequest } = { onRequest: false }): Have => ({
   type: 'have',
   buckets: [[BUCKET, vector(rows)]],
   onRequest,
-  lossTimeoutMs: 10,
 });
 
 /** Creates a replica with neighbours A, B and C, in order of increasing round-trip time. */
@@ -147,7 +146,6 @@ describe('requesting announced writes', () => {
         type: 'have',
         buckets: [[BUCKET, new VersionVector(rows as never)]],
         onRequest: false,
-        lossTimeoutMs: 10,
       });
     }
     subject.clear();
@@ -164,7 +162,6 @@ describe('requesting announced writes', () => {
         type: 'have',
         buckets: [[BUCKET, new VersionVector([[writerId('a'), odd]])]],
         onRequest: false,
-        lossTimeoutMs: 10,
       };
     };
 

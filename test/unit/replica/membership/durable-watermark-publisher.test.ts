@@ -70,7 +70,7 @@ describe('announcements', () => {
     const times: number[] = [];
     for (let i = 0; i < 420; i++) {
       if (i % 100 === 0) writeEverywhere(i + 3);
-      subject.write(['k', `${i}`]);
+      subject.write([`k${i}`, null]);
       subject.clear();
       subject.advance(2500);
       if (subject.sent('members', link).length > 0) times.push(subject.now);
@@ -89,6 +89,22 @@ describe('announcements', () => {
     const markedDown = down(subject.replica.members.own as MemberRecord);
     subject.receive(link, buildRoster([markedDown], { full: false }));
     subject.advance(1000);
+    expect(announced(subject, link)).toHaveLength(1);
+  });
+
+  test.each([
+    ['a value after a minute', 'value', 60_000],
+    ['a delete after 5 s, because tombstone collection waits for it', null, 5_000],
+  ])('announces %s', (_name, value, delayMs) => {
+    const subject = new TestReplica({ durable: true, pingTimeoutMs: 1e9 });
+    const link = subject.connect('A');
+    subject.write(['key', 'first']);
+    subject.advance(1);
+    subject.clear();
+    subject.write(['key', value]);
+    subject.advance(delayMs - 10);
+    expect(announced(subject, link)).toEqual([]);
+    subject.advance(10);
     expect(announced(subject, link)).toHaveLength(1);
   });
 
@@ -162,7 +178,7 @@ describe('announcements', () => {
     expect(covered(replica.members.own)).toBe('m:1-1');
     expect(flushed.persist?.members).toEqual([replica.members.own]);
     handleAt(12_002, { kind: 'flushed', mark: flushMark });
-    const afterFlush = handleAt(17_001, { kind: 'wake' });
+    const afterFlush = handleAt(60_001, { kind: 'wake' });
     expect(afterFlush.flushMark).toBe(flushMark + 1);
   });
 

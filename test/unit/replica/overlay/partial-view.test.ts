@@ -65,7 +65,7 @@ describe('the active view', () => {
   test('refills immediately after links are lost, with more dials when dials fail', () => {
     const subject = createPartialView(7);
     const [link] = listLinkIds(subject);
-    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 18) });
+    subject.receive(link, { type: 'peers', addresses: buildFakeAddresses(0, 126) });
     subject.advance(1);
     expect(subject.dials).toEqual([]);
     for (const { id } of activeLinks(subject.replica.core).slice(0, 3)) {
@@ -276,7 +276,7 @@ describe('message floods', () => {
       // config.
       const sent = subject.sent('shuffle').length + subject.sent('probed').length;
       expect(sent).toBeLessThanOrEqual(limit + 4);
-      expect(listKnownUrls(subject).length).toBeLessThanOrEqual(20);
+      expect(listKnownUrls(subject).length).toBeLessThanOrEqual(128);
       expect(listKnownUrls(subject)).toContain('http://config:1');
     },
   );
@@ -292,20 +292,20 @@ describe('the passive view', () => {
     for (let i = 0; i < 40; i++) {
       subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(50 * i, 50) });
     }
-    expect(listKnownUrls(subject)).toHaveLength(20);
+    expect(listKnownUrls(subject)).toHaveLength(128);
     expect(listKnownUrls(subject)).toEqual(expect.arrayContaining(good.map(({ url }) => url)));
   });
 
   test('keeps a random sample of both early and late addresses', () => {
     const subject = createPartialView(2);
     const [a] = listLinkIds(subject);
-    for (let i = 0; i < 30; i++) subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(i, 1) });
-    const kept = buildFakeAddresses(0, 30).filter(({ url }) => listKnownUrls(subject).includes(url));
-    expect(kept).toHaveLength(18);
-    expect(kept.some(({ url }) => url === 'http://10.0.0.29:1')).toBe(true);
+    for (let i = 0; i < 200; i++) subject.receive(a, { type: 'peers', addresses: buildFakeAddresses(i, 1) });
+    const kept = buildFakeAddresses(0, 200).filter(({ url }) => listKnownUrls(subject).includes(url));
+    expect(kept).toHaveLength(126);
+    expect(kept.some(({ url }) => url === 'http://10.0.0.199:1')).toBe(true);
     const earlyUrls = buildFakeAddresses(0, 18).map(({ url }) => url);
     const keptEarly = kept.filter(({ url }) => earlyUrls.includes(url));
-    expect(keptEarly.length).toBeGreaterThan(4);
+    expect(keptEarly.length).toBeGreaterThan(40);
   });
 
   test('drops a gossiped address after a failed dial, but never a configured one', () => {
