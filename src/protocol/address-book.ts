@@ -193,7 +193,7 @@ export class AddressBook {
     if (!address) return false;
     // If the address was added manually and then removed, the removal wins.
     if (address.record.removed) {
-      this.#setIdentity(address, id, name);
+      this.setIdentity(address, id, name);
       return false;
     }
     const { readmits = false, ...withoutReadmits } = address.record;
@@ -228,7 +228,8 @@ export class AddressBook {
     }
   }
 
-  #setIdentity(address: KnownAddress, id: PeerId, name: string): void {
+  /** Records which peer is at an address. Only a dial or a member record may show that. */
+  setIdentity(address: KnownAddress, id: PeerId, name: string): void {
     if (address.record.id === id && address.record.name === name) return;
     address.record = { ...address.record, id, name };
     this.#changed = true;
@@ -251,10 +252,20 @@ export class AddressBook {
    * redialled with the minimum backoff, and are never dropped from the address book.
    */
   pin(group: string, peers: readonly PinnedPeer[]): void {
+    // A caller may be waiting, so the backoff of an earlier link must not delay the first dial.
+    for (const { peer } of peers) {
+      if (!this.isPinned(peer)) this.#endBackoff(peer);
+    }
     if (peers.length > 0) this.#pinned.set(group, peers);
     else this.#pinned.delete(group);
     for (const { url, peer, name } of peers) {
       if (url !== null && isCanonicalUrl(url)) this.learn(url, peer, name);
+    }
+  }
+
+  #endBackoff(id: PeerId): void {
+    for (const address of this.active()) {
+      if (address.record.id === id) address.dueAt = 0;
     }
   }
 
@@ -302,7 +313,7 @@ export class AddressBook {
     address.isVerified = true;
     address.session = session;
     if (address.record.id === undefined) address.isUnannounced = true;
-    this.#setIdentity(address, id, name);
+    this.setIdentity(address, id, name);
   }
 
   /** Records whether the peer that answered at an address is temporary. */

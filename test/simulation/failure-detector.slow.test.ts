@@ -11,8 +11,9 @@ class Mesh extends World {
 
   constructor(size: number, seed: number) {
     super(seed);
-    const first = this.addPeer();
-    for (let i = 1; i < size; i++) this.addPeer({ peers: [first.url] });
+    const settings = { fullMeshMaxPeers: 50 };
+    const first = this.addPeer({ settings });
+    for (let i = 1; i < size; i++) this.addPeer({ peers: [first.url], settings });
     this.run(20_500);
     expect(isFullMesh(this)).toBe(true);
     this.#dialsToFormMesh = this.network.dials;

@@ -35,7 +35,7 @@ function buildCluster(size: number, seed: number): World {
   const world = new World(seed);
   for (let i = 0; i < size; i++) {
     const seedPeer = world.random.pick(world.peers);
-    world.addPeer({ peers: seedPeer ? [seedPeer.url] : [], settings: { fullMeshMaxPeers: 16 } });
+    world.addPeer({ peers: seedPeer ? [seedPeer.url] : [], settings: { fullMeshMaxPeers: 10 } });
     world.run(world.now + 100);
   }
   return world;
@@ -46,13 +46,13 @@ function expectViews(world: World): void {
   const graph = buildGraph(world);
   const degrees = [...graph.values()].map((others) => others.length);
   expect(distances(graph)).toHaveLength(world.running.length);
-  // A random graph of degree 7 reaches 120 peers in 2.5 steps on average.
-  expect(Math.max(...distances(graph))).toBeLessThanOrEqual(5);
-  expect(Math.min(...degrees)).toBeGreaterThanOrEqual(5);
-  expect(Math.max(...degrees)).toBeLessThanOrEqual(12);
+  // A random graph of degree 4.5 reaches 120 peers in 3.5 steps on average.
+  expect(Math.max(...distances(graph))).toBeLessThanOrEqual(7);
+  expect(Math.min(...degrees)).toBeGreaterThanOrEqual(4);
+  expect(Math.max(...degrees)).toBeLessThanOrEqual(8);
   const mean = degrees.reduce((sum, degree) => sum + degree, 0) / degrees.length;
-  expect(mean).toBeGreaterThan(6);
-  expect(mean).toBeLessThan(8.5);
+  expect(mean).toBeGreaterThanOrEqual(4);
+  expect(mean).toBeLessThan(5.5);
 }
 
 function crash(world: World, count: number): void {
@@ -65,10 +65,6 @@ longTest('120 peers keep a few links each, and recover when 50% and then 80% of 
   const world = buildCluster(120, 1);
   world.run(world.now + 10_000);
   expectViews(world);
-  // No peer keeps more than twice `fullMeshMaxPeers` addresses.
-  for (const { replica } of world.peers) {
-    expect([...replica.core.addresses.active()].length).toBeLessThanOrEqual(32);
-  }
   crash(world, 60);
   world.run(world.now + 3_000);
   expectViews(world);

@@ -7,7 +7,13 @@ import { MAX_GRAFT_DOTS } from '../../protocol/limits.js';
 import { getProgressAt, isCrossZone, type Link } from '../../protocol/link-state.js';
 import type { Have } from '../../protocol/messages.js';
 import type { BucketState } from '../core/bucket-state.js';
-import { activeLinks, getSharedBucket, isFullMesh, type ReplicaCore } from '../core/replica-core.js';
+import {
+  activeLinks,
+  carriesWrites,
+  getSharedBucket,
+  isFullMesh,
+  type ReplicaCore,
+} from '../core/replica-core.js';
 import { hasTooManyGaps, mergeRemoteVector } from '../sync/remote-vectors.js';
 import { isReplicationPaused } from '../core/memory-pressure.js';
 import { findOverWriterLimit } from '../state/vector-limits.js';
@@ -164,6 +170,8 @@ export class GraftRequester {
     // In a full mesh, the closed link carried only the writes of the peer at its other end.
     if (traffic.pushesReceived === 0 || isFullMesh(this.#core)) return;
     for (const link of activeLinks(this.#core)) {
+      const isInTrees = [...link.shared.keys()].some((name) => carriesWrites(this.#core, link, name));
+      if (!isInTrees) continue;
       this.#broadcast.graftAll?.(link.id);
       turn.send(link, { type: 'graft', buckets: [], eager: true });
     }

@@ -76,6 +76,7 @@ export class Dialer {
   #reconnectAt: number | undefined;
   #downMembers = 0;
   #seedAt = 0;
+  #identifiedVersion = -1;
 
   constructor(core: ReplicaCore, view: PartialView, liveness: Liveness) {
     this.#core = core;
@@ -99,6 +100,7 @@ export class Dialer {
     const { random } = this.#core;
     this.#renewAt ??= now + random.jitter(RENEWAL_BACKOFF.firstMs);
     this.#reconnectAt ??= now + random.jitter(RECONNECT_MS);
+    this.#identifyAddresses();
     if (now >= this.#reconnectAt) this.#reconnect(turn);
     const idle = this.#listIdle();
     random.shuffle(idle);
@@ -110,6 +112,21 @@ export class Dialer {
       this.#renewAt = now + random.jitter(getBackoffMs(RENEWAL_BACKOFF, this.#renewals + 1));
     }
     return Math.min(urgentAt, seedAt, regularAt, this.#renewAt, this.#reconnectAt);
+  }
+
+  /** Takes the peer of each address from the member records, because a partial view never dials most addresses. */
+  #identifyAddresses(): void {
+    const { addresses, members, self } = this.#core;
+    if (this.#identifiedVersion === members.version) return;
+    this.#identifiedVersion = members.version;
+    const live = members.listActive().filter((member) => member.peer !== self.peer && !isDown(member));
+    // If a member has replaced another at its address, the later announcement wins.
+    live.sort((a, b) => (a.number < b.number ? -1 : 1));
+    const membersByUrl = new Map(live.map((member) => [member.url, member]));
+    for (const address of this.#listIdle()) {
+      const member = membersByUrl.get(address.record.url);
+      if (member) addresses.setIdentity(address, member.peer, member.name);
+    }
   }
 
   #listIdle(): KnownAddress[] {
@@ -220,13 +237,11 @@ export class Dialer {
    */
   #isUnreachedSeed({ record, hasAnswered, lastFailure }: KnownAddress): boolean {
     if (record.source === 'gossip') return false;
-    // The seed has answered, but this peer had no room for the link.
-    if (hasAnswered && !lastFailure && record.id === undefined) return false;
-    const { members } = this.#core;
-    const peer = record.id ?? members.listActive().find(({ url }) => url === record.url)?.peer;
-    if (peer === undefined || this.#liveness.isDown(peer)) return true;
+    // A seed that has answered has no id if this peer had no room for the link.
+    if (record.id === undefined) return !hasAnswered || lastFailure !== undefined;
+    if (this.#liveness.isDown(record.id)) return true;
     // No peer reports the failure of a peer that is not a member.
-    return lastFailure !== undefined && !members.get(peer);
+    return lastFailure !== undefined && !this.#core.members.get(record.id);
   }
 
   #isCandidate(address: KnownAddress): boolean {

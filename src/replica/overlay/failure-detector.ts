@@ -188,8 +188,11 @@ export class FailureDetector implements Liveness {
   }
 
   dialFailed(url: string): void {
-    const peer = this.#core.addresses.get(url)?.record.id;
-    const suspicion = peer && this.#suspected.get(peer);
+    const address = this.#core.addresses.get(url);
+    if (address?.record.id === undefined) return;
+    // A live peer may be undialable at an unverified address. A partial view has no better evidence.
+    if (!address.isVerified && !this.#core.isPartialView) return;
+    const suspicion = this.#suspected.get(address.record.id);
     if (suspicion) suspicion.isUnreachable = true;
   }
 

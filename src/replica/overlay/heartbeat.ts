@@ -151,9 +151,9 @@ export class Heartbeat {
   }
 
   onPing(turn: Turn, link: Link, message: Ping): void {
-    const wasIdle = this.isIdle(link);
+    const hasOnlyPinged = link.flow.sent === link.pingedBytes;
     turn.send(link, { type: 'pong', id: message.id, clock: turn.wall });
-    if (wasIdle) link.pingedBytes = link.flow.sent;
+    if (hasOnlyPinged) link.pingedBytes = link.flow.sent;
   }
 
   onPong(turn: Turn, link: Link, message: Pong): void {

@@ -3,7 +3,7 @@ import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
 import { isCanonicalUrl } from '../../model/base/address-checks.js';
 import type { FailedLink, LinkFailure } from '../../model/links/link-failure.js';
-import { type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
+import { isClosedAsSurplus, type Link, openLink, findDuplicateLinks } from '../../protocol/link-state.js';
 import { MalformedMessage } from '../../protocol/codec/fields.js';
 import type { Goodbye, Hello } from '../../protocol/messages.js';
 import { LogThrottle, trySpend } from '../core/rate-limits.js';
@@ -379,7 +379,9 @@ export class Overlay implements Component {
       this.lastSeen.set(hello.peer, captureLastSeenState(this.#core, turn, link));
     }
     const refused = link.goodbye !== undefined && !USUAL_GOODBYES.has(link.goodbye);
-    this.#core.addresses.onLinkLost(hello.peer, turn.now, refused);
+    // A peer with a full view still accepts an on-demand link.
+    const mayDialOnDemand = isClosedAsSurplus(link) && this.#core.addresses.isPinned(hello.peer);
+    this.#core.addresses.onLinkLost(hello.peer, turn.now, refused && !mayDialOnDemand);
     if (link.goodbye === 'LEAVING') this.failureDetector.onLeave(turn, link);
     else if (!refused && !this.#leaving) this.failureDetector.suspect(turn, link);
     // Do not log the close of a link that another link has replaced.

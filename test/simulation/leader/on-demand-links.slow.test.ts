@@ -1,5 +1,8 @@
 import { expect, test } from '@jest/globals';
 import type { SimPeer } from '../../../simulator/sim-peer.js';
+import { encodeMessage } from '../../../src/protocol/codec.js';
+import type { Link } from '../../../src/protocol/link-state.js';
+import { findLink } from '../../../src/replica/core/replica-core.js';
 import { LeaderCluster } from './cluster.js';
 
 const PEERS = 40;
@@ -24,3 +27,49 @@ test.each([1, 2])(
     expect(cluster.within(70_000, () => leader.replica.core.links.size < PEERS / 3)).toBe(true);
   },
 );
+
+function startCluster(): { cluster: LeaderCluster; leader: SimPeer; strangers: SimPeer[] } {
+  const cluster = new LeaderCluster(1);
+  for (let i = 0; i < 16; i++) cluster.add([0], { settings });
+  cluster.within(20_000);
+  const leader = cluster.leaders[0] as SimPeer;
+  const isStranger = (peer: SimPeer): boolean =>
+    peer !== leader && !findLink(leader.replica.core, peer.replica.peerId);
+  return { cluster, leader, strangers: cluster.world.peers.filter(isStranger) };
+}
+
+test('a write that crosses the close of a surplus link is sent again', () => {
+  const { cluster, leader, strangers } = startCluster();
+  const neighbour = cluster.world.peers.find(
+    (peer) => peer !== leader && !strangers.includes(peer),
+  ) as SimPeer;
+  const link = findLink(neighbour.replica.core, leader.replica.peerId) as Link;
+  let outcome: unknown;
+  // The leader has closed the link, and its goodbye is still on the way.
+  const leaderEnd = findLink(leader.replica.core, neighbour.replica.peerId) as Link;
+  Object.assign(leaderEnd, { closing: true, goodbye: 'SURPLUS' });
+  cluster.send(
+    neighbour,
+    { do: 'write', ops: [{ key: 'key', value: '1' }], leaderOnlyAck: false },
+    (result) => {
+      outcome = result;
+    },
+  );
+  cluster.within(10);
+  const goodbye = encodeMessage({ type: 'goodbye', code: 'SURPLUS', reason: 'closed to make room' });
+  neighbour.take({ kind: 'received', messages: [{ link: link.id, bytes: goodbye }] });
+  cluster.within(10_000, () => outcome !== undefined);
+  expect(outcome).toMatchObject({ rows: [{ found: false }] });
+});
+
+test('the leader dials a new voter that is outside its view', () => {
+  const { cluster, leader, strangers } = startCluster();
+  const peers = [leader, ...strangers.slice(0, 2)].map(({ replica }) => replica.peerId);
+  const outcomes: unknown[] = [];
+  for (let attempt = 0; attempt < 2; attempt++) {
+    cluster.send(leader, { do: 'voters', peers }, (outcome) => outcomes.push(outcome));
+    cluster.within(1_000);
+  }
+  expect(outcomes[0]).toMatchObject({ details: { isDialling: true } });
+  expect(outcomes[1]).not.toBeInstanceOf(Error);
+});

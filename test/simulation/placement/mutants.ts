@@ -150,8 +150,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
     'new Set(members.listActive().map(({ peer }) => peer))',
   ]),
   mutant('holder links: the holders in a partial view do not dial each other', /holders not linked/, 49, [
-    'replica/overlay/holder-links',
-    '[...pinned.values()]',
+    'replica/overlay/ring-links',
+    '[...distinct.values()]',
     '[]',
   ]),
   mutant('signed labels: the labels of the config override them', /leak|not converged/, 11, [
@@ -161,8 +161,8 @@ export const MUTANTS: readonly PlacementMutant[] = [
   ]),
   mutant('one gateway: a writer pushes to every peer of another zone', /zone copies/, 100, [
     'replica/broadcast/eager-push',
-    'link && !isZoneRouted(this.#core, link)',
-    'link',
+    '!link || isZoneRouted(this.#core, link)',
+    '!link',
   ]),
   mutant('gateways: a writer pushes to no other zone', /zone (delay|copies)/, 100, [
     ZONES,

@@ -28,7 +28,7 @@ export interface ZoneTraffic {
   readonly delayMs: number;
 }
 
-/** A full mesh with one bucket. Peer `i` is in zone `i % zones`. */
+/** A cluster with one bucket. Peer `i` is in zone `i % zones`. */
 export class ZonedCluster {
   readonly world: World;
   readonly #setup: ZoneSetup;
@@ -54,7 +54,8 @@ export class ZonedCluster {
       this.#received.set(to, (this.#received.get(to) ?? 0) + countWrites(bytes));
     };
     for (let i = 0; i < setup.zones * setup.peersPerZone; i++) this.#addPeer();
-    world.run(1.5 * PING_MS);
+    // A partial view needs a few seconds to close its surplus links.
+    world.run(world.peers.length > 12 ? 20 * PING_MS : 1.5 * PING_MS);
   }
 
   #isCrossing(a: SimPeer, b: SimPeer): boolean {

@@ -48,9 +48,10 @@ export async function waitForNoViolation(
 async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise<void> {
   const { admin } = peer;
   const links = await admin.send<PeerInfo[]>('GET', '/peers');
+  const upStates = deployment.plan.hasPartialView ? ['connected', 'alive'] : ['connected'];
   for (const other of deployment.permanentPeers) {
-    const isLinked = links.some(({ name, state }) => name === other.name && state === 'connected');
-    if (other !== peer && !isLinked) throw new Error(`no link to ${other.name}`);
+    const isUp = links.some(({ name, state }) => name === other.name && upStates.includes(state));
+    if (other !== peer && !isUp) throw new Error(`no link to ${other.name}`);
   }
   await admin.send('GET', '/readyz', { writes: true, verbose: true });
   const permanentNames = deployment.permanentPeers.map(({ name }) => name);
@@ -67,8 +68,10 @@ async function assertStable(deployment: Deployment, peer: OperatedPeer): Promise
       if (!isStable) throw new Error(`${name} is moving: ${JSON.stringify(counted)}`);
     }
     if (policy !== 'leader') continue;
-    const { leader, nextVoters } = await admin.send<Leadership>('GET', '/voters', { bucket: name });
-    if (nextVoters || !permanentNames.includes(leader?.name ?? '')) {
+    const leadership = await admin.send<Leadership>('GET', '/voters', { bucket: name });
+    const presumedLeader = deployment.plan.hasPartialView ? leadership.presumedLeader : undefined;
+    const leader = leadership.leader ?? presumedLeader;
+    if (leadership.nextVoters || !permanentNames.includes(leader?.name ?? '')) {
       throw new Error(`${name} has no stable leader`);
     }
   }

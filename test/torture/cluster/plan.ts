@@ -59,7 +59,9 @@ export const SLOW_FAULTS = ['thin-links', 'slow-disk', 'hung-disk', 'full-disk',
 export const TAKEOVERS = ['kill-owner', 'stop-owner'] as const;
 /** The values of the label `rack`, by which buckets are placed. */
 export const RACKS = ['a', 'b', 'c'];
-export const MAX_PEERS = 6;
+export const MAX_PEERS = 7;
+/** Each peer of a partial view then links to half of the others. */
+const PARTIAL_VIEW_PEERS = 6;
 const STEPS_PER_SEED = 6;
 /** The seeds with `openShared` come at a fixed interval, so that even a short run has one. */
 const SHARED_SEED_INTERVAL = 4;
@@ -70,6 +72,8 @@ const STEPS_AFTER_AGEING = 3;
 /** The last of this many seeds is a load seed. It is never an ageing seed. */
 const LOAD_SEED_INTERVAL = 6;
 const STEPS_AFTER_LOAD = 1;
+/** The first of this many seeds has a partial view, and every second of these has zones. */
+const PARTIAL_VIEW_SEED_INTERVAL = 3;
 const USUAL_VOTERS = 3;
 
 export type InterfaceName = (typeof INTERFACES)[number] | 'shared';
@@ -105,6 +109,10 @@ export interface ClusterPlan {
   readonly seed: number;
   readonly isSecure: boolean;
   readonly hasDiscovery: boolean;
+  /** Whether the view is smaller than the cluster. */
+  readonly hasPartialView: boolean;
+  /** Whether each rack is a zone. */
+  readonly hasZones: boolean;
   /** Whether a config lists all peers, or only those that were added before it. */
   readonly listsAllPeers: boolean;
   /** Whether the application opens its embedded peer with `openShared`, in several processes. */
@@ -125,12 +133,15 @@ export function createPlan(seed: number): ClusterPlan {
   const interfaces = choose.subset(INTERFACES);
   const workloads = choose.subset(WORKLOADS);
   const isShared = seed % SHARED_SEED_INTERVAL === 1;
-  const peers = planPeers(choose, isShared || interfaces.includes('embedded'));
+  const hasPartialView = seed % PARTIAL_VIEW_SEED_INTERVAL === 0;
+  const peers = planPeers(choose, isShared || interfaces.includes('embedded'), hasPartialView);
   const permanentPeers = peers.filter((peer) => !peer.isTemporary);
   const ordinary = {
     seed,
     isSecure: choose.chance(0.4),
-    hasDiscovery: choose.chance(0.6),
+    hasDiscovery: choose.chance(0.6) || hasPartialView,
+    hasPartialView,
+    hasZones: hasPartialView && seed % 2 === 0,
     peers,
     voters: Math.min(USUAL_VOTERS, permanentPeers.length),
     buckets: planBuckets(choose, workloads),
@@ -204,9 +215,10 @@ function addTakeovers(choose: Choices, steps: readonly PlannedStep[]): PlannedSt
   return steps.map((step) => (choose.chance(0.65) ? { ...step, takeover: choose.one(TAKEOVERS) } : step));
 }
 
-function planPeers(choose: Choices, hasEmbedded: boolean): PeerChoice[] {
+function planPeers(choose: Choices, hasEmbedded: boolean, hasPartialView: boolean): PeerChoice[] {
   // Small clusters are more likely, because they find most faults in less time.
-  const length = choose.one([1, 2, 2, 3, 3, 3, 4, 4, 5, MAX_PEERS]);
+  const usualLength = choose.one([1, 2, 2, 3, 3, 3, 4, 4, 5, 6]);
+  const length = hasPartialView ? PARTIAL_VIEW_PEERS : usualLength;
   return Array.from({ length }, (_, index) => ({
     rack: choose.one(RACKS),
     isTemporary: index > 0 && choose.chance(0.15),

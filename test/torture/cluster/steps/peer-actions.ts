@@ -73,7 +73,7 @@ export const relabel: OperatorAction = (context) =>
   prepareRestart(context, (peer) => {
     const rack = context.choose.one(RACKS.filter((other) => other !== peer.config.labels?.['rack']));
     context.deployment.recorder.log(`# ${peer.name} moves to rack ${rack}`);
-    peer.configure({ labels: { rack } });
+    peer.configure({ labels: context.deployment.toLabels(rack) });
   });
 
 /** Tries a careless edit of a bucket at one peer, and undoes it. The peer may refuse to start with the edit. */

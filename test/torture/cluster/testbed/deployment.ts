@@ -92,8 +92,12 @@ export class Deployment {
     return this.#pod;
   }
 
+  toLabels(rack: string): Record<string, string> {
+    return this.plan.hasZones ? { rack, zone: rack } : { rack };
+  }
+
   #buildConfig({ rack, isTemporary }: PeerChoice): Partial<ConfigInput> {
-    const { isSecure, isAgeing, hasDiscovery, voters, workloads } = this.plan;
+    const { isSecure, isAgeing, hasDiscovery, hasPartialView, voters, workloads } = this.plan;
     const buckets: Record<string, NonNullable<ConfigInput['buckets']>[string]> = {};
     for (const { name, policy, layout } of this.plan.buckets) {
       if (layout !== 'config') continue;
@@ -104,12 +108,13 @@ export class Deployment {
       ...(workloads.includes('jwt') && { security: { jwt: { ...JWT_SETTINGS, keyFile: this.#jwtKeyFile } } }),
       ...(isAgeing && { limits: AGEING_LIMITS }),
       buckets,
-      labels: { rack },
+      labels: this.toLabels(rack),
       temporary: isTemporary,
       handoverTimeoutMs: 2000,
       // With these intervals, tombstones are collected and buckets move within one step.
       gossip: {
         discovery: hasDiscovery,
+        ...(hasPartialView && { fullMeshMaxPeers: 2, activeViewSize: 3 }),
         durableWatermarkIntervalMs: 300,
         dialBackoffMs: [100, 500],
         antiEntropyMs: [500, 2000],

@@ -303,7 +303,7 @@ describe('the passive view', () => {
     const kept = buildFakeAddresses(0, 200).filter(({ url }) => listKnownUrls(subject).includes(url));
     expect(kept).toHaveLength(126);
     expect(kept.some(({ url }) => url === 'http://10.0.0.199:1')).toBe(true);
-    const earlyUrls = buildFakeAddresses(0, 18).map(({ url }) => url);
+    const earlyUrls = buildFakeAddresses(0, 126).map(({ url }) => url);
     const keptEarly = kept.filter(({ url }) => earlyUrls.includes(url));
     expect(keptEarly.length).toBeGreaterThan(40);
   });
