@@ -184,7 +184,8 @@ export const peerSync = z.strictObject({
   /**
    * When `behind` and `ahead` were measured, in milliseconds since 1970. They are measured when the last link
    * to the remote peer closes, or when that peer later announces its version vector. Absent while the remote
-   * peer is connected, or if the time is unknown.
+   * peer is connected, or if the time is unknown. The lag of a peer in the state `alive` is unknown: this field
+   * is absent, and `behind` and `ahead` are 0.
    */
   asOf: z.strictObject({ at: number, by: z.enum(['link', 'announcement']) }).exactOptional(),
   /**

@@ -1,5 +1,5 @@
 import type { PeerId } from '../../model/base/ids.js';
-import { explainGenerationMismatch } from '../../model/links/link-failure.js';
+import { explainGenerationMismatch, isRefusal } from '../../model/links/link-failure.js';
 import { explainLastFailure } from '../../replica/overlay/dialer.js';
 import type { KnownAddress } from '../../protocol/address-book.js';
 import type { Link } from '../../protocol/link-state.js';
@@ -48,7 +48,9 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     const link = id === undefined ? undefined : byId.get(id);
     const row = describeAddress(address, link, membership);
     const failure = link ? undefined : explainLastFailure(core, address);
-    rows.push(failure ? { ...row, failure } : row);
+    // A live peer may have restarted since the attempt, but a restart does not end a refusal.
+    const isCurrent = failure && (row.state !== 'alive' || isRefusal(failure));
+    rows.push(isCurrent ? { ...row, failure } : row);
   }
   for (const link of links) {
     if (!link.hello || listed.has(link.hello.peer)) continue;
@@ -144,10 +146,13 @@ function describeAddress(
  */
 function getUnlinkedState(
   { record: { id }, failures }: KnownAddress,
-  { liveness, isPartialView }: MembershipView,
+  { liveness, isPartialView, members }: MembershipView,
 ): PeerState {
   const suspicion = id === undefined ? undefined : getSuspicion(id, liveness);
   if (suspicion) return suspicion;
+  // A peer with a full view need not dial a restarted seed again, so its failed attempts may be outdated.
+  const isMember = id !== undefined && members.get(id) !== undefined;
+  if (isPartialView && isMember) return 'alive';
   if (failures >= MAX_DIAL_FAILURES) return 'down';
   if (id === undefined) return 'connecting';
   return isPartialView ? 'alive' : 'suspect';

@@ -1,6 +1,6 @@
 import type { Link } from '../../protocol/link-state.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
-import { carriesWrites, type ReplicaCore } from '../../replica/core/replica-core.js';
+import { carriesWrites, isOnDemand, type ReplicaCore } from '../../replica/core/replica-core.js';
 import { mayShare } from '../../replica/sync/bucket-sharing.js';
 import { isPresumedInSync, countUnconfirmed } from '../../replica/sync/remote-vectors.js';
 import { type PeerId, isSystemBucket } from '../../model/base/ids.js';
@@ -45,8 +45,10 @@ export function isInSync(core: ReplicaCore, bucket: BucketState, link: Link): bo
     const isAssigned = core.placement.listAssigned(bucket.name).some((peer) => peer === link.hello?.peer);
     return !isAssigned;
   }
+  if (remoteCopy === 'joining') return false;
+  // The known vector of an on-demand link falls behind, although its peer does not.
+  if (isOnDemand(core, link) && !carriesWrites(core, link, bucket.name)) return true;
   return (
-    remoteCopy !== 'joining' &&
     !isVectorPending(bucket, link) &&
     countBehind(bucket, link) === 0 &&
     countAhead(bucket, link) === 0 &&
@@ -64,7 +66,9 @@ export function describeRefusedBuckets(link: Link): { refused?: Record<string, s
 type PeerLag = Pick<PeerSync, 'buckets' | 'refused' | 'traffic' | 'unconfirmed' | 'asOf'>;
 
 /**
- * Returns the lag of each known peer, in writes. For a disconnected peer, the result is the last known lag.
+ * Returns the lag of each known peer, in writes. For a peer that is suspect or down, the result is the last
+ * known lag. A live peer without a link has no lag, because it receives the writes from other peers and
+ * announces its vectors rarely.
  */
 export function listPeerLags(core: ReplicaCore, links: readonly Link[], membership: Replica): PeerSync[] {
   const byId = new Map(links.map((link) => [link.hello?.peer, link]));
@@ -72,7 +76,10 @@ export function listPeerLags(core: ReplicaCore, links: readonly Link[], membersh
   return peers.flatMap(({ id, url, name, state }: PeerInfo) => {
     if (id === null) return [];
     const link = byId.get(id);
-    const { buckets, ...more } = link ? measureLinkLag(core, link) : findLastKnownLag(core, id, membership);
+    let peerLag: PeerLag = { buckets: {} };
+    if (link) peerLag = measureLinkLag(core, link);
+    else if (state !== 'alive') peerLag = findLastKnownLag(core, id, membership);
+    const { buckets, ...more } = peerLag;
     const lags = Object.values(buckets);
     const behind = lags.reduce((sum, lag) => sum + lag.behind, 0);
     const ahead = lags.reduce((sum, lag) => sum + lag.ahead, 0);

@@ -1,3 +1,4 @@
+import type { PeerInfo } from '../../contract/schemas/status.js';
 import type { ClusterIdentity, PeerReport, ReportedLeader } from '../../contract/types/peer-report.js';
 import { listStoredNames, toUserName } from '../../model/placement/stored-names.js';
 import { type Access, type Keys, SOME_KEY } from '../../model/security/grant.js';
@@ -22,6 +23,19 @@ type Summary = Required<Pick<PeerReport, 'zone' | 'isServing' | 'known' | 'reach
   /** `shards` has one digit for each shard: 1 if this peer serves it, and otherwise 0. */
   readonly copies: readonly (readonly [bucket: string, shards: string])[];
 };
+
+/**
+ * Lists the peers that this peer reaches, for a report that may have room for only some. The neighbours come
+ * first, because only they have authenticated addresses. The others start at a random peer.
+ */
+function listReachable(rows: readonly PeerInfo[]): PeerInfo[] {
+  const neighbours = rows.filter(({ state }) => state === 'connected');
+  // A peer reaches the others only through a neighbour. It receives no news of them while it has none.
+  if (neighbours.length === 0) return [];
+  const others = rows.filter(({ state }) => state === 'alive');
+  const start = Math.floor(Math.random() * others.length);
+  return [...neighbours, ...others.slice(start), ...others.slice(0, start)];
+}
 
 /**
  * Builds the replies to the probes of cluster clients. A report needs no grant. It reveals the ids and
@@ -83,15 +97,13 @@ export class PeerReporter {
     const { store, sync } = this.#readHealth();
     // Without a bucket, this finds only the errors that affect the whole peer.
     const writeError = inspector.findWriteError('', undefined);
-    const rows = inspector
-      .peers()
-      .filter(({ temporary }) => !temporary)
-      .map((row) => ({ ...row, isReachable: row.state === 'connected' || row.state === 'alive' }));
-    const reachable = rows.filter(({ isReachable }) => isReachable);
-    const unreachable = rows.filter(({ isReachable }) => !isReachable);
+    const rows = inspector.peers().filter(({ temporary }) => !temporary);
+    const reachable = new Set(listReachable(rows));
+    const unreachable = rows.filter((row) => !reachable.has(row));
     const peers = [...reachable, ...unreachable].flatMap((row) => {
-      const { id, url, isReachable } = row;
+      const { id, url } = row;
       if (id === null) return [];
+      const isReachable = reachable.has(row);
       const authenticatedUrl = isReachable ? inspector.findAuthenticatedUrl(row) : undefined;
       return { id, url: isReachable ? url : null, authenticatedUrl, zone: placement.getLabels(id)['zone'] };
     });
@@ -100,7 +112,7 @@ export class PeerReporter {
       isServing: store === undefined && sync === undefined && writeError === undefined,
       // Both counts include this peer.
       known: 1 + rows.length,
-      reachable: 1 + reachable.length,
+      reachable: 1 + reachable.size,
       peers: peers.slice(0, MAX_REPORTED_PEERS),
       copies: this.#listCopies(),
     };

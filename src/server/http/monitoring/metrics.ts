@@ -405,8 +405,8 @@ const byConsensusBucket = (
   );
 
 /**
- * Returns the lag samples for one peer. Disconnected peers are skipped, because there may be thousands of
- * them and their lag is computed from an outdated announcement.
+ * Returns the lag samples for one peer. Live peers without a link are skipped, because there may be thousands
+ * of them and their lag is unknown.
  */
 function sampleLag(peer: PeerSync): Sample[] {
   const hasNoLink = peer.state === 'alive';

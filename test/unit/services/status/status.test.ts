@@ -1,6 +1,7 @@
-import { describe, expect, test } from '@jest/globals';
+import { describe, expect, jest, test } from '@jest/globals';
 import type { LinkId } from '../../../../src/model/base/ids.js';
 import type { PeerState, PeerSync } from '../../../../src/contract/schemas/status.js';
+import type { Link } from '../../../../src/protocol/link-state.js';
 import { createOmittedVector } from '../../../../src/protocol/member-records.js';
 import { listPeerLags } from '../../../../src/runtime/inspection/replication-lag.js';
 import { buildBucketStatuses } from '../../../../src/runtime/inspection/bucket-status.js';
@@ -226,4 +227,42 @@ test('lists a dead seed by id and name, even if this peer never dialled it succe
   expect(listPeers(core, activeLinks(core), subject.replica)).toMatchObject([
     { url, id: peerId('X'), name: 'X' },
   ]);
+});
+
+test('reports no lag for a live member without a link, whose announcement is outdated', () => {
+  const peer = new PartialViewReplica();
+  receiveMembers(peer, peer.x, member('Y', 0, '', { url: 'http://y:1' }));
+  peer.write(['k', 'v']);
+  const { core } = peer.replica;
+  const row = listPeerLags(core, activeLinks(core), peer.replica).find(({ id }) => id === peerId('Y'));
+  expect(row).toMatchObject({ state: 'alive', ahead: 0, buckets: {} });
+  expect(row?.asOf).toBeUndefined();
+});
+
+test('ignores the outdated vector of an on-demand link when it decides whether a bucket is in sync', () => {
+  const peer = new PartialViewReplica();
+  const { core, members } = peer.replica;
+  const link = core.links.get(peer.x) as Link;
+  peer.write(['k', 'v']);
+  peer.receive(peer.x, { type: 'vectors', reply: false, buckets: [[BUCKET, vector('')]] });
+  const isInSync = () => buildBucketStatuses(core, [link], false, members, core.view)[BUCKET]?.inSync;
+  expect(isInSync()).toBe(false);
+  link.isOnDemand = true;
+  expect(isInSync()).toBe(true);
+});
+
+test('in a partial view, old dial failures do not mark a live seed as down', () => {
+  const peer = new PartialViewReplica();
+  const { core } = peer.replica;
+  const url = 'http://y:1';
+  receiveMembers(peer, peer.x, member('Y', 0, '', { url }));
+  const seed = {
+    record: { url, id: peerId('Y'), source: 'config' },
+    failures: 3,
+    lastFailure: { reason: 'refused' },
+  };
+  jest.spyOn(core.addresses, 'active').mockReturnValue([seed] as never);
+  const row = listPeers(core, [], peer.replica).find(({ id }) => id === peerId('Y'));
+  expect(row?.state).toBe('alive');
+  expect(row?.failure).toBeUndefined();
 });

@@ -1,0 +1,44 @@
+import { expect, test } from '@jest/globals';
+import type { PeerState } from '../../../../src/contract/schemas/status.js';
+import type { PeerReport } from '../../../../src/contract/types/peer-report.js';
+import type { Engine } from '../../../../src/runtime/engine.js';
+import type { ConsensusService } from '../../../../src/services/consensus/consensus-service.js';
+import type { Readiness } from '../../../../src/services/status/health-checker.js';
+import { PeerReporter } from '../../../../src/services/status/peer-reporter.js';
+
+/** Returns the report of a peer that knows 98 live peers without a link, and then one neighbour. */
+function createReport(neighbourState: PeerState): PeerReport {
+  const others = Array.from({ length: 98 }, (_, i) => ({ id: `n${i}`, url: `http://n${i}`, state: 'alive' }));
+  const rows = [...others, { id: 'neighbour', url: 'http://neighbour', state: neighbourState }];
+  const ignore = (): undefined => undefined;
+  const engine = {
+    inspector: {
+      peers: () => rows,
+      findWriteError: ignore,
+      findAuthenticatedUrl: ignore,
+      describeCluster: ignore,
+    },
+    placement: { getLabels: () => ({}), catalog: { list: () => [] } },
+  } as unknown as Engine;
+  const consensus = { buckets: new Map(), findDefaultName: ignore } as unknown as ConsensusService;
+  const reporter = new PeerReporter(engine, consensus, () => ({}) as Readiness);
+  return reporter.report({ isAllowed: () => true }, true);
+}
+
+test('a peer reaches the live members through a neighbour', () => {
+  expect(createReport('connected')).toMatchObject({ known: 100, reachable: 100 });
+});
+
+test('a peer without a responsive neighbour reaches only itself', () => {
+  expect(createReport('suspect')).toMatchObject({ known: 100, reachable: 1 });
+});
+
+test('a report that cannot list all peers lists the neighbours', () => {
+  expect(createReport('connected').peers?.[0]?.id).toBe('neighbour');
+});
+
+test('clients can discover every peer of a large cluster', () => {
+  const listed = Array.from({ length: 100 }, () => createReport('connected').peers ?? []);
+  const ids = new Set(listed.flat().map(({ id }) => id));
+  expect(ids.size).toBe(99);
+});
