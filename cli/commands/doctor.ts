@@ -3,7 +3,7 @@ import { CHECKS, type Finding } from '../doctor/findings.js';
 import { EXIT } from '../exit-codes.js';
 import { pc } from '../format/colors.js';
 import { escapeControlCharacters, printResult, printDiagnostic } from '../output.js';
-import { pluralize } from '../../src/reporting/format.js';
+import { formatList, pluralize } from '../../src/reporting/format.js';
 
 export const command: CommandModule = {
   usage: {
@@ -11,7 +11,8 @@ export const command: CommandModule = {
     details: `Checks the config, reachability in both directions, DNS, clocks, disk space and flush time,
       certificates, versions, voters, replication, backups and connectors. Each problem has a code and a fix.
       If the peer is stopped, checks its config, port, data directory and configured peers. A check that cannot
-      run is reported as skipped. Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
+      run is reported as skipped. A problem of many peers is printed once, with their names.
+      Exits with code 4 if there is an error or a warning, and with 0 otherwise.`,
     examples: ['config1 doctor', '--url localhost:3001 doctor --json'],
   },
 
@@ -37,13 +38,28 @@ export const command: CommandModule = {
 /** Indents the later lines of a finding by two columns more than the name of its check. */
 const CONTINUATION_INDENT = ' '.repeat(11);
 const COLORS = { error: pc.red, warning: pc.yellow, skipped: pc.dim };
+/** If more peers have a finding with the same code, only the first finding is printed in full. */
+const MAX_REPEATS = 3;
+const MAX_NAMED_REPEATS = 12;
+
+function foldRepeats(findings: readonly Finding[]): Finding[] {
+  return findings.flatMap((finding) => {
+    if (finding.peer === undefined) return finding;
+    const repeats = findings.filter(({ code, peer }) => code === finding.code && peer !== undefined);
+    if (repeats.length <= MAX_REPEATS) return finding;
+    if (finding !== repeats[0]) return [];
+    const others = repeats.slice(1).flatMap(({ peer }) => peer ?? []);
+    const names = formatList(others, MAX_NAMED_REPEATS);
+    return { ...finding, fix: `${finding.fix}\nalso: ${names} (--json lists each finding)` };
+  });
+}
 
 /** Formats one line for each check that passed, and the findings of the other checks. */
-function formatFindings(findings: readonly Finding[]): string {
+export function formatFindings(findings: readonly Finding[]): string {
   const lines = CHECKS.flatMap((name) => {
     const own = findings.filter(({ check }) => check === name);
     if (own.length === 0) return `${pc.green('ok')}       ${name}\n`;
-    return own.map(({ severity, code, message, fix }) => {
+    return foldRepeats(own).map(({ severity, code, message, fix }) => {
       const text = fix === undefined ? message : `${message} (${code})\nfix: ${fix}`;
       const indented = escapeControlCharacters(text).replaceAll('\n', `\n${CONTINUATION_INDENT}`);
       return `${COLORS[severity](severity.padEnd(8))} ${name}: ${indented}\n`;

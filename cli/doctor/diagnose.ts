@@ -17,7 +17,7 @@ import {
   isRefusal,
   type LinkFailure,
 } from '../../src/model/links/link-failure.js';
-import type { DiskCheckup } from '../../src/services/diagnostics/measure-disk.js';
+import { type DiskCheckup, MAX_FLUSH_MS } from '../../src/services/diagnostics/measure-disk.js';
 import { formatFix } from '../format/link-failure.js';
 import { EXPIRY_WARNING_MS } from '../format/security.js';
 import { formatDuration, formatSize } from '../format/units.js';
@@ -28,8 +28,6 @@ import { HEALTH_FIXES } from '../../src/reporting/health/health-fixes.js';
 
 /** The minimum free space. A store that is larger than this needs as much free space as it uses. */
 const MIN_FREE_BYTES = 128 * 2 ** 20;
-/** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
-const MAX_FLUSH_MS = 100;
 
 const WARNING_CODES: Partial<Record<BucketWarning['code'], ProblemCode>> = {
   conflict: 'BUCKET_CONFLICT',
@@ -144,14 +142,13 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   yield* checkVersions(cluster);
   yield* checkLimits(cluster);
   for (const { name, status } of listRespondingPeers(cluster)) {
-    yield* checkDisk(name, status.checkup ?? {});
-    yield* checkJwtKeys(name, status.checkup?.jwtKeys);
-    yield* checkExpiry(
-      `the certificate of ${name}`,
-      'tls.certFile',
-      status.checkup?.certificateExpiresAt,
-      now,
-    );
+    const { checkup } = status;
+    const findings = [
+      ...checkDisk(name, checkup ?? {}),
+      ...checkJwtKeys(name, checkup?.jwtKeys),
+      ...checkExpiry(`the certificate of ${name}`, 'tls.certFile', checkup?.certificateExpiresAt, now),
+    ];
+    for (const finding of findings) yield { ...finding, peer: name };
   }
   const silent = cluster.peers.filter(({ status }) => !status);
   const unmeasured = cluster.peers.filter(({ status }) => !status?.checkup);
@@ -265,7 +262,7 @@ function reportLink(
 ): Finding {
   const hasNameAndUrl = name && url && name !== url;
   const subject = hasNameAndUrl ? `${name} at ${url}` : (name ?? url);
-  return report(cause, `no link with ${subject}: ${message}`, fix);
+  return { ...report(cause, `no link with ${subject}: ${message}`, fix), peer: name ?? url ?? '-' };
 }
 
 function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
@@ -281,8 +278,8 @@ function* checkAddresses({ peers, self }: ClusterStatus): Iterable<Finding> {
     const dialers = failed.map(({ from }) => from);
     const message = `${formatList(dialers)} cannot dial ${name} at ${url}: ${error}`;
     const fix = `set "host" and "advertise" of ${name} to a reachable address, and open its port`;
-    if (dialCode === 'nameUnknown') yield report('DNS_FAILED', message, DNS_FIX);
-    else yield report('ADDRESS_UNREACHABLE', message, fix);
+    if (dialCode === 'nameUnknown') yield { ...report('DNS_FAILED', message, DNS_FIX), peer: name };
+    else yield { ...report('ADDRESS_UNREACHABLE', message, fix), peer: name };
   }
   const dialled = new Set(dials.map(({ peer }) => peer));
   const dialable = peers.filter(({ status }) => status && !status.checkup?.temporary);

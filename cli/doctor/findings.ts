@@ -79,6 +79,8 @@ export interface Finding {
   readonly message: string;
   /** What the operator must do. Every error and warning has one. */
   readonly fix?: string;
+  /** The name or address of the peer, if the check reports each peer separately. */
+  readonly peer?: string;
 }
 
 export function report(code: ProblemCode, message: string, fix: string): Finding {

@@ -12,6 +12,7 @@ import { measureDiskSpace } from '../runtime/replica-supervisor.js';
 import { createLogger, writeLogEvent } from '../runtime/logger.js';
 import { LogThrottle } from '../replica/core/rate-limits.js';
 import { AdvertisedAddress } from '../net/advertised-address.js';
+import { PEERS_PATH } from '../net/url-paths.js';
 import type { HttpMux } from '../net/http/http-mux.js';
 import {
   StandaloneHttpServer,
@@ -145,6 +146,7 @@ export class PeerNode {
     dns?.start(engine);
     security?.keyring.onChange(() => engine.enqueue({ kind: 'wake' }));
     if (security) serveNodeSummary(security, this.services);
+    else serveOpenNodeSummary(http, this.services);
     const { limits, report } = this.#getClientOptions();
     this.#router = new BucketRouter(engine, () => this.dispatcher.defaultCaller);
     this.dispatcher = new Dispatcher(this.services, config.limits, this.#router);
@@ -376,6 +378,18 @@ function serveNodeSummary({ secureChannels }: SecurityModule, { diagnostics }: S
     } else {
       response.writeHead(403).end();
     }
+  });
+}
+
+/**
+ * Answers the dials of `doctor` and of status queries without the HTTP API. Loading that API blocks a busy
+ * peer for so long that the dial and the disk test time out.
+ */
+function serveOpenNodeSummary(http: HttpMux, { diagnostics }: Services): void {
+  http.mount(`${PEERS_PATH}node-summary`).on('request', (request, response) => {
+    request.resume();
+    response.setHeader('content-type', 'application/json');
+    response.end(diagnostics.monitor.nodeSummary());
   });
 }
 

@@ -84,7 +84,7 @@ const diskMeasurement = z.object({
   /** The available space of the file system, and the size of the files in the data directory. */
   freeBytes: number,
   usedBytes: number,
-  /** The fastest of three flushed writes of 4 KiB. */
+  /** The time to flush 4 KiB. A slow flush is repeated, and the fastest one counts. */
   flushMs: number,
 });
 /** The space and the speed of the disk that holds a data directory. @interface */

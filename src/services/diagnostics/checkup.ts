@@ -82,7 +82,7 @@ export class Checkups {
     const { dataDir } = this.#context;
     if (dataDir === undefined) return {};
     this.#diskTest ??= measureDisk(dataDir).finally(() => (this.#diskTest = undefined));
-    const diskError = `three flushes took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
+    const diskError = `a test write took more than ${CHECKUP_TIMEOUT_MS / 1000} s`;
     const timeout = sleep(CHECKUP_TIMEOUT_MS, { diskError }, { ref: false });
     return Promise.race([this.#diskTest, timeout]);
   }

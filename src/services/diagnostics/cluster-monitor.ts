@@ -2,6 +2,7 @@ import { RumeurError } from '../../model/base/errors.js';
 import type { StatusResponse, StatusRequest } from '../../protocol/messages.js';
 import { readLocalMetrics, buildNodeSummary, type SummaryRequest } from './node-summary.js';
 import { SAMPLE_INTERVAL_MS } from './metrics-recorder.js';
+import { Checkups } from './checkup.js';
 import type { Fault } from '../../contract/demo-fault.js';
 import type {
   Checkup,
@@ -17,10 +18,12 @@ import type { ClusterQuery, MonitorContext, QueryResult } from './cluster-query.
 export class ClusterMonitor {
   readonly #context: MonitorContext;
   readonly #timer: NodeJS.Timeout;
+  readonly #checkups: Checkups;
   #query: ClusterQuery | undefined;
 
   constructor(context: MonitorContext) {
     this.#context = context;
+    this.#checkups = new Checkups(context);
     const sample = (): void => {
       const metrics = readLocalMetrics(context.readState());
       context.recorder.endInterval(metrics, performance.now());
@@ -74,17 +77,20 @@ export class ClusterMonitor {
       respond();
       return;
     }
-    this.#loadQuery()
-      .then(({ checkups }) => checkups.run(checkupFor))
+    this.#checkups
+      .run(checkupFor)
       .then(respond)
       // The peer may have closed in the meantime. The requester then reports it as unresponsive.
       .catch(() => undefined);
   }
 
-  /** Loads the query code and its schemas on first use. */
+  /**
+   * Loads the query code and its schemas on first use. A peer that only answers queries must not load them,
+   * because all peers would do so at once.
+   */
   async #loadQuery(): Promise<ClusterQuery> {
     const { ClusterQuery } = await import('./cluster-query.js');
-    this.#query ??= new ClusterQuery(this.#context);
+    this.#query ??= new ClusterQuery(this.#context, this.#checkups);
     return this.#query;
   }
 

@@ -17,7 +17,7 @@ import type {
 import type { FaultInjector } from './fault-injector.js';
 import type { ReplicaInput } from '../../replica/core/inputs-and-effects.js';
 import type { PeerId } from '../../model/base/ids.js';
-import { CHECKUP_TIMEOUT_MS, Checkups, type CheckupContext } from './checkup.js';
+import { CHECKUP_TIMEOUT_MS, type Checkups, type CheckupContext } from './checkup.js';
 import { fetchSummary } from './fetch-summary.js';
 import { buildNodeSummary, listExpectedPeers } from './node-summary.js';
 import { getOrCreate } from '../../model/base/collections.js';
@@ -25,8 +25,8 @@ import { isJson } from '../../model/base/is-json.js';
 import { completeVectors } from './complete-vectors.js';
 
 /**
- * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. A round
- * with checkups waits for `CHECKUP_TIMEOUT_MS` first.
+ * A round ends after `QUIET_MS` without a response, or after `MAX_ROUND_MS` in total. Each response adds
+ * `INTERVAL_PER_PEER_MS` to that total. A round with checkups waits for `CHECKUP_TIMEOUT_MS` first.
  */
 const QUIET_MS = 1_000;
 const MAX_ROUND_MS = 3_000;
@@ -44,6 +44,8 @@ const MAX_TRACES = 32;
 /** The maximum number of unconnected peers that one status query probes over HTTP. */
 const MAX_PROBES = 16;
 const PROBE_TIMEOUT_MS = 700;
+/** The requester starts its own checkup first, because the responses keep it too busy to time its disk. */
+const CHECKUP_HEAD_START_MS = 500;
 
 interface RoundResult {
   /** All responses, starting with the local peer's own response. */
@@ -79,7 +81,7 @@ function addCheckup(peer: ClusterPeer, checkup: Checkup | undefined): ClusterPee
  * next round, so no caller gets data that was collected before its call.
  */
 export class ClusterQuery {
-  readonly checkups: Checkups;
+  readonly #checkups: Checkups;
   readonly #context: MonitorContext;
   readonly #lagTable = new LagTable();
   readonly #sampler = new TraceSampler();
@@ -94,9 +96,9 @@ export class ClusterQuery {
   /** The callers of one round also share its whole vectors. */
   readonly #completed = new WeakMap<QueryResult, Promise<QueryResult>>();
 
-  constructor(context: MonitorContext) {
+  constructor(context: MonitorContext, checkups: Checkups) {
     this.#context = context;
-    this.checkups = new Checkups(context);
+    this.#checkups = checkups;
   }
 
   /** @param checkup whether each peer adds a `Checkup` to its summary */
@@ -182,8 +184,9 @@ export class ClusterQuery {
     this.#wantsCheckup = false;
     const startedAt = performance.now();
     const traced = builders.map((builder) => builder.traced);
+    const pendingCheckup = checkupFor ? this.#checkups.run(checkupFor) : undefined;
+    if (pendingCheckup) await Promise.race([pendingCheckup, sleep(CHECKUP_HEAD_START_MS)]);
     const pendingRound = this.#gather(traced, checkupFor);
-    const pendingCheckup = checkupFor ? this.checkups.run(checkupFor) : undefined;
     const [round, checkup] = await Promise.all([pendingRound, pendingCheckup]);
     const { responses, expected, demo } = round;
     const local = this.#context.readState();
@@ -262,6 +265,7 @@ export class ClusterQuery {
       // Count timer ticks, not elapsed time, so that a pause of this process does not end the round.
       let waitedMs = 0;
       let limitMs = minWaitMs;
+      let maxWaitMs = Math.max(minWaitMs, MAX_ROUND_MS);
       timer = setInterval(() => {
         waitedMs += MIN_INTERVAL_MS;
         if (waitedMs >= limitMs) resolve();
@@ -269,7 +273,8 @@ export class ClusterQuery {
       this.#onResponse = (text) => {
         const isValid = collector.add(text);
         if (isValid) {
-          const quietEndsAtMs = Math.min(waitedMs + QUIET_MS, MAX_ROUND_MS);
+          maxWaitMs += INTERVAL_PER_PEER_MS;
+          const quietEndsAtMs = Math.min(waitedMs + QUIET_MS, maxWaitMs);
           limitMs = Math.max(minWaitMs, quietEndsAtMs);
         }
         if (collector.isComplete) resolve();

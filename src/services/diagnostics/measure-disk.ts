@@ -2,11 +2,16 @@ import { Buffer } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Checkup } from '../../contract/schemas/diagnostics.js';
 import { toRumeurError } from '../../model/base/errors.js';
 import { ignoreUnsupported } from '../../storage/optional-file-features.js';
 
-const TEST_FLUSHES = 3;
+/** A hard disk flushes in about 10 ms. Ten times that allows only ten durable commits per second. */
+export const MAX_FLUSH_MS = 100;
+/** A slow flush is repeated after a pause, until the test has lasted `MAX_REPEAT_MS`. */
+const REPEAT_PAUSE_MS = 250;
+const MAX_REPEAT_MS = 1_500;
 /** One block of a typical file system. */
 const TEST_WRITE_BYTES = 4096;
 
@@ -32,19 +37,26 @@ export async function measureDisk(directory: string): Promise<DiskCheckup> {
   }
 }
 
-/** Returns the fastest of three flushes, because one slow flush may only mean that the process was busy. */
+/**
+ * Flushes until one flush is fast, and returns the fastest time. A slow flush may only mean that the machine
+ * was busy, for example with the checkups of its other peers.
+ */
 async function measureFlush(directory: string): Promise<number> {
   const path = join(directory, `flush-test.${randomUUID()}`);
   const file = await open(path, 'wx');
   try {
     // Remove the name first, so that a crash during a slow flush leaves no file.
     await rm(path);
+    const deadline = performance.now() + MAX_REPEAT_MS;
     let fastestMs = Infinity;
-    for (let i = 0; i < TEST_FLUSHES; i++) {
-      const startedAt = performance.now();
+    for (;;) {
       await file.write(Buffer.alloc(TEST_WRITE_BYTES));
+      const startedAt = performance.now();
       await file.datasync();
       fastestMs = Math.min(fastestMs, performance.now() - startedAt);
+      if (fastestMs <= MAX_FLUSH_MS) break;
+      if (performance.now() + REPEAT_PAUSE_MS >= deadline) break;
+      await sleep(REPEAT_PAUSE_MS);
     }
     return Math.round(10 * fastestMs) / 10;
   } finally {

@@ -173,3 +173,9 @@ test('reports a data directory that is a file, or that belongs to another cluste
   const report = await waitForCodes(renamed, 'DATA_DIR_UNUSABLE', 'PEER_NOT_RUNNING');
   expect(getFinding(report, 'DATA_DIR_UNUSABLE')?.message).toContain('belongs to cluster');
 });
+
+test('a peer answers the dial of a checkup at the first path that the dialler tries', async () => {
+  const one = await cluster.start('one', { port: 0 });
+  const response = await fetch(`${one.url}/rumeur/node-summary`);
+  expect(await response.json()).toMatchObject({ id: one.id });
+});
