@@ -16,6 +16,9 @@ import { formatName } from './output.js';
 import { formatTable } from './format/table.js';
 import type { OptionsOf } from '../src/contract/operations/operation-map.js';
 
+/** In a larger cluster, the table omits the peers that are in sync. */
+const MAX_HEALTHY_ROWS = 16;
+
 /**
  * Fetches the status of all peers. If a peer is missing writes that may simply be in transit, waits one
  * second and fetches the status again.
@@ -34,7 +37,7 @@ export async function fetchClusterStatus(
   return query();
 }
 
-/** Formats the cluster's problems, most severe first, followed by a row for each peer. */
+/** Formats the cluster's problems, most severe first, followed by a table of the peers. */
 export function formatClusterStatus(clusterStatus: ClusterStatus): string {
   const groups = findPartitions(clusterStatus);
   const names = getNamesById(clusterStatus);
@@ -44,11 +47,17 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     const neighbours = links.map(({ peer }) => names.get(peer) ?? peer);
     return neighbours.sort().join(' ');
   };
-  const rows = sortByZone(clusterStatus.peers).map((peer) => [
+  const peers = sortByZone(clusterStatus.peers).map((peer) => ({
+    ...peer,
+    note: getPeerCondition(peer, clusterStatus, groups).note,
+  }));
+  const showsAll = peers.length <= MAX_HEALTHY_ROWS;
+  const shown = peers.filter(({ id, note }) => showsAll || note !== undefined || id === clusterStatus.self);
+  const rows = shown.map((peer) => [
     peer.name,
     ...zoneColumn(peer.zone ?? '-'),
     peer.url ?? '-',
-    getPeerCondition(peer, clusterStatus, groups).note ?? 'in sync',
+    peer.note ?? 'in sync',
     peer.status ? formatLinks(peer.status.links) : '-',
   ]);
   let report = '';
@@ -57,5 +66,7 @@ export function formatClusterStatus(clusterStatus: ClusterStatus): string {
     if (hint !== undefined) report += `  ${formatName(hint)}\n`;
   }
   const head = ['name', ...zoneColumn('zone'), 'url', 'state', 'links'];
-  return `${report}\n${formatTable(head, rows)}`;
+  const omitted = peers.length - shown.length;
+  const footer = omitted > 0 ? `and ${omitted} more, all in sync (--json lists every peer)\n` : '';
+  return `${report}\n${formatTable(head, rows)}${footer}`;
 }

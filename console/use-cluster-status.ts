@@ -4,6 +4,8 @@ import { ConsoleClient } from './base/client.js';
 import { type PollResult, usePoll } from './base/hooks.js';
 
 const POLL_INTERVAL_MS = 400;
+/** Every peer answers each poll, so the console polls a large cluster less often. */
+const LARGE_CLUSTER = { minPeers: 17, pollIntervalMs: 3_000 };
 /**
  * The displayed status is treated as stale if a poll takes longer than this. The limit is generous because a
  * poll takes a full second whenever one of the peers is unresponsive.
@@ -38,9 +40,9 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
     // Only the first status reveals the address of the peer that `at` names.
     return isFirst && at !== undefined ? fetchStatus() : fetched;
   };
+  const peerCount = last.current?.clusterStatus.peers.length ?? 0;
   const polled = usePoll(
     (superseded) => {
-      const peerCount = last.current?.clusterStatus.peers.length ?? 0;
       const limitMs = STALE_AFTER_MS + STALE_AFTER_MS_PER_PEER * peerCount;
       const timer = setTimeout(() => {
         if (!superseded.aborted) setStale(true);
@@ -50,7 +52,7 @@ export function useClusterStatus(at: string | undefined): PollResult<PolledStatu
         setStale(false);
       });
     },
-    POLL_INTERVAL_MS,
+    peerCount >= LARGE_CLUSTER.minPeers ? LARGE_CLUSTER.pollIntervalMs : POLL_INTERVAL_MS,
     [at],
   );
   return isStale ? { ...polled, error: new Error('no response yet') } : polled;

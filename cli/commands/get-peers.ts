@@ -6,6 +6,9 @@ import { formatLinkFailure } from '../format/link-failure.js';
 import { isUnencrypted } from '../format/security.js';
 import type { PeerInfo } from '../../src/contract/schemas/status.js';
 
+/** A longer table ends with the number of peers in each state. */
+const MAX_UNCOUNTED_PEERS = 12;
+
 export const command: CommandModule = {
   usage: {
     arguments: [],
@@ -27,6 +30,7 @@ export const command: CommandModule = {
 
     const hasKeys = client.url.startsWith('https:') || peers.some(({ fingerprint }) => fingerprint);
     await print(formatPeers(peers, hasKeys));
+    if (peers.length > MAX_UNCOUNTED_PEERS) await print(formatCounts(peers));
     for (const { url, name, failure } of peers) {
       if (failure) {
         await print(`${formatName(url ?? name ?? '-')}: ${formatLinkFailure(failure, cliSession.command)}\n`);
@@ -51,6 +55,12 @@ function formatPeers(peers: readonly PeerInfo[], hasKeys: boolean): string {
   const formats = Object.values(columns);
   const rows = peers.map((peer) => formats.map((format) => format(peer)));
   return formatTable(Object.keys(columns), rows);
+}
+
+function formatCounts(peers: readonly PeerInfo[]): string {
+  const states = [...new Set(peers.map(({ state }) => state))].sort();
+  const counts = states.map((state) => `${peers.filter((peer) => peer.state === state).length} ${state}`);
+  return `${peers.length} other peers: ${counts.join(', ')}\n`;
 }
 
 function formatUrl({ url, temporary }: PeerInfo): string {

@@ -20,11 +20,12 @@ export const command: CommandModule = {
   usage: {
     arguments: [],
     options: [
-      ['--cluster', 'query all peers; print the problems, most severe first, and a row for each peer'],
+      ['--cluster', 'query all peers; print the problems, most severe first, and a table of the peers'],
     ],
     details: `Shows this peer, its buckets, backups, connectors and the other peers. The report includes replication lag per peer
       and bucket, recent write latency and success rate, the peers that block tombstone collection, and gossip
-      statistics. For a peer without a link, it shows the last known progress. Two peers with the same bucket
+      statistics. For a peer that is down, it shows the last known progress. Live peers
+      without a link are only counted. Two peers with the same bucket
       hash hold the same data. --bucket limits the report to one bucket.`,
     examples: [
       'config1 status',

@@ -28,9 +28,13 @@ function formatLinkTarget(connected: number, wanted: Status['activeView']): stri
   return `; the target is ${target} links (gossip.activeViewSize)`;
 }
 
-/** Formats a table of the other peers. Returns an empty string if none are known. */
-export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string {
-  if (peers.length + unreachedSeeds.length === 0) return '';
+/**
+ * Formats a table of the other peers, and counts the live peers without a link below it. Returns an empty
+ * string if no peer is known.
+ */
+export function formatPeersTable({ peers: all, unreachedSeeds = [] }: Status): string {
+  if (all.length + unreachedSeeds.length === 0) return '';
+  const peers = all.filter(({ state }) => state !== 'alive');
   const hasZones = peers.some(({ zone }) => zone);
   const zoneColumn = (cell: string): string[] => (hasZones ? [cell] : []);
   const rows: TableCell[][] = peers.map((peer) => [
@@ -50,21 +54,15 @@ export function formatPeersTable({ peers, unreachedSeeds = [] }: Status): string
     '',
     '',
   ]);
-  return formatTable(
-    ['peer', 'name', ...zoneColumn('zone'), 'id', 'state', 'missing here', 'missing there'],
-    [...rows, ...seeds],
-  ).trimEnd();
+  const head = ['peer', 'name', ...zoneColumn('zone'), 'id', 'state', 'missing here', 'missing there'];
+  const table = formatTable(head, [...rows, ...seeds]).trimEnd();
+  const alive = all.length - peers.length;
+  if (alive === 0) return table;
+  return `${table}\nand ${pluralize(alive, 'live peer')} without a link (getPeers lists every peer)`;
 }
 
-/**
- * Returns whether to show a remote peer's replication lag. The lag is hidden if the remote peer is alive but
- * not directly connected. The last replication progress that such a peer announced is too old to be useful.
- */
-function hasLagReport({ state, traffic, asOf }: PeerSync): boolean {
-  const isLinked = traffic !== undefined;
-  if (isLinked) return true;
-  return asOf !== undefined && state !== 'alive';
-}
+/** Returns whether the lag of a remote peer is known. */
+const hasLagReport = ({ traffic, asOf }: PeerSync): boolean => traffic !== undefined || asOf !== undefined;
 
 function formatLagCells(peer: PeerSync): [missingHere: string, missingThere: string] {
   if (!hasLagReport(peer)) return ['', ''];

@@ -115,10 +115,10 @@ describe('status of other peers', () => {
     expect(text).toContain(`\nhttp://p, bucket default: ${expected}\n`);
   });
 
-  test('shows no lag for a live peer to which no direct link is needed', () => {
-    const text = render({ peers: [createUnlinkedPeer('alive', 'announcement')] });
-    expect(text).toContain('\nhttp://p p P alive\n');
-    expect(text).not.toContain('2 writes missing');
+  test('only counts the live peers to which no direct link is needed', () => {
+    const alive = ['q', 'r'].map((name) => createPeer(name, { state: 'alive' }));
+    const text = render({ peers: [createPeer('p', { traffic }), ...alive] });
+    expect(text).toContain('\nhttp://p p P connected - -\nand 2 live peers without a link');
   });
 
   test('shows the writes that an unresponsive peer may be missing', () => {

@@ -1,4 +1,5 @@
 import { expect, test } from '@jest/globals';
+import { formatClusterStatus } from '../../../cli/cluster-status.js';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
 import type {
   PeerSummary,
@@ -252,4 +253,10 @@ test('offers to heal links and start peers only in a demo', () => {
   expect(runHealthChecks(clusterStatus).map(({ remedy }) => remedy?.do)).toEqual(['inspect', 'inspect']);
   const demoFindings = runHealthChecks({ ...clusterStatus, demo });
   expect(demoFindings.map(({ remedy }) => remedy)).toEqual([{ do: 'heal' }, { do: 'start', peer: 'peer3' }]);
+});
+
+test('status --cluster lists only the queried peer and the peers with a problem in a large cluster', () => {
+  const text = formatClusterStatus(down(50)(cluster(100)));
+  expect(text.match(/^peer\d+(?= {2})/gm)).toEqual(['peer1', 'peer50']);
+  expect(text).toContain('and 98 more, all in sync');
 });
