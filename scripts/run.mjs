@@ -92,6 +92,7 @@ const PROGRAMS = {
     ],
     mutants: ['dist/test/torture/cluster/mutants/main.js', 'how soon the cluster test finds planted bugs'],
     mesh: ['dist/test/torture/mesh/main.js', 'a mesh of 20 real peers, idle and under kill -9'],
+    fleet: ['dist/test/torture/fleet/main.js', '100 real peers that lose a third, and are split in two'],
     soak: ['dist/test/torture/soak/main.js', '45 minutes of deploys, in which resource usage must level off'],
   },
   generate: {
