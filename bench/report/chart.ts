@@ -2,8 +2,8 @@ import { formatNumber, type SeriesSummary } from '../harness/stats.js';
 
 export interface ChartPanel {
   readonly title: string;
-  /** The first bar is highlighted. */
-  readonly bars: readonly (SeriesSummary & { readonly name: string })[];
+  /** By default, only the first bar is highlighted. */
+  readonly bars: readonly (SeriesSummary & { readonly name: string; readonly isHighlighted?: boolean })[];
 }
 
 const COLUMNS = 2;
@@ -48,9 +48,9 @@ export function formatBarChart(title: string, panels: readonly ChartPanel[]): st
 function drawPanel({ title, bars }: ChartPanel): string {
   const highest = Math.max(...bars.map(({ max }) => max));
   const toWidth = (value: number): number => (value > 0 ? Math.ceil((BAR_WIDTH * value) / highest) : 0);
-  const shapes = bars.map(({ name, median, min, max }, i) => {
+  const shapes = bars.map(({ name, median, min, max, isHighlighted }, i) => {
     const y = TITLE_HEIGHT + i * BAR_PITCH;
-    const style = i === 0 ? 'a' : 'b';
+    const style = (isHighlighted ?? i === 0) ? 'a' : 'b';
     return [
       `<text y="${y + TEXT_BASELINE}">${name}</text>`,
       `<rect class="${style}" x="${NAME_WIDTH}" y="${y}" width="${toWidth(median)}" height="${BAR_HEIGHT}"/>`,
