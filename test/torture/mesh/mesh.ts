@@ -46,7 +46,7 @@ export class Mesh {
         peers: slot === 0 ? [] : [dialedPort],
         storage,
         ...(proxy ? { advertise: `http://127.0.0.1:${proxy.port}` } : {}),
-        ...(gossip ? { gossip } : {}),
+        gossip: { fullMeshMaxPeers: ports.length, ...gossip },
       });
     });
     for (const [i, proxy] of proxies.entries()) {

@@ -44,7 +44,11 @@ export function predict({ peers, ms, seed, busyMs, slow, writes, kills }: RunScr
   for (let slot = 0; slot < peers; slot++) {
     world.addPeer({
       peers: slot === 0 ? [] : [buildPeerUrl(random.integer(0, slot - 1))],
-      settings: { deltaChunkBytes: DELTA_CHUNK_BYTES, dialBackoffMs: DIAL_BACKOFF_MS },
+      settings: {
+        fullMeshMaxPeers: peers,
+        deltaChunkBytes: DELTA_CHUNK_BYTES,
+        dialBackoffMs: DIAL_BACKOFF_MS,
+      },
     });
     world.run(world.now + 500);
   }
