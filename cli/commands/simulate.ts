@@ -12,7 +12,7 @@ export const command: CommandModule = {
       ['--peers <n>', 'number of peers, 2 to 10000 (default: 10)'],
       [
         '--degree <n>',
-        'use a random graph with this many links per peer on average, 1 to 64 (default: a full mesh up to 51 peers, else 5)',
+        'use a random graph with this many links per peer on average, 1 to 64 (default: a full mesh up to 13 peers, else 5)',
       ],
       ['--loss <percent>', 'share of broadcast messages that are lost, 0 to 90 (default: 0)'],
       ['--crash <percent>', 'share of peers that crash and restart 5 s later, 0 to 100 (default: 0)'],
@@ -29,7 +29,7 @@ export const command: CommandModule = {
       ['--seed <n>', 'an integer; the same seed gives the same run (default: 1)'],
     ],
     details: `Runs the real replication code in one process, in virtual time. Reports convergence time, hop
-      counts and message cost. Up to 51 peers form a full mesh, as with the default settings. With more peers,
+      counts and message cost. Up to 13 peers form a full mesh, as with the default settings. With more peers,
       or with --degree, they form a fixed random graph. In that graph, each peer's first writes cross nearly
       every link until its broadcast tree has formed, so the cost of later writes is reported separately. Use
       --writers to make a few peers write often. Needs no config and touches no data. Exits with code 5 if the
@@ -37,7 +37,7 @@ export const command: CommandModule = {
     examples: [
       'simulate --peers 50 --degree 5 --loss 2 --crash 10 --partition 30s --seed 7',
       'simulate --peers 200 --writers 10 --writes 200',
-      'simulate --peers 25 --writes 500 --delay 100ms',
+      'simulate --peers 13 --writes 500 --delay 100ms',
       'simulate --json',
     ],
   },

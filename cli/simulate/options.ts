@@ -17,9 +17,9 @@ const MAX_DELAY_MS = 2000;
 const MAX_ARRIVALS = 10_000_000;
 /**
  * The largest cluster that forms a full mesh by default. This is one more than the default of
- * `gossip.fullMeshMaxPeers` (50), because that setting does not count the local peer.
+ * `gossip.fullMeshMaxPeers` (12), because that setting does not count the local peer.
  */
-const MAX_MESH_PEERS = 51;
+const MAX_MESH_PEERS = 13;
 /** The average number of links per peer in a random graph. */
 const DEFAULT_DEGREE = 5;
 

@@ -69,11 +69,13 @@ export function addGraph(
   }
 }
 
-/** Adds peers that form a full mesh. `peers` must be at most `gossip.fullMeshMaxPeers` + 1. */
+/** Adds peers that form a full mesh, even above the default of `gossip.fullMeshMaxPeers`. */
 export function addMesh(world: World, peers: number, getPeerOptions: PeerOptionsFactory): void {
   for (let i = 0; i < peers; i++) {
+    const options = getPeerOptions(i);
     world.addPeer({
-      ...getPeerOptions(i),
+      ...options,
+      settings: { fullMeshMaxPeers: peers, ...options.settings },
       peers: Array.from({ length: i }, (_, earlier) => buildPeerUrl(earlier)),
     });
   }

@@ -20,9 +20,9 @@ describe('simulated topology', () => {
 
   test('uses a full mesh up to gossip.fullMeshMaxPeers + 1 peers, unless --degree is given', () => {
     const getDegree = (written: Record<string, string>) => parseExperimentOptions(written).degree;
-    expect(getDegree({ peers: '51' })).toBe('mesh');
-    expect(getDegree({ peers: '52' })).toBe(5);
-    expect(getDegree({ peers: '51', degree: '7' })).toBe(7);
+    expect(getDegree({ peers: '13' })).toBe('mesh');
+    expect(getDegree({ peers: '14' })).toBe(5);
+    expect(getDegree({ peers: '13', degree: '7' })).toBe(7);
     const result = simulate({ peers: '8', writes: '2', degree: '3' });
     expect(formatReport(result)).toMatch(
       /^8 peers in a random graph of 12 links, 3 per peer on average, 2 writes;/,
@@ -135,5 +135,5 @@ test('help states the range of every numeric option', async () => {
   for (const range of ['2 to 10000', '1 to 64', '0 to 90', '0 to 100', 'up to 60m', '1 to 10000']) {
     expect(help).toContain(range);
   }
-  expect(help).toContain('a full mesh up to 51 peers, else 5');
+  expect(help).toContain('a full mesh up to 13 peers, else 5');
 });
