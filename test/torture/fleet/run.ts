@@ -66,7 +66,8 @@ class FleetTorture {
     await waitForPeers('no tombstone is left', peers, findTombstones);
     await this.#waitUntilConverged();
     await this.#waitUntilNoneIsDown();
-    this.#printWrites();
+    if (this.#workload.acknowledged.deletes === 0)
+      throw new Error('no delete was acknowledged, so no tombstone was tested');
   }
 
   /** The writes pause only for the comparison of the data that ends each phase. */
@@ -78,6 +79,7 @@ class FleetTorture {
       await this.#workload.waitForWrites(MIN_WRITES);
     } finally {
       await this.#workload.pause();
+      this.#printWrites();
     }
     await this.#waitUntilConverged();
   }
@@ -145,10 +147,9 @@ class FleetTorture {
 
   #printWrites(): void {
     const { acknowledged, failures } = this.#workload;
-    if (acknowledged.deletes === 0) throw new Error('no delete was acknowledged, so no tombstone was tested');
     const failed = [...failures].map(([code, count]) => `${count} ${code}`).join(', ') || 'none';
     console.log(
-      `acknowledged: ${acknowledged.sets} sets, ${acknowledged.deletes} deletes; failed: ${failed}`,
+      `  acknowledged so far: ${acknowledged.sets} sets, ${acknowledged.deletes} deletes; failed: ${failed}`,
     );
   }
 }
