@@ -2,6 +2,7 @@ import type { Random } from '../../src/model/base/random.js';
 import type { PeerMessage } from '../../src/protocol/messages.js';
 import { Plumtree } from '../../src/replica/broadcast/plumtree.js';
 import type { ReplicaSettings } from '../../src/replica/replica.js';
+import { DEFAULT_LOG_LIMITS } from '../../src/storage/log/log.js';
 import type { SimPeerOptions } from '../sim-peer-options.js';
 import { buildPeerUrl, type World } from '../world.js';
 import { FloodingStrategy } from './flooding.js';
@@ -42,6 +43,14 @@ export function buildMeasuredSettings(world: World, strategy: BroadcastMode): Pa
     broadcast: (isMesh) =>
       strategy.kind === 'flood' ? new FloodingStrategy() : new Plumtree(isMesh, strategy.pruneAfter),
   };
+}
+
+/** Builds the options of a peer that stores its data in the production log, on a simulated disk. */
+export function buildDurablePeer(settings: Partial<ReplicaSettings>): Partial<SimPeerOptions> {
+  // A log binds each frame to one of its own files, so these peers cannot share decoded frames.
+  const ownSettings = { ...settings };
+  delete ownSettings.open;
+  return { durable: true, logLimits: DEFAULT_LOG_LIMITS, settings: ownSettings };
 }
 
 /** Returns the options of the peer with this index. */

@@ -5,6 +5,7 @@ import { World } from '../world.js';
 import {
   addGraph,
   addMesh,
+  buildDurablePeer,
   buildMeasuredSettings,
   drawDistinct,
   type BroadcastMode,
@@ -19,6 +20,11 @@ export interface SteadyOptions {
   readonly peers: number;
   /** Mean number of links per peer in a random graph, or `mesh` for a full mesh. */
   readonly degree: number | 'mesh';
+  /**
+   * Whether the peers have disks, and therefore send member announcements. Every peer stores the vectors of
+   * all members, so this is too costly for thousands of peers. Default: false.
+   */
+  readonly durable?: boolean;
   /** Number of peers that write. */
   readonly writers: number;
   /**
@@ -71,14 +77,13 @@ export function runSteady(options: SteadyOptions): SteadyResult {
   const world = new World(seed, { network: { lost } });
   const trace = new DeliveryTracker(world);
   world.observer = trace.observer;
-  // Run the peers without a disk. A peer with a disk also announces which writes it has flushed, and that
-  // traffic is irrelevant to this experiment.
-  const { antiEntropyMs } = options;
+  const { antiEntropyMs, durable = false } = options;
   const settings = {
     ...buildMeasuredSettings(world, strategy),
     ...(antiEntropyMs !== undefined && { antiEntropyMs: [antiEntropyMs, antiEntropyMs] as const }),
   };
-  const getPeerOptions = (): Partial<SimPeerOptions> => ({ durable: false, light: true, settings });
+  const getPeerOptions = (): Partial<SimPeerOptions> =>
+    durable ? buildDurablePeer(settings) : { durable: false, light: true, settings };
   if (degree === 'mesh') addMesh(world, peers, getPeerOptions);
   else addGraph(world, { peers, degree }, getPeerOptions);
   const writers = drawDistinct(world.random, peers, options.writers).map(

@@ -1,8 +1,11 @@
+import { runBackground } from '../../../simulator/experiment/background-traffic.js';
 import type { BroadcastMode } from '../../../simulator/experiment/cluster-setup.js';
 import { buildLossRates } from '../../../simulator/experiment/cluster-setup.js';
 import { runCrash } from '../../../simulator/experiment/mass-crash.js';
 import { TREE_WARM_UP_WRITES } from '../../../simulator/experiment/measurement-window.js';
 import { runSteady, type SteadyOptions } from '../../../simulator/experiment/steady-state.js';
+import type { PeerMessage } from '../../../src/protocol/messages.js';
+import { sum } from '../../harness/stats.js';
 import type { RunMetrics, Metric, ExperimentRow, ExperimentRun, ExperimentTable } from './markdown-table.js';
 
 const BOTH: Readonly<Record<string, BroadcastMode>> = {
@@ -38,6 +41,14 @@ const NO_ROUND_MS = 60_000;
 /** The cluster sizes of the experiments. The notes of the tables describe the other parameters. */
 const FULL_SIZES = { smallMesh: 16, largeMesh: 51, graph: 200, speed: 1000, bursts: 20 };
 const QUICK_SIZES = { smallMesh: 16, largeMesh: 30, graph: 60, speed: 100, bursts: 2 };
+const FLEET_SIZES = { full: [4, 40, 100], quick: [4, 20] };
+/** The columns of the background table, with the message types that each one counts. */
+const BACKGROUND_COLUMNS: Readonly<Record<string, readonly PeerMessage['type'][]>> = {
+  pings: ['ping', 'pong'],
+  'have, graft, prune': ['have', 'graft', 'prune'],
+  announcements: ['members'],
+  'anti-entropy': ['digest', 'same', 'vectors', 'deltaRequest', 'chunk', 'credit'],
+};
 const MEDIUM_CLUSTER = 300;
 const HUGE_CLUSTER = 10_000;
 const HUGE_CLUSTER_WRITERS = 5;
@@ -56,6 +67,7 @@ const countWarmUpWrites = ({ kind }: BroadcastMode): number => (kind === 'tree' 
 /** With `quick`, the clusters are smaller, so that all experiments finish within a minute. */
 export const buildExperiments = ({ quick }: { quick: boolean }): readonly ExperimentTable[] => [
   redundancy(quick),
+  background(quick),
   hops(quick),
   crash(quick),
   loss(quick),
@@ -70,7 +82,15 @@ function redundancy(quick: boolean): ExperimentTable {
     goal: '<= 0.1',
     run: (run) => {
       const warmUp = countWarmUpWrites(run.strategy);
-      const { steady } = runSteady({ ...run, peers, degree, writers: peers, warmUp, writes: 2 });
+      const { steady } = runSteady({
+        ...run,
+        peers,
+        degree,
+        durable: true,
+        writers: peers,
+        warmUp,
+        writes: 2,
+      });
       const { window, traffic } = steady;
       return {
         redundancy: window.redundancy,
@@ -82,7 +102,7 @@ function redundancy(quick: boolean): ExperimentTable {
   return {
     name: 'redundancy',
     title: 'Redundancy and bytes',
-    note: 'Every peer writes once per second. Two writes per peer are measured, after five warm-up writes that build the trees. Redundancy is the number of writes received divided by the number needed, minus 1. The minimum is one push of each write to each peer.',
+    note: 'Every peer has a disk and writes once per second. Two writes per peer are measured, after five warm-up writes that build the trees. Redundancy is the number of writes received divided by the number needed, minus 1. The minimum is one push of each write to each peer.',
     strategies: BOTH,
     metrics: [
       maxMetric('redundancy', fixed(2)),
@@ -95,6 +115,46 @@ function redundancy(quick: boolean): ExperimentTable {
       row(`${graph} at degree 5`, graph, DEGREES.sparse),
       row(`${graph} at degree 8`, graph, DEGREES.dense),
     ],
+  };
+}
+
+function background(quick: boolean): ExperimentTable {
+  const row = (peers: number, writesPerSecond: number): ExperimentRow => ({
+    label: `${peers} peers, ${writesPerSecond === 0 ? 'idle' : `${writesPerSecond} writes/s`}`,
+    goal: 'none',
+    run: (run) => measureBackground(run, peers, writesPerSecond),
+  });
+  const sizes = quick ? FLEET_SIZES.quick : FLEET_SIZES.full;
+  const counts = [...Object.keys(BACKGROUND_COLUMNS), 'others', 'all but push', 'push'];
+  return {
+    name: 'background',
+    title: 'Background messages',
+    note: 'The messages that one peer sends per minute. The peers have disks and default settings, and join through three seeds. Each write is made at a random peer, and none is a delete. Ten minutes are measured, after five minutes of the same load.',
+    strategies: { trees: { kind: 'tree' } },
+    metrics: [
+      ...counts.map((name) => meanMetric(name, fixed(0))),
+      meanMetric('bytes without push', formatApproximate),
+    ],
+    rows: [0, 2].flatMap((writesPerSecond) => sizes.map((peers) => row(peers, writesPerSecond))),
+  };
+}
+
+function measureBackground(run: ExperimentRun, peers: number, writesPerSecond: number): RunMetrics {
+  const { messages, backgroundBytes } = runBackground({ ...run, peers, writesPerSecond });
+  const { push = 0, ...background } = messages;
+  const columns = Object.entries(BACKGROUND_COLUMNS).map(
+    ([name, types]) => [name, sum(types.map((type) => messages[type] ?? 0))] as const,
+  );
+  const listed: readonly string[] = Object.values(BACKGROUND_COLUMNS).flat();
+  const others = Object.entries(background).filter(([type]) => !listed.includes(type));
+  return {
+    // Only `--json` prints the count of each type.
+    ...messages,
+    ...Object.fromEntries(columns),
+    others: sum(others.map(([, count]) => count)),
+    'all but push': sum(Object.values(background)),
+    push,
+    'bytes without push': backgroundBytes,
   };
 }
 

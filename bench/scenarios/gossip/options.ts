@@ -16,7 +16,7 @@ tables. Except for \`speed\`, the same seeds give the same results on any machin
 
   --quick         use smaller clusters, which is much faster
   --seeds <n>     run seeds 1 to n for each row (default 1); the largest clusters run once
-  --only <names>  comma-separated tables: redundancy, hops, crash, loss, prune, speed
+  --only <names>  comma-separated tables: redundancy, background, hops, crash, loss, prune, speed
   --json          print the results of every run as JSON
 `;
 

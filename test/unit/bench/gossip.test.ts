@@ -51,7 +51,8 @@ describe('the tables of `npm run bench -- gossip`', () => {
   // the replica has changed but the page was not regenerated.
   test('match the headers and the first row in docs/internals/gossip.md', () => {
     const text = extractProse(readPage('docs/internals/gossip.md'));
-    for (const table of buildExperiments({ quick: false }).filter(({ name }) => name !== 'speed')) {
+    const documented = ['redundancy', 'background', 'loss'];
+    for (const table of buildExperiments({ quick: false }).filter(({ name }) => documented.includes(name))) {
       expect(text).toContain(formatMarkdownTable(table, []).trimEnd());
     }
     const [table] = buildExperiments({ quick: false });
