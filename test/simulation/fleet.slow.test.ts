@@ -66,6 +66,22 @@ test('a peer among 45 receives about as many messages as a peer among 15', () =>
   expect(large?.busy).toBeLessThan(1.3 * Number(small?.busy));
 }, 120_000);
 
+test('a seed that stays down does not make the peers replace a lost link with many dials', () => {
+  const world = startFleet(20);
+  world.peers[1]?.crash();
+  world.run(world.now + 90_000);
+  const victim = world.peers[10] as SimPeer;
+  const lostLinks = gossipLinks(victim.replica.core).length;
+  let hellos = 0;
+  world.observer.delivered = (_from, _to, type) => {
+    if (type === 'hello') hellos++;
+  };
+  victim.crash();
+  world.run(world.now + 10_000);
+  const newLinks = hellos / 2;
+  expect(newLinks).toBeLessThanOrEqual(3 * lostLinks);
+});
+
 describe.each([10, 30])('among %i peers, a write reaches all within 2 s', (size) => {
   test.each([
     ['writer', false],

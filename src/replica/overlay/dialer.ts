@@ -68,7 +68,7 @@ export class Dialer {
   readonly #core: ReplicaCore;
   readonly #view: PartialView;
   readonly #liveness: Liveness;
-  /** The number of consecutive failed dials. The more dials fail, the more are started in parallel. */
+  /** The number of consecutive dials that failed to replace a missing link. Each one adds a parallel dial. */
   #consecutiveFailures = 0;
   /** The number of renewals since the last sign that the cluster has changed. */
   #renewals = 0;
@@ -267,10 +267,12 @@ export class Dialer {
 
   failed(url: string, now: number): void {
     const { addresses } = this.#core;
-    this.#consecutiveFailures++;
     addresses.dialFailed(url, now);
     const address = addresses.get(url);
     if (!address) return;
+    // Dials to seeds, suspects and members that are down say nothing about the other addresses.
+    const isLinkMissing = this.#view.linkCount < this.#view.minLinks;
+    if (isLinkMissing && !this.#isUrgent(address)) this.#consecutiveFailures++;
     // Other addresses may be stale too, and only renewals test them.
     if (this.#core.isPartialView && address.failures === 1) this.#renewSoon(now);
     const maxFailures = address.isVerified ? MAX_VERIFIED_FAILURES : 1;

@@ -57,9 +57,10 @@ export function listPeers(core: ReplicaCore, links: readonly Link[], membership:
     listed.add(link.hello.peer);
     rows.push(describeInboundLink(link, membership));
   }
-  // In a cluster too large for a full mesh, the address book holds only a sample of the peers. With DNS
-  // discovery, it lacks the peers that are down. Add the rest from the member table, which is complete.
-  if (membership.isPartialView || core.options.usesDns) {
+  // In a cluster too large for a full mesh, or with DNS discovery, the address book lacks the peers that are
+  // down. Add them from the member table. The small side of a partition may have returned to a full mesh.
+  const isLarge = membership.isPartialView || membersByUrl.size > core.options.fullMeshMaxPeers;
+  if (isLarge || core.options.usesDns) {
     rows.push(...listUnaddressedMembers(core, listed, membership));
   }
   return rows;
