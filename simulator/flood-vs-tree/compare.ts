@@ -76,6 +76,12 @@ function step(world: World): void {
   world.run(world.now + STEP_MS);
 }
 
+/** Lets the peers that received a write last forward it and announce it. */
+function settle(world: World): void {
+  const { lazyPushIntervalMs } = getWriter(world).replica.core.options;
+  world.run(world.now + lazyPushIntervalMs + STEP_MS);
+}
+
 /**
  * Makes the warm-up writes that build the broadcast tree. Flooding has no tree, but it gets the same warm-up
  * writes because the anti-entropy interval adapts over time. Both strategies must have the same interval when
@@ -88,7 +94,7 @@ function warmUp(world: World, progress: Progress): void {
     progress(round / WARM_UP_WRITES);
   }
   while (!world.isConverged) step(world);
-  step(world);
+  settle(world);
 }
 
 function traceWrite(
@@ -124,7 +130,6 @@ function traceWrite(
     const reachedShare = needed.length / (peers - 1);
     progress(partitionShare * reachedShare);
   }
-  // Run one more step, because the peers that received the write last are still forwarding it.
-  step(world);
+  settle(world);
   return { needed, duplicates, announcements: sent().messages['have'] ?? 0 };
 }

@@ -71,8 +71,8 @@ export abstract class HttpMux {
    * Returns a non-listening server that receives the requests for `path` once they have passed the origin
    * check. Attach Socket.IO to that server, or listen to its `request` and `upgrade` events. Each path needs
    * its own server, because Engine.IO closes upgrades that it does not recognise.
-   * @param path a prefix of the request's path, with a leading slash. The longest matching path wins. Mounting a path again
-   *   replaces its server.
+   * @param path a prefix of the request's path, with a leading slash. The longest matching path wins.
+   *   Mounting a path again replaces its server.
    */
   mount(path: string): Server {
     const inner = createServer();
