@@ -155,7 +155,7 @@ test('lazy push and anti-entropy reach the one other holder among many neighbour
     }
   };
   writeWithoutPush('announced', 20);
-  cluster.run(1_000);
+  cluster.run(a.replica.core.options.lazyPushIntervalMs + 400);
   expect(counters.pushesDropped).toBe(1);
   expect(read(b, orders, 'announced')).toBe('1');
   const rounds = link?.traffic.rounds ?? NaN;
