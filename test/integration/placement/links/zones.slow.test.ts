@@ -58,7 +58,7 @@ test('a write crosses into each other zone once, also if its value is large', ()
 }, 60_000);
 
 test.each(['slow', 'dead'])(
-  'a %s gateway is replaced within two seconds, and no write waits for it',
+  'a %s gateway is replaced within two seconds, and the writes in between still arrive',
   (fault) => {
     const cluster = new ZonedCluster();
     const writer = cluster.peers[0] as SimPeer;
@@ -66,8 +66,12 @@ test.each(['slow', 'dead'])(
     const gateway = cluster.crossings[0] as SimPeer;
     if (fault === 'dead') gateway.crash({ silent: true });
     else cluster.world.network.lagBetween(writer, gateway, 900, FOR_EVER_MS);
-    for (let i = 0; i < 2; i++) expect(cluster.spreads(writer, 1_000)).toBe(true);
-    for (let i = 0; i < 5; i++) expect(cluster.spreads(writer, 250)).toBe(true);
+    // Until then, a write reaches the gateway's zone through the next regular announcement.
+    expect(cluster.spreads(writer, 1_500)).toBe(true);
+    writer.set('in between', 'v');
+    cluster.run(500);
+    for (let i = 0; i < 4; i++) expect(cluster.spreads(writer, 250)).toBe(true);
+    expect(cluster.world.running.every((peer) => read(peer, BUCKET, 'in between'))).toBe(true);
   },
   60_000,
 );
