@@ -10,7 +10,10 @@ const PROGRAMS = {
   bench: {
     core: ['dist/bench/main.js', 'writes, latency and catch-up, compared with a plain flooding peer'],
     gossip: ['dist/bench/scenarios/gossip/main.js', 'broadcast among 1,000 and 10,000 simulated peers'],
-    fleet: ['dist/bench/scenarios/fleet/main.js', 'the cost of a peer among 4, 40 and 100, compared with Serf'],
+    fleet: [
+      'dist/bench/scenarios/fleet/main.js',
+      'the cost of a peer among 4, 40 and 100, compared with Serf',
+    ],
     leader: ['dist/bench/scenarios/leader/main.js', 'a leader bucket, compared with etcd'],
     transactions: [
       'dist/bench/scenarios/transactions.js',

@@ -151,11 +151,7 @@ export class Overlay implements Component {
         ),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
-      memberDown: (turn, { peer }) => {
-        const link = findLink(core, peer);
-        if (link && heartbeat.isIdle(link)) heartbeat.ping(turn, link);
-        this.#successorCheck.onMemberDown(turn, peer);
-      },
+      memberDown: (turn, { peer }) => this.#onMemberDown(turn, peer),
       trustChanged: (turn) => core.links.forEach((link) => this.#recheckTrust(turn, link)),
       banned: (turn, { peer }) => this.#onBanned(turn, peer),
       forgotten: (_turn, { peer }) => this.#forgetPeer(peer),
@@ -192,6 +188,12 @@ export class Overlay implements Component {
     } else if (direction === 'in' && this.#core.links.size > 2 * this.#core.options.links) {
       this.#refuse(turn, link, 'OVERLOADED', 'this peer has reached its link limit');
     }
+  }
+
+  #onMemberDown(turn: Turn, peer: PeerId): void {
+    const link = findLink(this.#core, peer);
+    if (link && this.#heartbeat.isIdle(link)) this.#heartbeat.ping(turn, link);
+    this.#successorCheck.onMemberDown(turn, peer);
   }
 
   #forgetPeer(peer: PeerId): void {

@@ -66,8 +66,9 @@ class FleetTorture {
     await waitForPeers('no tombstone is left', peers, findTombstones);
     await this.#waitUntilConverged();
     await this.#waitUntilNoneIsDown();
-    if (this.#workload.acknowledged.deletes === 0)
+    if (this.#workload.acknowledged.deletes === 0) {
       throw new Error('no delete was acknowledged, so no tombstone was tested');
+    }
   }
 
   /** The writes pause only for the comparison of the data that ends each phase. */
