@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { getOrCreate } from '../../../src/model/base/collections.js';
 import { eventually } from '../../../test/tools/eventually.js';
 import { type FleetPeer, PeerFleet } from '../../../test/tools/peer-fleet.js';
 import { median, sum } from '../../harness/stats.js';
@@ -11,6 +12,7 @@ const WRITES = 60;
 const WRITE_INTERVAL_MS = 500;
 const SPREAD_WRITES = 5;
 const SPREAD_PREFIX = 'spread-';
+const WARM_UP_KEY = `${SPREAD_PREFIX}warm-up`;
 const TIMEOUT_MS = 60_000;
 const STARTS_PER_PROGRESS_LINE = 10;
 
@@ -66,19 +68,21 @@ async function countLinks({ db }: FleetPeer): Promise<number> {
 
 /** Returns the median time from a call of `set` until a watcher at every peer has the write. */
 async function measureSpread(peers: readonly FleetPeer[]): Promise<number> {
-  const latest = new Map<FleetPeer, { key: string; at: number }>();
+  // Writes may arrive in any order, so each key has its own arrival times.
+  const arrivals = new Map<string, Map<FleetPeer, number>>();
+  const getArrivals = (key: string): Map<FleetPeer, number> => getOrCreate(arrivals, key, () => new Map());
   // The watches end when the fleet closes its clients. One that fails earlier causes a timeout below.
   void Promise.allSettled(
     peers.map(async (peer) => {
       for await (const { key } of peer.db.watch({ prefix: SPREAD_PREFIX })) {
-        latest.set(peer, { key, at: performance.now() });
+        getArrivals(key).set(peer, performance.now());
       }
     }),
   );
   const isEveryWatchActive = async (): Promise<boolean> => {
-    await peers[0]?.db.set(`${SPREAD_PREFIX}warm-up`, 1);
+    await peers[0]?.db.set(WARM_UP_KEY, 1);
     await sleep(WRITE_INTERVAL_MS);
-    return latest.size === peers.length;
+    return getArrivals(WARM_UP_KEY).size === peers.length;
   };
   await eventually('every watch is active', isEveryWatchActive, { withinMs: TIMEOUT_MS });
 
@@ -89,9 +93,9 @@ async function measureSpread(peers: readonly FleetPeer[]): Promise<number> {
     await sleep(WRITE_INTERVAL_MS);
     const begin = performance.now();
     await db.set(key, i);
-    const hasArrived = (): boolean => peers.every((peer) => latest.get(peer)?.key === key);
+    const hasArrived = (): boolean => getArrivals(key).size === peers.length;
     await eventually(`every peer has ${key}`, hasArrived, { withinMs: TIMEOUT_MS });
-    times.push(Math.max(...[...latest.values()].map(({ at }) => at)) - begin);
+    times.push(Math.max(...getArrivals(key).values()) - begin);
   }
   return median(times);
 }
