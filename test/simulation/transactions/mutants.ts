@@ -74,8 +74,8 @@ export const MUTANTS: readonly TransactionMutant[] = [
   ]),
   mutant('durable locks: a new leader loads the records without their locks', ANOMALY, [
     TABLE,
-    'this.#pending.locks.acquire(',
-    'if (timeouts !== INHERITED_TIMEOUTS) this.#pending.locks.acquire(',
+    'of readRecords(context)) this.#insert(stored, dueAt);',
+    'of readRecords(context)) { this.#insert(stored, dueAt); pending.locks.release(stored.record); }',
   ]),
   mutant('forget last: the coordinator does not wait for the participants', ANOMALY, [
     COORDINATOR,
