@@ -10,7 +10,8 @@ import { measureIdle, measureUsage, readCpuMs, readResidentMiB } from './process
 const IDLE_WINDOWS = 5;
 const WRITES = 60;
 const WRITE_INTERVAL_MS = 500;
-const SPREAD_WRITES = 5;
+/** The first writes are slow, because the watches start cold in all processes at once. */
+const SPREAD_WRITES = 21;
 const SPREAD_PREFIX = 'spread-';
 const WARM_UP_KEY = `${SPREAD_PREFIX}warm-up`;
 const TIMEOUT_MS = 60_000;
