@@ -46,5 +46,7 @@ export const MAX_QUOTED_FAILURES = 3;
 
 /** The circuit opens after this many consecutive failures. */
 export const MAX_FAILURES = 3;
-/** One probe in this many asks for the list of peers. */
-export const PROBES_PER_LISTING = 10;
+/** A probe asks for the list of peers this often. */
+export const LISTING_INTERVAL_MS = 5_000;
+/** A client that has not been used for this long sends only those probes, so that it costs the peers little. */
+export const UNUSED_AFTER_MS = 10_000;

@@ -15,14 +15,14 @@ import { isRecord } from '../connection-errors.js';
 import { RemoteStreams } from '../remote-streams.js';
 import type { PlainSession } from '../sessions/plain-session.js';
 import { averageRtt, type BalancedEndpoint } from './balancer.js';
-import { FROZEN_AFTER_MS, type ObservedEndpoint, PROBE_INTERVAL_MS, TICK_MS } from './health.js';
+import { FROZEN_AFTER_MS, type ObservedEndpoint, TICK_MS } from './health.js';
 import type { EndpointInfo } from './options.js';
 import { isPeerFailure } from './retry-rules.js';
 import type { ArgsOf, OperationName, ReplyOf, StreamName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { addJitter } from '../../contract/retry.js';
 import { getBackoffMs } from '../../model/base/backoff.js';
-import { MAX_FAILURES, PROBES_PER_LISTING } from '../client-limits.js';
+import { LISTING_INTERVAL_MS, MAX_FAILURES } from '../client-limits.js';
 
 /** How long an open circuit waits before each probe. */
 const HALF_OPEN_BACKOFF = { firstMs: 500, maxMs: 2_000 };
@@ -83,7 +83,9 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #streams: RemoteStreams | undefined;
   /** The peer's monotonic clock minus the client's. It errs on the low side, so writes expire early. */
   #clockOffsetMs = 0;
-  #probes = 0;
+  #unlistedMs = 0;
+  /** Unlike `inFlight`, it includes the calls that block. */
+  #pendingCalls = 0;
   #isProbing = false;
   #idleMs = 0;
   #hasFailures = false;
@@ -111,7 +113,12 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     return 'open';
   }
 
-  tick(): void {
+  get isInUse(): boolean {
+    return this.#pendingCalls > 0 || this.openStreams > 0;
+  }
+
+  tick(probeIntervalMs: number): void {
+    this.#unlistedMs += TICK_MS;
     if (this.#drainMs !== undefined) {
       this.#drainMs -= TICK_MS;
       if (this.#drainMs < 0) {
@@ -125,7 +132,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       return;
     }
     this.#idleMs += TICK_MS;
-    if (!this.connection || this.#idleMs >= PROBE_INTERVAL_MS) this.probe();
+    if (!this.connection || this.#idleMs >= probeIntervalMs) this.probe();
   }
 
   /** Probes the peer, and connects first if necessary. Does nothing while a probe is pending. */
@@ -196,8 +203,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #refresh(connection: Connection): Promise<PeerReport | undefined> {
-    this.#probes++;
-    const listsPeers = this.#probes % PROBES_PER_LISTING === 0 || this.isJoining;
+    const listsPeers = this.#unlistedMs >= LISTING_INTERVAL_MS || this.isJoining;
+    if (listsPeers) this.#unlistedMs = 0;
     try {
       this.report = await this.#requestReport(connection, listsPeers, Infinity);
       if (this.report.identity) this.#readmit(this.report);
@@ -266,6 +273,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     const load = getRouting(name).isBlocking ? 0 : 1;
     const connection = this.connection as Connection;
     this.requests++;
+    this.#pendingCalls++;
     this.inFlight += load;
     try {
       const reply = await this.#host.session.call(connection, timeoutMs, name, args, options);
@@ -278,6 +286,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
       if (isPeerFailure(error)) this.#recordOutcome(error);
       throw error;
     } finally {
+      this.#pendingCalls--;
       this.inFlight -= load;
       if (this.#drainMs !== undefined && this.inFlight === 0) this.disconnect();
     }

@@ -32,12 +32,19 @@ import {
   isImpaired,
   judgeState,
   mergeLeaders,
+  PROBE_INTERVAL_MS,
   SUSPECT_AFTER_MS,
   TICK_MS,
 } from './health.js';
 import { isOnlyHolder, listHolders } from './holders.js';
 import type { ClusterSettings, EndpointInfo } from './options.js';
-import { MAX_STEP_DOWN_MS, REBALANCE_MS, MAX_QUOTED_FAILURES } from '../client-limits.js';
+import {
+  LISTING_INTERVAL_MS,
+  MAX_QUOTED_FAILURES,
+  MAX_STEP_DOWN_MS,
+  REBALANCE_MS,
+  UNUSED_AFTER_MS,
+} from '../client-limits.js';
 
 /** The errors of a peer that does not accept this client, or that this client does not accept. */
 const REFUSALS: readonly ErrorCode[] = ['UNAUTHENTICATED', 'FORBIDDEN', 'PEER_REFUSED', 'CLUSTER_MISMATCH'];
@@ -70,6 +77,8 @@ export class EndpointPool {
   #change: Latch | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
+  /** How long the client has had no call, no stream and no pinned connection. */
+  #unusedMs = 0;
 
   constructor(options: PoolOptions) {
     this.#options = options;
@@ -145,6 +154,7 @@ export class EndpointPool {
     tried?: ReadonlySet<ClusterEndpoint>,
     preferred?: ClusterEndpoint,
   ): ClusterEndpoint | undefined {
+    this.#unusedMs = 0;
     const { target } = route;
     if (target === 'pinned' && !this.#pinned) this.#pin();
     if (target === 'pinned' || target === 'first') {
@@ -228,7 +238,10 @@ export class EndpointPool {
     const isRebalanceDue = this.#ticks % (REBALANCE_MS / TICK_MS) === 0;
     // Keeping no endpoint makes the balancer choose again.
     if (isRebalanceDue) this.#balancer.keepOnly([]);
-    for (const endpoint of all) endpoint.tick();
+    const isInUse = this.#pinned !== undefined || all.some((endpoint) => endpoint.isInUse);
+    this.#unusedMs = isInUse ? 0 : this.#unusedMs + TICK_MS;
+    const probeIntervalMs = this.#unusedMs > UNUSED_AFTER_MS ? LISTING_INTERVAL_MS : PROBE_INTERVAL_MS;
+    for (const endpoint of all) endpoint.tick(probeIntervalMs);
     for (const endpoint of all) {
       // Wait until the writes in flight have expired, because their callers may write again at once.
       if (isFrozen(endpoint, all, this.#options.timeoutMs) && now >= endpoint.writesExpireAt) {

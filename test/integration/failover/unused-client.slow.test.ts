@@ -1,0 +1,35 @@
+import { expect, jest, test } from '@jest/globals';
+import { LISTING_INTERVAL_MS } from '../../../src/client/client-limits.js';
+import { connect } from '../../../src/client/connect.js';
+import { Peer } from '../../../src/index.js';
+import { PeerReporter } from '../../../src/services/status/peer-reporter.js';
+import { eventually } from '../../tools/eventually.js';
+
+jest.setTimeout(90_000);
+
+const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+const WAIT = { withinMs: 60_000 };
+
+test('an unused client probes rarely, unless it has a stream, and until its next call', async () => {
+  await using quietPeer = await Peer.open(CONFIG);
+  await using watchedPeer = await Peer.open(CONFIG);
+  const report = jest.spyOn(PeerReporter.prototype, 'report');
+  /** Returns the times between the probes of a peer, in milliseconds. */
+  const listGaps = ({ id }: Peer): number[] => {
+    const reports = report.mock.results.flatMap((result) => (result.type === 'return' ? result.value : []));
+    const times = reports.filter((sent) => sent.id === id).map(({ clockMs }) => clockMs);
+    return times.slice(1).map((time, i) => time - (times[i] as number));
+  };
+  const isLong = (gapMs = 0): boolean => gapMs > 0.9 * LISTING_INTERVAL_MS;
+  await using watcher = await connect({ endpoints: [watchedPeer.url] });
+  const change = watcher.watch().next();
+  await using unused = await connect({ endpoints: [quietPeer.url] });
+
+  await eventually('the probes are rare', () => listGaps(quietPeer).filter(isLong).length >= 2, WAIT);
+  expect(listGaps(watchedPeer).filter(isLong)).toEqual([]);
+
+  await unused.get('a');
+  await eventually('the probes are frequent', () => !isLong(listGaps(quietPeer).at(-1)));
+  await watchedPeer.set('a', 1);
+  await change;
+});
