@@ -48,6 +48,8 @@ export const command: CommandModule = {
     const source = getTextOption(context, 'restoreFrom') ?? process.env['RUMEUR_RESTORE_FROM'];
     const generation = getTextOption(context, 'generation') ?? process.env['RUMEUR_GENERATION'];
     const peer = await Peer.open(config, { restoreFrom: source === '' ? undefined : source, generation });
+    const { leaveRoomForBuffers } = await import('../heap-growth.js');
+    leaveRoomForBuffers();
     const { name, id } = peer;
     // A secure peer serves both protocols on one port, but accepts remote clients only over TLS.
     const url = isSecure(config) ? peer.url.replace(/^http:/, 'https:') : peer.url;
