@@ -11,7 +11,15 @@
 import type { ManagerOptions, Socket, SocketOptions, io } from 'socket.io-client';
 import { CLIENTS_PATH, type LibraryLimits, LIMITS_EVENT } from '../contract/client-handshake.js';
 import type { Reply } from '../contract/operation.js';
-import { CALLS_EVENT, MAX_COMBINED_LENGTH, REPLIES_EVENT, type ReplyPacket } from '../contract/pipelining.js';
+import {
+  CALLS_EVENT,
+  MIN_ATTACHED_LENGTH,
+  PacketBuilder,
+  REPLIES_EVENT,
+  type ReplyPacket,
+  splitValues,
+} from '../contract/pipelining.js';
+import { toValueBytes, toValueText } from '../model/stored-value.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import {
@@ -67,9 +75,7 @@ export class Connection {
    */
   readonly #pending: Record<number, SettleCall> = {};
   #nextId = 0;
-  /** The calls of the next packet, as JSON. */
-  #queued: string[] = [];
-  #queuedLength = 0;
+  #packet = new PacketBuilder();
 
   /**
    * @param createSocket the `io` function of socket.io-client. It is a parameter so that the CLI can pass the
@@ -92,7 +98,7 @@ export class Connection {
     this.socket.on('disconnect', () => {
       // Socket.IO would otherwise send its buffered events after a reconnect.
       this.socket.sendBuffer = [];
-      this.#queued = [];
+      this.#packet = new PacketBuilder();
       for (const settle of Object.values(this.#pending)) settle();
     });
     this.socket.on(LIMITS_EVENT, (limits: LibraryLimits, identity: ClusterIdentity) => {
@@ -101,12 +107,20 @@ export class Connection {
     });
     this.socket.on(REPLIES_EVENT, (packet: ReplyPacket) => {
       try {
-        for (const [id, reply] of packet.replies) this.#pending[id]?.(reply);
+        this.#receiveReplies(packet);
       } catch {
         // An exception in this listener would end the process. The pending calls fail instead.
         this.socket.disconnect();
       }
     });
+  }
+
+  #receiveReplies(packet: ReplyPacket): void {
+    const values = packet.values ? splitValues(packet.values) : [];
+    for (const [i, [id, reply]] of packet.replies.entries()) {
+      const value = values[i];
+      this.#pending[id]?.(value ? { ...(reply as object), value: toValueText(value) } : reply);
+    }
   }
 
   get isOpen(): boolean {
@@ -181,8 +195,7 @@ export class Connection {
       if (!this.isOpen) throw this.#buildDisconnectError(event);
       const id = this.#nextId++;
       // Serializing the call now keeps its failure, or a later change of its arguments, out of the packet.
-      const text = this.limits ? JSON.stringify([id, event, ...args]) : '';
-      if (this.limits) checkRequestSize(this.limits, text, args);
+      const { text, value } = this.#serialize(id, event, args);
       const settle: SettleCall = (reply) => {
         clearTimeout(timer);
         // eslint-disable-next-line @typescript-eslint/no-dynamic-delete
@@ -198,7 +211,7 @@ export class Connection {
       };
       const timer = setTimeout(settle, Math.min(timeoutMs, MAX_TIMER_MS));
       this.#pending[id] = settle;
-      if (this.limits?.packetCalls) this.#enqueue(text);
+      if (this.limits?.packetCalls) this.#enqueue(text, value);
       else this.socket.emit<string>(event, ...args, (reply: unknown = null) => settle(reply));
     });
   }
@@ -217,21 +230,43 @@ export class Connection {
     });
   }
 
-  #enqueue(call: string): void {
-    if (this.#queuedLength + call.length > MAX_COMBINED_LENGTH) this.flush();
-    this.#queued.push(call);
-    this.#queuedLength += call.length;
-    if (this.#queued.length === 1) void Promise.resolve().then(() => this.flush());
-    if (this.#queued.length === this.limits?.packetCalls) this.flush();
+  /** @throws `TOO_LARGE`, `KEY_INVALID` */
+  #serialize(
+    id: number,
+    event: EventName,
+    args: readonly unknown[],
+  ): { text: string; value?: Uint8Array | undefined } {
+    if (!this.limits) return { text: '' };
+    const value = this.limits.packetCalls ? toAttachedValue(event, args) : undefined;
+    const sentArgs = value ? [args[0], null, ...args.slice(2)] : args;
+    const text = JSON.stringify([id, event, ...sentArgs]);
+    checkRequestSize(this.limits, text, args, value?.length);
+    return { text, value };
+  }
+
+  #enqueue(call: string, value: Uint8Array | undefined): void {
+    if (!this.#packet.hasRoom(call, value)) this.flush();
+    const packet = this.#packet;
+    packet.add(call, value);
+    if (packet.count === 1) void Promise.resolve().then(() => this.flush());
+    if (packet.count === this.limits?.packetCalls) this.flush();
   }
 
   /** Sends the queued calls now. */
   flush(): void {
-    const calls = this.#queued.join();
-    this.#queued = [];
-    this.#queuedLength = 0;
-    // This is the encoded form of a Socket.IO event. `emit` would serialize the calls a second time.
-    if (calls) this.socket.io.engine.write(`2["${CALLS_EVENT}",[${calls}]]`);
+    const packet = this.#packet;
+    if (packet.count === 0) return;
+    this.#packet = new PacketBuilder();
+    const { engine } = this.socket.io;
+    const calls = `"${CALLS_EVENT}",${packet.formatItems()}`;
+    const values = packet.joinValues();
+    // These are the encoded forms of a Socket.IO event. `emit` would serialize the calls a second time.
+    if (!values) {
+      engine.write(`2[${calls}]`);
+      return;
+    }
+    engine.write(`51-[${calls},[${values.lengths.join()}],{"_placeholder":true,"num":0}]`);
+    engine.write(values.bytes);
   }
 
   /** Converts the `error` of a reply or of a `failed` event. */
@@ -259,6 +294,12 @@ export class Connection {
       : 'check that the peer is running';
     return new RumeurError('PEER_UNREACHABLE', message, { hint, details });
   }
+}
+
+/** Returns the value of a `set` as bytes, unless it is short. */
+function toAttachedValue(event: EventName, [, value]: readonly unknown[]): Uint8Array | undefined {
+  if (event !== 'set' || typeof value !== 'string') return undefined;
+  return value.length < MIN_ATTACHED_LENGTH ? undefined : toValueBytes(value);
 }
 
 const isSuccess = (reply: unknown): boolean => isRecord(reply) && reply['ok'] === true && 'value' in reply;

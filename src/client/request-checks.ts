@@ -11,9 +11,14 @@ import { PACKET_OVERHEAD, MAX_INPUT_DEPTH } from './client-limits.js';
  * @param text the call as JSON
  * @throws `TOO_LARGE`, `KEY_INVALID`
  */
-export function checkRequestSize(limits: LibraryLimits, text: string, args: readonly unknown[]): void {
+export function checkRequestSize(
+  limits: LibraryLimits,
+  text: string,
+  args: readonly unknown[],
+  attachedBytes = 0,
+): void {
   const maxBytes = limits.messageBytes - PACKET_OVERHEAD;
-  const bytes = measureUtf8(text, maxBytes);
+  const bytes = measureUtf8(text, maxBytes - attachedBytes) + attachedBytes;
   if (bytes > maxBytes) {
     const message = `the request is ${bytes} bytes; the limit is ${maxBytes}`;
     const [key] = args;

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { compareNumber, LosslessNumber, parse } from 'lossless-json';
-import { bytesFromJson, isStoredBytes } from '../contract/bytes-value.js';
+import { bytesFromJson, isBinaryText } from '../model/stored-value.js';
 import type { Bucket, Database } from '../contract/database.js';
 import { encodeValue } from '../contract/key-value-validation.js';
 import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';
@@ -31,7 +31,7 @@ export const openStoredText = (db: Database, bucket: string): Bucket<string> =>
 
 /** @throws SyntaxError if a faulty peer has stored text that is not JSON */
 export function decodeExact(stored: string): ExactJson | Uint8Array {
-  if (isStoredBytes(stored)) return bytesFromJson(stored);
+  if (isBinaryText(stored)) return bytesFromJson(stored);
   if (!LONG_NUMBER.test(stored)) return JSON.parse(stored) as ExactJson;
   return parse(stored, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue }) as ExactJson;
 }
@@ -46,7 +46,7 @@ function parseNumber(text: string): number | ExactNumber {
 /** Returns the stored text of a value. @throws `VALUE_INVALID`, `TOO_LARGE` */
 export function encodeExact(value: unknown): string {
   const stored = encodeValue(value, RESULT_LIMITS);
-  if (isStoredBytes(stored) || !LONG_NUMBER.test(stored)) return stored;
+  if (isBinaryText(stored) || !LONG_NUMBER.test(stored)) return stored;
   // Node.js 20 lacks `JSON.rawJSON`, so a random mark identifies the strings that must lose their quotes.
   const mark = randomUUID();
   function markLongNumber(this: Record<string, unknown>, name: string, converted: unknown): unknown {
@@ -62,7 +62,7 @@ export function encodeExact(value: unknown): string {
 export function toRecordContent(stored: string | undefined): Pick<SinkRecord, 'value' | 'json'> {
   if (stored === undefined) return { value: undefined };
   const value = decodeExact(stored);
-  return isStoredBytes(stored) ? { value } : { value, json: stored };
+  return isBinaryText(stored) ? { value } : { value, json: stored };
 }
 
 /** Adds properties, each given as the text `"name":value`, to the JSON text of an object that is not empty. */

@@ -2,7 +2,13 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { isInternalRecordKey } from '../model/base/idempotency-key-prefix.js';
 import { MAX_LIST } from './limits.js';
-import { isStoredBytes, bytesFromJson, bytesToJson, isByteArray, getByteCapacity } from './bytes-value.js';
+import {
+  isBinaryText,
+  bytesFromJson,
+  bytesToJson,
+  isByteArray,
+  getByteCapacity,
+} from '../model/stored-value.js';
 import {
   checkJson,
   describeType,
@@ -120,15 +126,19 @@ export function encodeValue(value: unknown, limits: ValueLimits): string {
   }
 }
 
+function encodeBytes(bytes: Uint8Array, limits: ValueLimits): string {
+  checkBinarySize(bytes.length, limits);
+  return bytesToJson(bytes);
+}
+
 /**
- * Encodes a binary value as base64 text.
- * @throws `TOO_LARGE` if the value exceeds three quarters of `limits.valueBytes`, because base64 uses 4
+ * @throws `TOO_LARGE` if a binary value exceeds three quarters of `limits.valueBytes`, because its text uses 4
  *   characters per 3 bytes
  */
-function encodeBytes(bytes: Uint8Array, limits: ValueLimits): string {
+export function checkBinarySize(length: number, limits: ValueLimits): void {
   const maxBytes = getByteCapacity(limits.valueBytes);
-  if (bytes.length <= maxBytes) return bytesToJson(bytes);
-  throw new RumeurError('TOO_LARGE', `the value is ${bytes.length} bytes; the limit is ${maxBytes}`, {
+  if (length <= maxBytes) return;
+  throw new RumeurError('TOO_LARGE', `the value is ${length} bytes; the limit is ${maxBytes}`, {
     hint: 'split the value across several keys, or raise limits.valueBytes on every peer',
   });
 }
@@ -167,22 +177,22 @@ export function encodeRaw(text: unknown, limits: ValueLimits): string {
     });
   }
   checkSize(json, limits);
+  checkSyntax(json, limits);
+  return json;
+}
+
+/** @throws `VALUE_INVALID` if the text is not JSON or is nested too deeply */
+function checkSyntax(json: string, limits: ValueLimits): void {
   // Check the depth before parsing, so the result does not depend on how the parser handles deep nesting.
   // Each level takes at least one character, so a short text needs no scan.
   if (json.length > limits.valueDepth && measureDepth(json) > limits.valueDepth) {
     throw valueTooDeep('', limits);
   }
-  parse(json);
-  return json;
-}
-
-/**
- * Checks that the stored text is JSON, and returns it.
- * @throws `INTERNAL`, like `decodeValue`
- */
-export function checkStoredText(text: string): string {
-  decodeValue(text);
-  return text;
+  try {
+    JSON.parse(json);
+  } catch (cause) {
+    throw invalidValue(`the text is not JSON: ${toRumeurError(cause).message}`, { cause });
+  }
 }
 
 function stringify(value: unknown): string {
@@ -195,17 +205,9 @@ function stringify(value: unknown): string {
   }
 }
 
-function parse(text: string): void {
-  try {
-    JSON.parse(text);
-  } catch (cause) {
-    throw invalidValue(`the text is not JSON: ${toRumeurError(cause).message}`, { cause });
-  }
-}
-
 /** Decodes stored text. @throws `INTERNAL` if a faulty peer sent text that is not JSON */
 export function decodeValue(text: string): unknown {
-  if (isStoredBytes(text)) return bytesFromJson(text);
+  if (isBinaryText(text)) return bytesFromJson(text);
   try {
     return JSON.parse(text);
   } catch (cause) {

@@ -5,6 +5,8 @@ import type { PutOp, WriteContext } from '../model/write-op.js';
 import { contextFromText } from '../model/policies/client-causal-context.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { describeType } from './json-validation.js';
+import { AttachedValue, checkValueBytes } from './attached-value.js';
+import { type StoredValue, toValueText } from '../model/stored-value.js';
 import type { RawOption } from './value-codec.js';
 import { MAX_LIST, MAX_TTL_MS } from './limits.js';
 import { type Options, pickOptions } from './shared-options.js';
@@ -41,6 +43,16 @@ export const VALUE: Argument<string> = {
   schema: () => z.unknown(),
   httpBody: 'value',
   parse: (value, { codec, limits }, options) => codec.encode(value, limits, options),
+};
+
+/** The value of `set`. If a library client has attached it as bytes, the handler receives those. */
+export const STORED_VALUE: Argument<StoredValue> = {
+  ...VALUE,
+  parse(value, context, options) {
+    if (value instanceof AttachedValue) return checkValueBytes(value.bytes, context.limits);
+    return VALUE.parse(value, context, options);
+  },
+  format: toValueText,
 };
 
 const toPut = (key: unknown, value: unknown, context: ParseContext, options: RawOption): PutOp => ({

@@ -1,5 +1,5 @@
-import { isStoredBytes, bytesFromJson, sizeOfBytes } from './bytes-value.js';
-import { checkStoredText, encodeRaw, encodeValue, type ValueLimits } from './key-value-validation.js';
+import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/stored-value.js';
+import { encodeRaw, encodeValue, type ValueLimits } from './key-value-validation.js';
 import type { StandardSchema } from './types/standard-schema.js';
 import type { RowChange } from './types/watch-and-topic-events.js';
 
@@ -12,10 +12,10 @@ export class JsonText {
   }
 }
 
-/** Converts a stored value for a response. @throws `INTERNAL` if it is not JSON */
+/** Converts a stored value for a response. */
 function toWireValue(text: string, { raw }: { readonly raw?: boolean } = {}): JsonText | string | Uint8Array {
-  if (isStoredBytes(text)) return bytesFromJson(text);
-  return raw === true ? text : new JsonText(checkStoredText(text));
+  if (isBinaryText(text)) return bytesFromJson(text);
+  return raw === true ? text : new JsonText(text);
 }
 
 /**
@@ -23,7 +23,7 @@ function toWireValue(text: string, { raw }: { readonly raw?: boolean } = {}): Js
  * small.
  */
 export const toListedValue = (text: string, options: { readonly raw?: boolean }): object =>
-  isStoredBytes(text) ? { bytes: sizeOfBytes(text) } : { value: toWireValue(text, options) };
+  isBinaryText(text) ? { bytes: sizeOfBytes(text) } : { value: toWireValue(text, options) };
 
 export interface RawOption {
   /** If true, the caller sends and receives values as JSON text. */
@@ -58,7 +58,7 @@ export const WIRE_CODEC: ValueCodec = {
  */
 export const STORED_CODEC: ValueCodec = {
   encode(text, limits) {
-    const isBinary = typeof text === 'string' && isStoredBytes(text);
+    const isBinary = typeof text === 'string' && isBinaryText(text);
     const raw = isBinary ? bytesFromJson(text) : text;
     return encodeRaw(raw, limits);
   },

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { type EntryMeta, formatMeta } from './entry-metadata.js';
+import { type StoredValue, toBytesOrUtf8 } from './stored-value.js';
 import type { VersionVector } from './vector/version-vector.js';
 
 /** The two lowest bits of a checksum encode the kind of entry. See `computeChecksum`. */
@@ -8,8 +9,8 @@ const PERMANENT = 0b01;
 const EXPIRING = 0b10;
 
 /**
- * Returns a 32-bit checksum of the content of a write. It is the CRC-32 of three inputs, in order: the value
- * in UTF-8, the hash of the causal context, and the metadata as JSON.
+ * Returns a 32-bit checksum of the content of a write. It is the CRC-32 of three inputs, in order: the bytes
+ * of the value, the hash of the causal context, and the metadata as JSON.
  *
  * The lowest bits are overwritten with the kind of entry, so that the key index can determine the kind
  * without a disk read. The bit pattern `x1` means a permanent value, `10` means a value with a TTL, and `00`
@@ -17,12 +18,12 @@ const EXPIRING = 0b10;
  * @param value `null` or empty for a tombstone
  */
 export function computeChecksum(
-  value: string | Uint8Array | null,
+  value: StoredValue | null,
   context?: VersionVector,
   meta?: EntryMeta,
 ): number {
   const hasValue = value !== null && value.length > 0;
-  let sum = hasValue ? crc32(value) : 0;
+  let sum = hasValue ? crc32(toBytesOrUtf8(value)) : 0;
   if (context !== undefined) sum = crc32(context.hash(), sum);
   if (meta !== undefined) sum = crc32(formatMeta(meta), sum);
   // `>>> 0` makes the result unsigned.

@@ -1,5 +1,6 @@
 import type { Version } from './renewals-and-invalidations.js';
 import type { Cause, Owner } from './entry-metadata.js';
+import { type StoredValue, toValueText } from './stored-value.js';
 import type { Stamp } from './timestamp.js';
 import type { VersionVector } from './vector/version-vector.js';
 import { RumeurError } from './base/errors.js';
@@ -34,13 +35,32 @@ export type LocalOp = (PutOp | IncrementOp | TouchOp | InvalidateOp) & {
   readonly causes?: readonly Cause[];
 };
 
-/** An op as services receive it, before `ttlMs` is converted to `expiresAt`. */
-export type WriteOp = LocalOp & {
+/** A put whose value may still be the bytes that a client sent. Only a blind write stores those as they are. */
+export type StoredPutOp = Omit<PutOp, 'value'> & { readonly value: StoredValue | null };
+
+/** An op as the replica receives it. */
+export type SubmittedOp = LocalOp | (StoredPutOp & Pick<LocalOp, 'causes'>);
+
+interface TtlFields {
   /** The time to live, in milliseconds. The bucket's policy must have the feature `metadata`. */
   readonly ttlMs?: number;
   /** An absolute alternative to `ttlMs`, in milliseconds since 1970. */
   readonly expiresAt?: number;
-};
+}
+
+/** An op before `ttlMs` is converted to `expiresAt`. */
+export type WriteOp = LocalOp & TtlFields;
+
+/** An op as `KvService` receives it. */
+export type RequestedOp = SubmittedOp & TtlFields;
+
+/** Returns the op with its value as text. */
+export function toTextPut(op: StoredPutOp): PutOp {
+  if (op.value === null || typeof op.value === 'string') return op as PutOp;
+  return { ...op, value: toValueText(op.value) };
+}
+
+export const toTextOp = (op: RequestedOp): WriteOp => ('value' in op ? toTextPut(op) : op);
 
 /** The state of a bucket when a client began to load a missing value. */
 export interface LoadStart {
@@ -52,7 +72,7 @@ export interface LoadStart {
 
 export interface PutOp {
   readonly key: string;
-  /** Valid JSON text; `null` deletes. */
+  /** The text of a valid value; `null` deletes. */
   readonly value: string | null;
   /** The writes that this op replaces. Default: all writes of the key that this peer holds. */
   readonly context?: WriteContext;
@@ -148,7 +168,7 @@ const NUMBER_BYTES = 8;
 const INTERVAL_BYTES = 3 * NUMBER_BYTES;
 
 /** Estimates the memory used by a queued op, in bytes. Non-Latin-1 text may use up to twice the estimate. */
-export function estimateOpSize(op: LocalOp): number {
+export function estimateOpSize(op: SubmittedOp): number {
   if (!('value' in op)) return op.key.length + NUMBER_BYTES;
   const context = op.context ? INTERVAL_BYTES * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;

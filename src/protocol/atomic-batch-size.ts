@@ -6,6 +6,7 @@ import { Buffer } from 'node:buffer';
 import type { UnsealedEntry, Entry } from '../model/entry.js';
 import { formatMeta } from '../model/entry-metadata.js';
 import { isSameBatch } from '../model/atomic-batch.js';
+import { measureValueBytes, type StoredValue } from '../model/stored-value.js';
 import { RumeurError } from '../model/base/errors.js';
 import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
 import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.js';
@@ -17,7 +18,8 @@ const CONTEXT_WRITER_ID = 8;
 const CONTEXT_INTERVAL = 6;
 
 /** The fields of a write that determine its size. */
-export type SizedWrite = Pick<UnsealedEntry, 'key' | 'value' | 'context' | 'meta'> & {
+export type SizedWrite = Pick<UnsealedEntry, 'key' | 'context' | 'meta'> & {
+  readonly value: StoredValue | null;
   /** The size of the value, if it is known without decoding the value. */
   readonly valueBytes?: number;
 };
@@ -42,7 +44,7 @@ const MAX_EXPANSION = 6;
 
 /** Returns an upper bound for the bytes of a write in a frame. It is exact for the key and the value. */
 function measureWrite(write: SizedWrite): number {
-  const valueBytes = write.valueBytes ?? Buffer.byteLength(write.value ?? '');
+  const valueBytes = write.valueBytes ?? measureValueBytes(write.value ?? '');
   const keyBytes = Buffer.byteLength(JSON.stringify(write.key));
   return keyBytes + valueBytes + MAX_UTF8_EXPANSION * estimateOverhead(write);
 }

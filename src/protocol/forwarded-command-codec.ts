@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import * as z from 'zod';
 import { ERROR_CODES, type ErrorBody } from '../model/base/errors.js';
 import { type BucketName, isId, type PeerId, MAX_KEY_BYTES } from '../model/base/ids.js';
-import { isJson } from '../model/base/is-json.js';
 import type {
   OpResultRow,
   LeaderCommand,
@@ -53,13 +52,6 @@ export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
   );
 }
 
-/** A stored value as JSON text, or `null` for a delete. */
-export const createStoredValueSchema = (): z.ZodType<string | null> =>
-  z
-    .string()
-    .refine((text) => text.isWellFormed() && isJson(text))
-    .nullable();
-
 export const createHeaderSchema = (): z.ZodType<TransactionHeader> =>
   z.object({
     id: z.string().max(MAX_KEY_BYTES),
@@ -84,7 +76,7 @@ export function createTransactionCommandSchema(): z.ZodType<TransactionCommand> 
   const op = z.union([
     z.object({
       ...opFields,
-      value: createStoredValueSchema(),
+      value: z.string().nullable(),
       tags: boundedList(id, MAX_TAGS).exactOptional(),
     }),
     z.object({ ...opFields, increment: z.int() }),
@@ -121,7 +113,7 @@ function createCommandSchema(): z.ZodType<LeaderCommand> {
   const op = z.union([
     z.object({
       ...commonFields,
-      value: createStoredValueSchema(),
+      value: z.string().nullable(),
       ifVersion: shortString.nullable().exactOptional(),
       ifTag: shortString.exactOptional(),
       // The placeholder of a load has its lease beside the tags of the value.

@@ -12,7 +12,7 @@ import type { BucketName, PeerId } from '../model/base/ids.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import type { Cause } from '../model/entry-metadata.js';
 import type { CopyChange, PlacementView } from '../model/placement/placement-view.js';
-import type { LocalOp } from '../model/write-op.js';
+import type { SubmittedOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../replica/state/store-interface.js';
@@ -66,7 +66,11 @@ export interface Engine {
    * Applies `ops` in one commit, and resolves when the commit has reached the configured durability.
    * @param map converts the results, so that the caller does not need to chain a second promise
    */
-  write<T>(bucket: BucketName, ops: readonly LocalOp[], map: (results: readonly OpResult[]) => T): Promise<T>;
+  write<T>(
+    bucket: BucketName,
+    ops: readonly SubmittedOp[],
+    map: (results: readonly OpResult[]) => T,
+  ): Promise<T>;
   /** Sets the causes that all later calls of `write` record in a bucket. */
   setWriteCauses(bucket: BucketName, causes: readonly Cause[] | undefined): void;
   /**

@@ -22,7 +22,7 @@ import type { LocalOwner } from './ephemeral/local-owner.js';
 import type { CallerSession } from './sessions/session-request.js';
 import type { ServiceName, Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { WriteOp } from '../model/write-op.js';
+import type { RequestedOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
 import type { OptionalFields } from '../contract/shared-arguments.js';
 import type {
@@ -149,13 +149,15 @@ export interface Caller<S extends ServiceName = never> extends ParseContext {
   readonly session?: CallerSession | undefined;
   /** Cancels the call. Only calls to the embedded library have a signal. */
   readonly signal?: AbortSignal | undefined;
+  /** Whether the reply of `get` may hold a large value as its stored bytes. */
+  readonly attachesValues?: boolean;
   /** The maximum size of a page of entries, in bytes. Defaults to `MAX_PAGE_BYTES`. */
   readonly maxPageBytes?: number;
   /**
    * Writes the ops as one commit. The write counts against the caller's limit on bytes in flight.
    * @throws `OVERLOADED`
    */
-  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]>;
+  write(bucket: string, ops: readonly RequestedOp[], options?: Options): Promise<WriteResult[]>;
   /**
    * Runs a write that cannot use the `write` method. Like `write`, it counts `bytes` against the caller's
    * limit on bytes in flight.

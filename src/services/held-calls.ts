@@ -12,7 +12,14 @@ const MAX_HOLD_STALL_MS = 5_000;
 interface HeldCallsHost<Call> {
   /** Whether a call would be refused now, because earlier calls or replies fill a limit. */
   isFull(): boolean;
-  run(call: Call): void;
+  run(call: Call, attachment?: Uint8Array): void;
+}
+
+interface HeldCall {
+  /** The call as JSON, whose size is known. */
+  readonly text: string;
+  readonly attachment: Uint8Array | undefined;
+  readonly bytes: number;
 }
 
 /**
@@ -23,8 +30,7 @@ export class HeldCalls<Call extends object> {
   readonly #host: HeldCallsHost<Call>;
   readonly #memory: FairShare;
   readonly #callerId: string | undefined;
-  /** The calls as JSON, whose size is known. */
-  readonly #calls = new Fifo<string>();
+  readonly #calls = new Fifo<HeldCall>();
   #timer: NodeJS.Timeout | undefined;
   /** Counts polls instead of time, so that a pause of this process does not end the wait. */
   #stalledMs = 0;
@@ -37,26 +43,28 @@ export class HeldCalls<Call extends object> {
   }
 
   /** Returns `false` if the caller must run the call now. No earlier call is then held. */
-  tryHold(call: Call): boolean {
+  tryHold(call: Call, attachment?: Uint8Array): boolean {
     if (this.#calls.length === 0 && !this.#host.isFull()) {
       this.#stalledMs = 0;
       return false;
     }
     if (this.#stalledMs >= MAX_HOLD_STALL_MS) return false;
     const text = stringify(call);
-    if (text === undefined || !this.#hasRoom(text)) {
+    const bytes = HELD_CALL_BYTES + (text?.length ?? 0) + (attachment?.length ?? 0);
+    if (text === undefined || !this.#hasRoom(bytes)) {
       this.releaseAll();
       return false;
     }
-    this.#memory.charge(this.#callerId, text.length + HELD_CALL_BYTES);
-    this.#calls.push(text);
+    this.#memory.charge(this.#callerId, bytes);
+    // The attachment is copied, because it may be a view of a much larger buffer.
+    this.#calls.push({ text, attachment: attachment && new Uint8Array(attachment), bytes });
     this.#timer ??= setInterval(() => this.#poll(), POLL_MS);
     return true;
   }
 
-  #hasRoom(text: string): boolean {
+  #hasRoom(bytes: number): boolean {
     if (this.#calls.length >= MAX_HELD_CALLS) return false;
-    return this.#memory.hasRoom(this.#callerId, text.length + HELD_CALL_BYTES);
+    return this.#memory.hasRoom(this.#callerId, bytes);
   }
 
   #poll(): void {
@@ -76,9 +84,9 @@ export class HeldCalls<Call extends object> {
   }
 
   #runNext(): void {
-    const text = this.#calls.shift() as string;
-    this.#memory.charge(this.#callerId, -(text.length + HELD_CALL_BYTES));
-    this.#host.run(JSON.parse(text) as Call);
+    const { text, attachment, bytes } = this.#calls.shift() as HeldCall;
+    this.#memory.charge(this.#callerId, -bytes);
+    this.#host.run(JSON.parse(text) as Call, attachment);
   }
 }
 

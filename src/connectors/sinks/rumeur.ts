@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
-import { bytesFromJson, bytesToJson, isByteArray, isStoredBytes } from '../../contract/bytes-value.js';
+import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/stored-value.js';
 import type { Database } from '../../contract/database.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';
@@ -329,5 +329,5 @@ function isSameState(entry: KeyValue<string> | undefined, { value, json, expires
   if (!entry) return value === undefined;
   if (entry.expiresAt !== expiresAt) return false;
   if (!isByteArray(value)) return entry.value === json;
-  return isStoredBytes(entry.value) && Buffer.compare(bytesFromJson(entry.value), value) === 0;
+  return isBinaryText(entry.value) && Buffer.compare(bytesFromJson(entry.value), value) === 0;
 }

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
+import { isBinaryText, type StoredValue, toValueBytes } from '../../model/stored-value.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Entry } from '../../model/entry.js';
 import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.js';
@@ -53,8 +54,27 @@ export interface FrameColumns {
   readonly checks: readonly number[];
 }
 
-/** @param values JSON texts. A tombstone has the empty string. */
-export function packTexts(values: readonly string[]): PackedValues {
+/** @param values a tombstone has the empty string */
+export function packValues(values: readonly StoredValue[]): PackedValues {
+  if (values.every(isJsonText)) return packTexts(values);
+  const parts = values.map(toValueBytes);
+  let end = 0;
+  const ends = parts.map(({ length }) => {
+    end += length;
+    return end;
+  });
+  return {
+    ends,
+    copyTo(bytes, at) {
+      for (const [i, part] of parts.entries()) bytes.set(part, at + (ends[i - 1] ?? 0));
+    },
+  };
+}
+
+const isJsonText = (value: StoredValue): value is string => typeof value === 'string' && !isBinaryText(value);
+
+/** Encodes many small texts with one call. */
+function packTexts(values: readonly string[]): PackedValues {
   const text = values.join('');
   const isAscii = Buffer.byteLength(text) === text.length;
   let end = 0;

@@ -6,12 +6,13 @@ import { computeChecksum } from '../../model/entry-checksum.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
+import { asBuffer, BINARY_MARK, toValueText } from '../../model/stored-value.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
 import { type BatchRun, findBatch, readBatchTable } from './batch-table.js';
 import { unpackContexts } from './causal-contexts.js';
-import { encodeFrame, type FrameColumns, type PackedValues, packTexts } from './encode.js';
+import { encodeFrame, type FrameColumns, type PackedValues, packValues } from './encode.js';
 import {
   COUNT_OFFSET,
   FIRST_STAMP_OFFSET,
@@ -125,7 +126,7 @@ export class Frame {
       seq,
       stamp,
       keys: writes.map(({ key }) => key),
-      values: packValues(writes),
+      values: packEntries(writes),
       metas: writes.map(({ meta }) => meta),
       checks: writes.map(({ check }) => check),
     };
@@ -146,9 +147,7 @@ export class Frame {
    * @throws MalformedMessage
    */
   static open(message: Uint8Array): Frame {
-    const bytes = Buffer.isBuffer(message)
-      ? message
-      : Buffer.from(message.buffer, message.byteOffset, message.byteLength);
+    const bytes = asBuffer(message);
     const size = readHeaderSize(bytes);
     if (size === undefined || size > bytes.length) throw malformed('a wrong length');
     if (bytes.readUInt32LE(FRAME_LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');
@@ -378,26 +377,29 @@ export class Frame {
   }
 
   /**
-   * Returns the JSON text of a value, or `null` for a tombstone. This is very cheap for a loaded frame with
-   * only ASCII values, because each value is a substring of one cached string. For an unloaded frame, it
-   * reads only the value, and verifies its checksum. A caller that passes the optional arguments saves the
-   * read of the header.
+   * Returns the text of a value, or `null` for a tombstone. This is very cheap for a loaded frame with only
+   * ASCII values, because each value is a substring of one cached string. A caller that passes the optional
+   * arguments saves the read of the header.
    */
   value(i: number, start = this.valueEnd(i - 1), end = this.valueEnd(i), check?: number): string | null {
     if (start === end) return null;
-    if (this.#bytes === undefined) {
-      const source = this.#source as FrameSource;
-      const value = source.read(this.#at + this.#valuesAt + start, end - start);
-      const actual = computeChecksum(value, this.context(i), this.meta(i));
-      const expected = check ?? this.check(i);
-      if (actual !== expected) {
-        source.reportCorruption(`the value of ${this.writerId}.${this.seq(i)}`);
-      }
-      return value.toString();
+    if (this.#bytes === undefined || this.#bytes[this.#valuesAt + start] === BINARY_MARK) {
+      return toValueText(this.readValueBytes(i, start, end, check));
     }
     this.#asciiValues ??= isAscii(this.values) ? this.#bytes.toString('latin1', this.#valuesAt) : '';
     if (this.#asciiValues !== '') return this.#asciiValues.slice(start, end);
     return this.#bytes.toString('utf8', this.#valuesAt + start, this.#valuesAt + end);
+  }
+
+  /** Returns the bytes of a value, which the caller must not change. A read from the disk is verified. */
+  readValueBytes(i: number, start: number, end: number, check?: number): Buffer {
+    if (this.#bytes !== undefined) return this.#bytes.subarray(this.#valuesAt + start, this.#valuesAt + end);
+    const source = this.#source as FrameSource;
+    const value = source.read(this.#at + this.#valuesAt + start, end - start);
+    const actual = computeChecksum(value, this.context(i), this.meta(i));
+    const expected = check ?? this.check(i);
+    if (actual !== expected) source.reportCorruption(`the value of ${this.writerId}.${this.seq(i)}`);
+    return value;
   }
 
   context(i: number): VersionVector | undefined {
@@ -490,12 +492,15 @@ let lastContexts:
 let lastMetas: { readonly frame: Frame; readonly metas: readonly (EntryMeta | undefined)[] } | undefined;
 
 const NONE: readonly undefined[] = [];
+const NO_BYTES = new Uint8Array();
 
 const isInMemory = (write: Entry): write is FrameEntry => write instanceof FrameEntry && write.frame.isLoaded;
 
-function packValues(writes: readonly Entry[]): PackedValues {
+function packEntries(writes: readonly Entry[]): PackedValues {
   if (writes.every(isInMemory)) return packBytes(writes);
-  return packTexts(writes.map(({ value }) => value ?? ''));
+  return packValues(
+    writes.map((write) => (write instanceof FrameEntry ? write.readBytes() : (write.value ?? ''))),
+  );
 }
 
 /** Packs values by copying their bytes from other frames. Adjacent values are copied together. */
@@ -562,6 +567,12 @@ export class FrameEntry implements Entry {
 
   get value(): string | null {
     return this.frame.value(this.#i, this.valueStart, this.valueEnd, this.check);
+  }
+
+  /** Returns the value without decoding it. A tombstone has no bytes. */
+  readBytes(): Uint8Array {
+    if (this.valueBytes === 0) return NO_BYTES;
+    return this.frame.readValueBytes(this.#i, this.valueStart, this.valueEnd, this.check);
   }
 
   /** The size of the value. Does not read the value. */

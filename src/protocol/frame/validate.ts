@@ -1,18 +1,17 @@
-import { isJson } from '../../model/base/is-json.js';
 import { Buffer, isUtf8 } from 'node:buffer';
 import { type BucketName, isId, MAX_KEY_BYTES } from '../../model/base/ids.js';
 import { isStoredName } from '../../model/placement/stored-names.js';
-import { computeChecksum } from '../../model/entry-checksum.js';
 import { MAX_KEYS_BYTES, MAX_VALUE_BYTES } from '../limits.js';
 import { MAX_UTF8_EXPANSION } from '../codec/encoding-bounds.js';
 import type { Frame } from './frame.js';
-import { FIXED_HEADER_BYTES, malformed, ROW_BYTES, ROW_CHECKSUM_OFFSET, VALUES_AT_OFFSET } from './layout.js';
+import { malformed } from './layout.js';
 import { validateMetas } from './entry-metadata-codec.js';
 
 const MAX_UINT64 = 2n ** 64n - 1n;
 
 /**
- * Fully validates an untrusted frame. A second call does nothing.
+ * Checks a frame from another peer for damage and bounds. A second call does nothing. It does not parse the
+ * values, because each was validated where it entered the cluster, and has had a checksum since.
  * @throws MalformedMessage
  */
 export function validateFrame(frame: Frame): void {
@@ -83,32 +82,18 @@ function isKey(key: unknown): key is string {
 }
 
 function checkValues(frame: Frame): void {
-  const { bytes, count } = frame;
+  const { count } = frame;
   const contexts = frame.contexts();
   if (contexts.length !== 0 && contexts.length !== count) throw malformed('the wrong number of contexts');
   const metas = frame.metas();
   if (frame.hasMeta && metas.length !== count) throw malformed('metadata for the wrong number of writes');
   validateMetas(metas);
-  const valuesLength = bytes.length - bytes.readUInt32LE(VALUES_AT_OFFSET);
-  let start = 0;
-  const rowsAt = FIXED_HEADER_BYTES + frame.bucket.length;
   for (let i = 0; i < count; i++) {
-    const at = rowsAt + ROW_BYTES * i;
-    const end = bytes.readUInt32LE(at);
-    const isWithinValues = start <= end && end <= valuesLength;
-    if (!isWithinValues || end - start > MAX_VALUE_BYTES) {
-      throw malformed('a value with an invalid size');
-    }
-    const value = frame.value(i);
-    if (value !== null && mayBeInvalidUtf8(value) && !isUtf8(frame.values.subarray(start, end))) {
-      throw malformed('a value that is not UTF-8');
-    }
-    if (value !== null && !isJson(value)) throw malformed('a value that is not JSON');
-    const checksum = computeChecksum(value, contexts[i], metas[i]);
-    if (checksum !== bytes.readUInt32LE(at + ROW_CHECKSUM_OFFSET)) {
-      throw malformed('a value with a wrong checksum');
-    }
-    start = end;
+    const size = frame.valueEnd(i) - frame.valueEnd(i - 1);
+    if (size < 0 || size > MAX_VALUE_BYTES) throw malformed('a value with an invalid size');
   }
-  if (start !== valuesLength) throw malformed('trailing bytes');
+  const unusedBytes = frame.values.length - frame.valueEnd(count - 1);
+  if (unusedBytes < 0) throw malformed('a value with an invalid size');
+  if (unusedBytes > 0) throw malformed('trailing bytes');
+  if (!frame.verifyChecksums()) throw malformed('a value with a wrong checksum');
 }

@@ -5,9 +5,10 @@ import { computeChecksum } from '../../model/entry-checksum.js';
 import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { filterVisible, withLiveHosts } from '../../model/ttl.js';
-import type { LocalOp, PutOp } from '../../model/write-op.js';
+import { type StoredValue, toValueText } from '../../model/stored-value.js';
+import type { LocalOp, StoredPutOp, SubmittedOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
-import { packTexts } from '../../protocol/frame/encode.js';
+import { packValues } from '../../protocol/frame/encode.js';
 import { Frame } from '../../protocol/frame/frame.js';
 import { TARGET_FRAME_BYTES } from '../../protocol/limits.js';
 import type { BucketState } from '../core/bucket-state.js';
@@ -55,9 +56,9 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
   return outcomes;
 }
 
-type BlindOp = PutOp & Pick<LocalOp, 'causes'>;
+type BlindOp = StoredPutOp & Pick<LocalOp, 'causes'>;
 
-const isBlind = (op: LocalOp): op is BlindOp =>
+const isBlind = (op: SubmittedOp): op is BlindOp =>
   'value' in op &&
   op.ifVersion === undefined &&
   op.context === undefined &&
@@ -77,7 +78,7 @@ class FrameDraft {
   readonly #outcomes: WriteOutcome[];
   readonly #positions: number[] = [];
   readonly #keys: string[] = [];
-  readonly #values: string[] = [];
+  readonly #values: StoredValue[] = [];
   readonly #metas: (EntryMeta | undefined)[] = [];
   readonly #checks: number[] = [];
   /** The entries of each key before this frame. */
@@ -91,7 +92,7 @@ class FrameDraft {
     this.#outcomes = outcomes;
   }
 
-  hasRoom({ key, value }: PutOp): boolean {
+  hasRoom({ key, value }: BlindOp): boolean {
     return this.#bytes + estimateSize({ key, value }) <= TARGET_FRAME_BYTES;
   }
 
@@ -140,7 +141,7 @@ class FrameDraft {
       seq: bucket.ownSeq + 1,
       stamp: core.clock.reserve(turn.wall, keys.length),
       keys,
-      values: packTexts(this.#values),
+      values: packValues(this.#values),
       metas: this.#metas,
       checks: this.#checks,
     };
@@ -167,20 +168,29 @@ class FrameDraft {
     for (let i = 0; i < frame.count; i++) {
       const before = replaced[i] as Cell;
       const found = before.length > 0 && filterVisible(before, readClock).length > 0;
-      const entry: Entry = {
-        key: this.#keys[i] as string,
-        writerId: frame.writerId,
-        seq: frame.seq(i),
-        stamp: frame.stamp(i),
-        value: this.#values[i] === '' ? null : (this.#values[i] as string),
-        meta: this.#metas[i],
-        check: this.#checks[i] as number,
-      };
+      const entry = this.#buildEntry(frame, i);
       const position = this.#positions[i] as number;
       // V8 allocates three flat literals faster than one nested literal.
       const cell = [entry];
       const result = { found, entry, cell };
       this.#outcomes[position] = [result];
     }
+  }
+
+  #buildEntry(frame: Frame, i: number): Entry {
+    const value = this.#values[i] as StoredValue;
+    const isText = typeof value === 'string';
+    const entry: Entry = {
+      key: this.#keys[i] as string,
+      writerId: frame.writerId,
+      seq: frame.seq(i),
+      stamp: frame.stamp(i),
+      value: isText && value !== '' ? value : null,
+      meta: this.#metas[i],
+      check: this.#checks[i] as number,
+    };
+    if (isText) return entry;
+    // Most callers need only the version, so bytes are decoded on demand.
+    return Object.defineProperty(entry, 'value', { get: () => toValueText(value) });
   }
 }

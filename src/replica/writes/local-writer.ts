@@ -5,7 +5,7 @@ import { type WriterId, isSystemBucket } from '../../model/base/ids.js';
 import { mergeCauses } from '../../model/causal-dependencies.js';
 import type { Cause } from '../../model/entry-metadata.js';
 import { type Cell, EMPTY_CELL } from '../../model/cell.js';
-import { checkPrecondition, type LocalOp } from '../../model/write-op.js';
+import { checkPrecondition, type LocalOp, toTextOp } from '../../model/write-op.js';
 import { type Entry, sealEntry } from '../../model/entry.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
@@ -42,6 +42,11 @@ interface Prepared {
   /** Whether the key has an unexpired value. */
   readonly found: boolean;
   readonly content: WriteContent | undefined;
+}
+
+/** A write whose values are text, as the policies need them. */
+interface TextWrite extends LocalWrite {
+  readonly ops: readonly LocalOp[];
 }
 
 /** An entry that a batch is about to write. */
@@ -111,7 +116,8 @@ export class LocalWriter {
       const bucket = this.#core.buckets.get(write.bucket);
       const limitError = hasCaller ? findWriterLimitError(this.#core, bucket) : undefined;
       const newEntries = isDelayed ? delayed : fresh;
-      outcomes.push(this.#tryWrite(turn, write, newEntries, rejection ?? limitError));
+      const textWrite = { bucket: write.bucket, ops: write.ops.map(toTextOp) };
+      outcomes.push(this.#tryWrite(turn, textWrite, newEntries, rejection ?? limitError));
     }
     if (hasCaller) turn.writeOutcomes = outcomes;
     for (const [bucket, entries] of fresh) publish(turn, bucket, entries);
@@ -151,7 +157,7 @@ export class LocalWriter {
    */
   #tryWrite(
     turn: Turn,
-    write: LocalWrite,
+    write: TextWrite,
     fresh: NewEntries,
     rejection: RumeurError | undefined,
   ): WriteOutcome {
@@ -181,7 +187,7 @@ export class LocalWriter {
   /**
    * Applies either all ops of a write or none of them. Every op is validated before the first op is applied.
    */
-  #applyWrite(turn: Turn, write: LocalWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
+  #applyWrite(turn: Turn, write: TextWrite, fresh: NewEntries, slot?: RecordSlot): WriteOutcome {
     const bucket = this.#core.buckets.get(write.bucket);
     if (!bucket && !this.#core.placement.catalog.findOwner(write.bucket)) {
       return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${toUserName(write.bucket)}'`);

@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, RumeurError } from '../../model/base/errors.js';
-import { estimateOpSize, type WriteOp } from '../../model/write-op.js';
+import { estimateOpSize, type RequestedOp } from '../../model/write-op.js';
 import {
   type Services,
   type FullCaller,
@@ -19,7 +19,15 @@ import { SOME_KEY } from '../../model/security/grant.js';
 import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { pingOwner } from './heartbeats.js';
-import { createCallListError, isCallList, isPipelinedCall, parseCall } from './parse-call.js';
+import { AttachedValue } from '../../contract/attached-value.js';
+import { toValueText } from '../../model/stored-value.js';
+import {
+  type CallList,
+  createCallListError,
+  isPipelinedCall,
+  parseCall,
+  parseCallList,
+} from './parse-call.js';
 import { ReplyQueue } from './reply-queue.js';
 import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
 import {
@@ -79,6 +87,7 @@ type Ack = (body: object) => void;
  */
 export class ClientConnection implements FullCaller {
   readonly codec: ValueCodec;
+  readonly attachesValues: boolean;
   readonly services: Services;
   readonly router: FullCaller['router'];
   readonly limits: EventLimits;
@@ -115,6 +124,7 @@ export class ClientConnection implements FullCaller {
     this.#refresher = refresher;
     const isLibrary = socket.handshake.auth['values'] === LIBRARY_HANDSHAKE.values;
     this.codec = isLibrary ? STORED_CODEC : WIRE_CODEC;
+    this.attachesValues = isLibrary;
     this.isClusterClient = socket.handshake.auth['failover'] === CLUSTER_HANDSHAKE.failover;
     if (this.isClusterClient) {
       shared.clusterClients.add(socket);
@@ -147,7 +157,7 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const host = { isFull: () => this.#isFull(), run: (call: readonly unknown[]) => this.#runCall(call) };
+    const host = { isFull: () => this.#isFull(), run: this.#runCall.bind(this) };
     this.#held = new HeldCalls(host, shared.heldBytes, auth.callerId ?? socket.id);
     const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
     const { valueBytes, valueDepth } = this.limits;
@@ -184,7 +194,7 @@ export class ClientConnection implements FullCaller {
     return this.#disconnected.signal;
   }
 
-  write(bucket: string, ops: readonly WriteOp[], options?: Options): Promise<WriteResult[]> {
+  write(bucket: string, ops: readonly RequestedOp[], options?: Options): Promise<WriteResult[]> {
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     return this.trackWrite(bytes, () => this.services.kv.write(bucket, ops, options));
   }
@@ -225,23 +235,29 @@ export class ClientConnection implements FullCaller {
 
   #receivePacket([event, ...payload]: readonly unknown[]): void {
     if (this.#socket.connected) this.#shared.connectionLimiter.markActive(this.#socket.conn);
-    if (this.#replies && event === CALLS_EVENT && isCallList(payload)) {
-      this.#receiveCalls(payload[0], this.#replies);
+    const list = event === CALLS_EVENT ? parseCallList(payload) : undefined;
+    if (list && this.#replies) {
+      this.#receiveCalls(list, this.#replies);
       return;
     }
     const ack = typeof payload.at(-1) === 'function' ? (payload.pop() as Ack) : undefined;
-    const { session } = this;
-    if (ack && session) this.#receive(event, payload, (body) => ack({ ...body, seen: this.#takeUpdate() }));
+    if (ack && this.#replies) this.#receive(event, payload, (body) => ack(this.#toLibraryAck(body)));
     else this.#receive(event, payload, ack);
   }
 
-  #receiveCalls(calls: readonly unknown[], replies: ReplyQueue): void {
+  /** A call that is not pipelined gets its value as text, and its own session update. */
+  #toLibraryAck(body: { readonly value?: unknown }): object {
+    const value = body.value instanceof Uint8Array ? toValueText(body.value) : body.value;
+    return { ...body, value, seen: this.#takeUpdate() };
+  }
+
+  #receiveCalls({ calls, values }: CallList, replies: ReplyQueue): void {
     this.services.status.countPacket(calls.length);
-    for (const call of calls) {
+    for (const [i, call] of calls.entries()) {
       if (isPipelinedCall(call)) {
         const [, event] = call;
-        const isHeld = !isUrgent(event) && this.#held?.tryHold(call);
-        if (!isHeld) this.#runCall(call);
+        const isHeld = !isUrgent(event) && this.#held?.tryHold(call, values[i]);
+        if (!isHeld) this.#runCall(call, values[i]);
       } else {
         // No reply can name a call without an id, so it fails like a malformed packet.
         this.#receive(CALLS_EVENT, [], undefined);
@@ -250,9 +266,11 @@ export class ClientConnection implements FullCaller {
     replies.flush();
   }
 
-  #runCall(call: readonly unknown[]): void {
-    const [id, event] = call;
-    this.#receive(event, call.slice(2), (body) => this.#replies?.add(id as number, body));
+  #runCall(call: readonly unknown[], value?: Uint8Array): void {
+    const [id, event, ...payload] = call;
+    // The arguments of `set` are the key and the value.
+    if (value && event === 'set') payload[1] = new AttachedValue(value);
+    this.#receive(event, payload, (body) => this.#replies?.add(id as number, body));
   }
 
   get #maxRequests(): number {

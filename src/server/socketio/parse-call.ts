@@ -1,6 +1,6 @@
 import { invalidValue } from '../../contract/json-validation.js';
 import { createUsageError, type Signature } from '../../contract/operation.js';
-import { CALLS_EVENT, MAX_PACKET_CALLS } from '../../contract/pipelining.js';
+import { CALLS_EVENT, MAX_PACKET_CALLS, splitValues } from '../../contract/pipelining.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { Attachments } from './codec.js';
 
@@ -24,12 +24,26 @@ export function parseCall(signature: Signature, payload: readonly unknown[]): Ev
   return { args: payload.slice(0, count), options: payload[count] };
 }
 
-/** Whether the payload of `CALLS_EVENT` is one list of an allowed length. */
-export function isCallList(payload: readonly unknown[]): payload is [unknown[]] {
-  const [calls] = payload;
-  if (payload.length !== 1 || !Array.isArray(calls)) return false;
-  return calls.length > 0 && calls.length <= MAX_PACKET_CALLS;
+export interface CallList {
+  readonly calls: readonly unknown[];
+  /** The attached value of each call. */
+  readonly values: readonly (Uint8Array | undefined)[];
 }
+
+/** Returns `undefined` unless the payload of `CALLS_EVENT` is a list of an allowed length, with its values. */
+export function parseCallList(payload: readonly unknown[]): CallList | undefined {
+  const [calls, lengths, bytes, ...extra] = payload;
+  if (!Array.isArray(calls) || calls.length === 0 || calls.length > MAX_PACKET_CALLS) return undefined;
+  if (payload.length === 1) return { calls, values: [] };
+  if (!(bytes instanceof Uint8Array) || extra.length > 0) return undefined;
+  if (!Array.isArray(lengths) || lengths.length !== calls.length || !lengths.every(isLength))
+    return undefined;
+  const total = lengths.reduce((sum, length) => sum + length, 0);
+  return total === bytes.length ? { calls, values: splitValues({ lengths, bytes }) } : undefined;
+}
+
+const isLength = (length: unknown): length is number =>
+  Number.isSafeInteger(length) && (length as number) >= 0;
 
 export const isPipelinedCall = (call: unknown): call is [id: number, event: unknown, ...payload: unknown[]] =>
   Array.isArray(call) && Number.isSafeInteger(call[0]);
@@ -38,7 +52,9 @@ export const createCallListError = (): RumeurError =>
   new RumeurError(
     'ARGUMENT_INVALID',
     `"${CALLS_EVENT}" takes one list of 1 to ${MAX_PACKET_CALLS} calls of the form [id, event, ...arguments]`,
-    { hint: 'use integers as ids, and send no nested list of calls, no binary data and no ack callback' },
+    {
+      hint: 'use integers as ids, and send no nested list of calls, no ack callback, and no binary data except attached values',
+    },
   );
 
 function countArguments({ args }: Signature, payload: readonly unknown[]): number {

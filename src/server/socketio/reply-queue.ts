@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { MAX_COMBINED_LENGTH, MAX_PACKET_CALLS, REPLIES_EVENT } from '../../contract/pipelining.js';
+import { MAX_PACKET_CALLS, PacketBuilder, REPLIES_EVENT } from '../../contract/pipelining.js';
 import { JsonText } from '../../contract/value-codec.js';
 import type { SessionUpdate } from '../../contract/client-handshake.js';
 
@@ -10,9 +10,7 @@ import type { SessionUpdate } from '../../contract/client-handshake.js';
 export class ReplyQueue {
   readonly #socket: Socket;
   readonly #takeUpdate: () => SessionUpdate | undefined;
-  /** The replies of the next packet, as JSON. */
-  #queued: string[] = [];
-  #queuedLength = 0;
+  #packet = new PacketBuilder();
 
   /** @param takeUpdate returns the session update for a packet. It must not throw. */
   constructor(socket: Socket, takeUpdate: () => SessionUpdate | undefined) {
@@ -23,29 +21,30 @@ export class ReplyQueue {
   }
 
   /** @throws if the body cannot be serialized, which affects no other reply */
-  add(id: number, body: object): void {
-    const text = `[${id},${formatBody(body)}]`;
-    if (this.#queuedLength + text.length > MAX_COMBINED_LENGTH) this.flush();
-    this.#queued.push(text);
-    this.#queuedLength += text.length;
-    const isFull = this.#queued.length === MAX_PACKET_CALLS || this.#queuedLength > MAX_COMBINED_LENGTH;
+  add(id: number, body: { readonly value?: unknown }): void {
+    const value = body.value instanceof Uint8Array ? body.value : undefined;
+    const text = `[${id},${formatBody(value ? { ...body, value: null } : body)}]`;
+    if (!this.#packet.hasRoom(text, value)) this.flush();
+    const packet = this.#packet;
+    packet.add(text, value);
+    const isFull = packet.count === MAX_PACKET_CALLS || !packet.hasRoom('');
     if (isFull) this.flush();
-    else if (this.#queued.length === 1) void Promise.resolve().then(() => this.flush());
+    else if (packet.count === 1) void Promise.resolve().then(() => this.flush());
   }
 
   flush(): void {
-    if (this.#queued.length === 0) return;
-    const replies = new JsonText(`[${this.#queued.join()}]`);
-    this.#queued = [];
-    this.#queuedLength = 0;
-    this.#socket.emit(REPLIES_EVENT, { replies, seen: this.#takeUpdate() });
+    const packet = this.#packet;
+    if (packet.count === 0) return;
+    this.#packet = new PacketBuilder();
+    const replies = new JsonText(packet.formatItems());
+    this.#socket.emit(REPLIES_EVENT, { replies, values: packet.joinValues(), seen: this.#takeUpdate() });
   }
 }
 
 /** The fields `ok`, `value` and `found`. */
 const FOUND_REPLY_FIELD_COUNT = 3;
 
-/** A library client gets all values as stored text, so a body has no `JsonText` and no binary data. */
+/** A library client gets values in their stored form, so a body has no `JsonText`. */
 function formatBody(body: { ok?: unknown; value?: unknown; found?: unknown }): string {
   const { ok, value, found } = body;
   const hasFoundText = ok === true && found === true && typeof value === 'string';

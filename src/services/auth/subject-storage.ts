@@ -21,7 +21,8 @@ import type { Policy } from '../../model/policies/policy.js';
 import { PRESENT, toSetMemberKey } from '../../model/policies/set.js';
 import { covers, type Grant, SOME_KEY } from '../../model/security/grant.js';
 import { filterVisible, type ReadClock } from '../../model/ttl.js';
-import { estimateOpSize, type PutOp } from '../../model/write-op.js';
+import type { StoredValue } from '../../model/stored-value.js';
+import { estimateOpSize, type StoredPutOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
@@ -136,7 +137,7 @@ export class SubjectStorage {
   }
 
   /** Returns what a write adds under each grant. A delete may fail, so only a count finds what it has freed. */
-  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly PutOp[]): Map<Grant, Usage> {
+  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly StoredPutOp[]): Map<Grant, Usage> {
     const { subjectGrants = [] } = write.auth;
     const name = toUserName(bucket.name);
     const growths = new Map<Grant, Usage>();
@@ -157,7 +158,7 @@ export class SubjectStorage {
     return growths;
   }
 
-  #measureGrowth(op: PutOp, cell: Cell, { context }: Options): Usage {
+  #measureGrowth(op: StoredPutOp, cell: Cell, { context }: Options): Usage {
     const indexed = cell.length === 0 ? 1 : 0;
     if (op.value === null) return { keys: 0, bytes: 0, indexed };
     const visible = filterVisible(cell, this.#clock);
@@ -229,10 +230,13 @@ export class SubjectStorage {
 }
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
-function listOps({ operation: { name }, args }: SubjectCall, { storesSetMembers }: Policy): readonly PutOp[] {
-  if (name === 'setMany' || name === 'batch') return args[0] as PutOp[];
+function listOps(
+  { operation: { name }, args }: SubjectCall,
+  { storesSetMembers }: Policy,
+): readonly StoredPutOp[] {
+  if (name === 'setMany' || name === 'batch') return args[0] as StoredPutOp[];
   const key = args[0] as string;
-  if (name === 'set') return [{ key, value: args[1] as string }];
+  if (name === 'set') return [{ key, value: args[1] as StoredValue }];
   if (name === 'incr' || name === 'decr') return [{ key, value: '' }];
   const isRemoval = name === 'srem';
   if (name === 'delete' || (isRemoval && !storesSetMembers)) return [{ key, value: null }];

@@ -20,7 +20,8 @@ import type { SetMembersOp } from '../../model/consensus/leader-command-types.js
 import type { Policy } from '../../model/policies/policy.js';
 import { getZoneCount, type Quorum } from '../../model/quorum.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { IncrementOp, WriteOp } from '../../model/write-op.js';
+import type { StoredValue } from '../../model/stored-value.js';
+import { type IncrementOp, type RequestedOp, toTextOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
@@ -121,6 +122,16 @@ export class KvService implements Reads, EngineListener {
       bucket,
       key,
       this.#charge(budget, () => this.#reads.reader.read(bucket, key)),
+    );
+  }
+
+  /** Like `read`, but may return a large value as its bytes. */
+  readStored(name: string, key: string, budget?: ReadBudget): MaybePromise<StoredValue | undefined> {
+    const bucket = this.#engine.bucket(name);
+    return this.#readKey(
+      bucket,
+      key,
+      this.#charge(budget, () => this.#reads.reader.readStored(bucket, key)),
     );
   }
 
@@ -249,13 +260,14 @@ export class KvService implements Reads, EngineListener {
    *   leader has it on disk
    * @returns one result for each op, in order
    */
-  write(name: string, ops: readonly WriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
+  write(name: string, ops: readonly RequestedOp[], options?: CommitOptions): Promise<WriteResult[]> {
     const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
     const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
-    return bucketEngine.write(resolved, options);
+    if (bucketEngine instanceof GossipEngine) return bucketEngine.write(resolved);
+    return bucketEngine.write(resolved.map(toTextOp), options);
   }
 
-  #resolveTtls(bucket: string, ops: readonly WriteOp[]): readonly WriteOp[] {
+  #resolveTtls(bucket: string, ops: readonly RequestedOp[]): readonly RequestedOp[] {
     if (ops.some((op) => 'owner' in op)) {
       requireFeature(this.#engine, bucket, 'ephemeral', 'or write a key that is not ephemeral');
     }
@@ -446,7 +458,7 @@ export class KvService implements Reads, EngineListener {
   }
 }
 
-const hasMetadata = (op: WriteOp): boolean =>
+const hasMetadata = (op: RequestedOp): boolean =>
   op.ttlMs !== undefined || op.expiresAt !== undefined || 'tags' in op || 'owner' in op;
 
 function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): BucketEngine {
@@ -479,7 +491,7 @@ class GossipEngine implements BucketEngine {
     return applied ? applied.then(read) : read();
   }
 
-  write(ops: readonly WriteOp[]): Promise<WriteResult[]> {
+  write(ops: readonly RequestedOp[]): Promise<WriteResult[]> {
     return this.#latency.track(this.#engine.write(this.#bucket, ops, toWriteResults));
   }
 

@@ -11,26 +11,33 @@ import {
   PAIRS,
   parseRange,
   parseWriteOptions,
-  VALUE,
+  STORED_VALUE,
   withIdempotencyKey,
 } from '../../contract/shared-arguments.js';
-import { JsonText } from '../../contract/value-codec.js';
 import { DEFAULT_PAGE_ROWS, MAX_LIST, MAX_PAGE_BYTES } from '../../contract/limits.js';
 import { andThen } from '../../contract/maybe-promise.js';
 import type { Reply } from '../../contract/operation.js';
 import { getBucket, type Options, pickOptions } from '../../contract/shared-options.js';
 import type { Argument } from '../../contract/parameter-builders.js';
-import { measureDepth, parseList } from '../../contract/key-value-validation.js';
+import { parseList } from '../../contract/key-value-validation.js';
 import { listVisibleBuckets } from '../auth/allow-all.js';
 import { readManyWithConsistency, readWithConsistency } from '../consensus/linearizable-read.js';
 import { type Caller, defineOperation, type HandlerReply, type Operation } from '../define-operation.js';
 import { EPHEMERAL_OPTIONS, writeEphemeral } from '../ephemeral/operations.js';
 import type { Page, Row, WriteResult } from '../../contract/types/rows.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
-import { createLeaseError, type PutOp, type WriteOp } from '../../model/write-op.js';
+import {
+  createLeaseError,
+  type PutOp,
+  type RequestedOp,
+  toTextPut,
+  type WriteOp,
+} from '../../model/write-op.js';
+import type { StoredValue } from '../../model/stored-value.js';
 import { countKeys } from '../placement/count-keys.js';
 import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';
+import { checkAttachments } from './reads/check-attachments.js';
 import type { ReadBudget } from './reads/read-budget.js';
 import { clearRange } from './writes/clear-range.js';
 import { awaitBatchQuorum, awaitQuorum } from './writes/write-quorum.js';
@@ -95,7 +102,7 @@ export const KV_OPERATIONS: readonly Operation[] = [
   defineOperation({
     name: 'set',
     summary: 'writes a value',
-    args: [KEY, VALUE],
+    args: [KEY, STORED_VALUE],
     options: {
       ...pickOptions('bucket', 'raw', 'context', 'ifVersion', 'ttlMs', 'tags', 'lease', ...COMMIT),
       ...EPHEMERAL_OPTIONS,
@@ -117,12 +124,12 @@ export const KV_OPERATIONS: readonly Operation[] = [
     uses: ['ephemeral', 'kv', 'status'],
     handler: (caller, [key, value], options) => {
       const op = { key, value, ...parseWriteOptions(options) };
-      if (options.lease !== undefined) return writeLeased(caller, op, options.lease, options);
+      if (options.lease !== undefined) return writeLeased(caller, toTextPut(op), options.lease, options);
       const isEphemeral = options.ephemeral === true || options.restores !== undefined;
       if (!isEphemeral) {
         return writeOne(caller, op, options, toWritten);
       }
-      return writeEphemeral(caller, getBucket(options), op, options, (owned) =>
+      return writeEphemeral(caller, getBucket(options), toTextPut(op), options, (owned) =>
         writeOne(caller, owned, options, toWritten),
       );
     },
@@ -396,29 +403,6 @@ export const KV_OPERATIONS: readonly Operation[] = [
 
 export const LIST_KEYS = KV_OPERATIONS.find(({ name }) => name === 'keys') as Operation;
 
-/** Socket.IO clients accept at most this many binary attachments in one message. */
-const MAX_ATTACHMENTS = 10;
-/** They accept 100 levels of nesting in a message with attachments. The reply itself uses three. */
-const MAX_DEPTH_WITH_ATTACHMENTS = 97;
-
-/** Refuses a reply that would make a Socket.IO client close its connection. */
-function checkAttachments(siblings: readonly unknown[]): void {
-  const attachments = siblings.filter((sibling) => sibling instanceof Uint8Array).length;
-  if (attachments === 0) return;
-  const hint = 'read them with the library, or replace them all by writing without a context';
-  if (attachments > MAX_ATTACHMENTS) {
-    throw new RumeurError('TOO_LARGE', `the key has more than ${MAX_ATTACHMENTS} binary siblings`, {
-      hint,
-    });
-  }
-  const isTooDeep = (sibling: unknown): boolean =>
-    sibling instanceof JsonText && measureDepth(sibling.text) > MAX_DEPTH_WITH_ATTACHMENTS;
-  if (siblings.some(isTooDeep)) {
-    const message = `the key has a binary sibling, and one nested deeper than ${MAX_DEPTH_WITH_ATTACHMENTS} levels`;
-    throw new RumeurError('TOO_LARGE', message, { hint });
-  }
-}
-
 type ReadingCaller = Caller<'kv' | 'storedBytes'>;
 
 function findBudget(caller: ReadingCaller): ReadBudget | undefined {
@@ -434,14 +418,22 @@ const readConsistentValue = (caller: ReadingCaller, key: string, options: Option
 /** The time of a cached read grows with the memory that it allocates, so this path creates no closure. */
 function readValue(caller: ReadingCaller, key: string, options: Options): GetReply {
   if (options.siblings) return readSiblingValues(caller, key, options);
-  const text = caller.services.kv.read(getBucket(options), key, findBudget(caller));
-  if (text instanceof Promise) return text.then(toValueReply.bind(undefined, caller, options));
-  return toValueReply(caller, options, text);
+  const { kv } = caller.services;
+  const bucket = getBucket(options);
+  const budget = findBudget(caller);
+  const stored = caller.attachesValues ? kv.readStored(bucket, key, budget) : kv.read(bucket, key, budget);
+  if (stored instanceof Promise) return stored.then(toValueReply.bind(undefined, caller, options));
+  return toValueReply(caller, options, stored);
 }
 
-function toValueReply({ codec }: Caller, options: Options, text: string | undefined): HandlerReply<'get'> {
-  if (text === undefined) return NOT_FOUND;
-  return { value: codec.decode(text, options), found: true };
+function toValueReply(
+  { codec }: Caller,
+  options: Options,
+  stored: StoredValue | undefined,
+): HandlerReply<'get'> {
+  if (stored === undefined) return NOT_FOUND;
+  const value = typeof stored === 'string' ? codec.decode(stored, options) : stored;
+  return { value, found: true };
 }
 
 function readSiblingValues(caller: ReadingCaller, key: string, options: Options): GetReply {
@@ -534,7 +526,7 @@ const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => 
  */
 function writeOne<T extends Partial<SetResult>>(
   caller: Caller<'kv'>,
-  op: WriteOp,
+  op: RequestedOp,
   options: Options,
   format: (result: WriteResult) => T,
 ): Promise<Reply<T>> {

@@ -167,7 +167,7 @@ export interface Checkpoint {
   readonly quarantined?: readonly (readonly [segment: number, length: number])[];
 }
 
-export const LOG_FORMAT = 7;
+export const LOG_FORMAT = 8;
 
 export function toVectorRows(vector: VersionVector): VectorRows {
   const rows: [WriterId, Intervals][] = [];

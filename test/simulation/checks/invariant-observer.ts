@@ -1,3 +1,4 @@
+import { toTextOp } from '../../../src/model/write-op.js';
 import type { BucketName, WriterId, PeerId } from '../../../src/model/base/ids.js';
 import { isLive } from '../../../src/model/cell.js';
 import { isInternalRecordKey } from '../../../src/model/idempotency-record-keys.js';
@@ -262,7 +263,7 @@ export class InvariantObserver implements SimObserver {
         // Skip results that were replayed from an idempotency record. Such a result has an empty `cell`.
         if (!entry || !op || cell.length === 0) continue;
         const cellId = toCellId(bucket, entry.key);
-        this.amendments.recordOp(bucket, op, entry, this.log.get(peer, bucket));
+        this.amendments.recordOp(bucket, toTextOp(op), entry, this.log.get(peer, bucket));
         if ('increment' in op && this.#skews.size === 0 && !this.#world.tainted) {
           checkIncrement(op, cells.get(cellId) ?? [], entry, this.#world.time);
         }

@@ -36,7 +36,7 @@ const NO_POLL = [
 ] as const;
 
 /** These seeds detect the mutants that few seeds detect. Trying them first saves most of the search. */
-export const KNOWN_SEEDS = [51, 98, 105, 110, 112, 147, 210, 213, 256, 322, 491, 701, 707, 1101];
+export const KNOWN_SEEDS = [51, 98, 105, 110, 112, 147, 210, 213, 256, 322, 491];
 
 export const MUTANTS: readonly LeaderMutant[] = [
   mutant('persist before reply: replies before the flush', SPLIT_BRAIN, [

@@ -2,13 +2,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../tools/properties.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import {
-  checkKey,
-  decodeValue,
-  encodeRaw,
-  encodeValue,
-  checkStoredText,
-} from '../../../src/contract/key-value-validation.js';
+import { checkKey, decodeValue, encodeRaw, encodeValue } from '../../../src/contract/key-value-validation.js';
 
 const limits = { valueBytes: 100_000, valueDepth: 100 };
 
@@ -229,15 +223,8 @@ describe('encodeRaw', () => {
 });
 
 describe('stored text', () => {
-  test('keeps the precision of numbers when the value is read as text', () => {
-    expect(checkStoredText('[1.10]')).toBe('[1.10]');
-    expect(decodeValue('[1.10]')).toEqual([1.1]);
-  });
-
   test('fails with INTERNAL and a cause if it is not JSON', () => {
-    for (const read of [checkStoredText, decodeValue]) {
-      const error = catchError(() => read('{"a":'));
-      expect(error).toMatchObject({ code: 'INTERNAL', cause: expect.any(SyntaxError) });
-    }
+    const error = catchError(() => decodeValue('{"a":'));
+    expect(error).toMatchObject({ code: 'INTERNAL', cause: expect.any(SyntaxError) });
   });
 });

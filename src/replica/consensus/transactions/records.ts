@@ -7,11 +7,7 @@ import {
   type PendingTransaction,
   type TransactionHeader,
 } from '../../../model/transactions/transaction-types.js';
-import {
-  boundedList,
-  createHeaderSchema,
-  createStoredValueSchema,
-} from '../../../protocol/forwarded-command-codec.js';
+import { boundedList, createHeaderSchema } from '../../../protocol/forwarded-command-codec.js';
 import type { GroupContext } from '../group-context.js';
 import { createParser } from '../system-keys.js';
 import type { LockedKeys } from './key-locks.js';
@@ -50,7 +46,7 @@ const parseRecord = createParser<TransactionRecord>(() => {
   const keys = boundedList(z.string(), 2 * MAX_TRANSACTION_ITEMS + 1);
   const write = z.object({
     key: z.string(),
-    value: createStoredValueSchema(),
+    value: z.string().nullable(),
     expiresAt: z.number().optional(),
     tags: z.array(z.string()).optional(),
   });

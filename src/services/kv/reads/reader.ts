@@ -1,6 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
+import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.js';
+import type { StoredValue } from '../../../model/stored-value.js';
+import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';
 import type { Entry } from '../../../model/entry.js';
@@ -119,6 +122,21 @@ export class Reader {
   read(bucket: BucketState, key: string): MaybePromise<string | undefined> {
     if (bucket.policy.storesSetMembers) return andThen(this.#readSet(bucket, key), (row) => row?.value);
     return this.#readValue(bucket, key);
+  }
+
+  /** Like `read`, but may return a large value as its bytes. */
+  readStored(bucket: BucketState, key: string): MaybePromise<StoredValue | undefined> {
+    const position = bucket.policy.storesSetMembers ? undefined : this.#findCachePosition(bucket, key);
+    if (position === undefined) return this.read(bucket, key);
+    const cached = this.#readCache(position);
+    if (cached !== undefined) return cached;
+    const cell = this.cell(bucket, key);
+    const entry = filterVisible(cell, this.#now).at(-1);
+    const isLarge = entry instanceof FrameEntry && entry.valueBytes >= MIN_ATTACHED_LENGTH;
+    if (!isLarge) return this.#readAndCache(bucket, key, position, cell)?.value;
+    // The system's page cache returns these bytes almost as fast as the value cache would.
+    this.#budget?.spend(entry.valueBytes);
+    return entry.readBytes();
   }
 
   #readValue(bucket: BucketState, key: string, cell?: Cell): string | undefined {

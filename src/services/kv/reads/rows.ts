@@ -6,6 +6,8 @@ import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
+import { measureValueBytes } from '../../../model/stored-value.js';
+import type { StoredPutOp } from '../../../model/write-op.js';
 import { stampToText } from '../../../model/timestamp.js';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
 import type { Row, WriteResult } from '../../../contract/types/rows.js';
@@ -56,11 +58,13 @@ export function measureOversizedValue(
   return bytes > maxBytes ? bytes : undefined;
 }
 
-const measureValue = (entry: Pick<Entry, 'value'>): number =>
-  entry instanceof FrameEntry ? entry.valueBytes : Buffer.byteLength(entry.value ?? '');
+type KeyAndValue = Pick<StoredPutOp, 'key' | 'value'>;
+
+const measureValue = (entry: KeyAndValue): number =>
+  entry instanceof FrameEntry ? entry.valueBytes : measureValueBytes(entry.value ?? '');
 
 /** Returns the size of the keys and values in bytes, without reading a value from the disk. */
-export const measureEntries = (entries: readonly Pick<Entry, 'key' | 'value'>[]): number =>
+export const measureEntries = (entries: readonly KeyAndValue[]): number =>
   entries.reduce((total, entry) => total + Buffer.byteLength(entry.key) + measureValue(entry), 0);
 
 /**

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { getHeapStatistics } from 'node:v8';
-import { isStoredBytes } from '../../../contract/bytes-value.js';
+import { isBinaryText } from '../../../model/stored-value.js';
 import { decodeValue } from '../../../contract/key-value-validation.js';
 import type { WallClock } from '../../../model/ttl.js';
 import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.js';
@@ -108,7 +108,7 @@ export class ValueCache {
       return copyParsed(hit.value);
     }
     const value = decodeValue(text);
-    if (isStoredBytes(text)) return value;
+    if (isBinaryText(text)) return value;
     if (!this.#parsedAdmission.admit()) return value;
     this.#parsed ??= this.#createParsedValues();
     const isKept = this.#parsed.offer(hit.position, { text, expiresAt: hit.expiresAt, value });
