@@ -25,7 +25,7 @@ import {
   type BenchResults,
   type ScenarioResult,
 } from './report/results.js';
-import { calls, leaderCalls } from './scenarios/core/calls.js';
+import { calls, leaderCalls, shapes } from './scenarios/core/calls.js';
 import { catchUp, joinManyWriters } from './scenarios/core/catch-up.js';
 import { churn } from './scenarios/core/churn.js';
 import { cliGet } from './scenarios/core/cli-get.js';
@@ -56,6 +56,7 @@ const SCENARIOS: readonly BenchScenario[] = [
   leader,
   calls,
   leaderCalls,
+  shapes,
   guest,
   idle,
   cliGet,

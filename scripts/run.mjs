@@ -14,6 +14,10 @@ const PROGRAMS = {
       'dist/bench/scenarios/fleet/main.js',
       'the cost of a peer among 4, 40 and 100, compared with Serf',
     ],
+    'large-store': [
+      'dist/bench/scenarios/large-store.js',
+      'memory, restart, join, backup and compaction of a large store',
+    ],
     leader: ['dist/bench/scenarios/leader/main.js', 'a leader bucket, compared with etcd'],
     transactions: [
       'dist/bench/scenarios/transactions.js',

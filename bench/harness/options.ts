@@ -39,7 +39,8 @@ Compares Rumeur with Redis, NATS JetStream KV and etcd (where installed), and wi
 What to measure:
   --only <names>      comma-separated scenarios. The default is all of these:
                         write, read, ycsb, latency, catch-up (join, rejoin, memory), leader, cli-get, limits,
-                        calls and leader-calls (embedded and through each client)
+                        calls and leader-calls (embedded and through each client),
+                        shapes (large values, many connections, a lone leader write)
                         with a base also write-ttl, three-writers, overwrite, join-ten-writers,
                         guest (event loop delay of a join, feed of a prefix), idle (leader buckets)
                       These run only when named: scale (10 million keys; takes minutes and 6 GB of memory),
@@ -58,7 +59,7 @@ What to measure:
   --quick             use smaller sizes and shorter runs
   --keys <n>          the number of sets or keys in every scenario; scale loads 100 times as many
   --duration <ms>     the length of each timed run in read, ycsb and leader (default 2000);
-                        calls, leader-calls and idle scale with it
+                        calls, leader-calls, shapes and idle scale with it
   --data <folder>     data directory for all systems; use a real disk, not tmpfs
   --profile <folder>  write a CPU profile of each Node.js peer process to this directory
 

@@ -11,7 +11,7 @@ import { importSystem } from '../systems/import-system.js';
 import { createKeyChooser, scatter, type KeyDistribution } from './key-chooser.js';
 import { destroySockets, getWireBytes } from './wire-bytes.js';
 import { readOwnCpuMs } from './cpu-time.js';
-import { type CallLoad, fillKeys, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.js';
+import { type CallLoad, fillKeys, type FillLoad, OPERATIONS_PER_TURN, repeatCall } from './repeat-call.js';
 import { connectClient } from '../systems/rumeur-peer.js';
 import type { CreateBucketOptions, Database } from '../../src/index.js';
 import { eventually } from '../../test/tools/eventually.js';
@@ -85,6 +85,8 @@ export class PeerDriver {
   readonly #peers: BenchPeer[] = [];
   readonly #loopDelay = monitorEventLoopDelay({ resolution: 1 });
   #client: Database | undefined;
+  /** Opens another client like that of this process. */
+  #openClient: (() => Promise<CallTarget & Pick<BenchPeer, 'close'>>) | undefined;
 
   constructor(notify: (arrival: ChangeArrival) => void) {
     this.#notify = notify;
@@ -112,6 +114,7 @@ export class PeerDriver {
   /** Makes this process a remote client of Rumeur. */
   async connect({ checkout, endpoints }: { checkout: string; endpoints: string | string[] }): Promise<void> {
     this.#client = await connectClient(checkout, endpoints);
+    this.#openClient = () => connectClient(checkout, endpoints);
   }
 
   /** Resolves when every copy of the new bucket serves requests. */
@@ -124,12 +127,19 @@ export class PeerDriver {
     });
   }
 
-  async fillKeys(load: Pick<CallLoad, 'count' | 'inFlight'> & { bucket: string }): Promise<void> {
+  async fillKeys(load: FillLoad & { bucket?: string }): Promise<void> {
     await fillKeys(this.#findTarget(load.bucket), load);
   }
 
   async repeatCall(load: CallLoad & { bucket?: string }): Promise<number> {
-    return repeatCall(this.#findTarget(load.bucket), load);
+    if (!load.hasOwnClients) return repeatCall([this.#findTarget(load.bucket)], load);
+    if (!this.#openClient) throw new Error('this process is no client');
+    const clients = await Promise.all(Array.from({ length: load.inFlight }, this.#openClient));
+    try {
+      return await repeatCall(clients, load);
+    } finally {
+      await Promise.all(clients.map((client) => client.close()));
+    }
   }
 
   /** Reads a feed from the start until it is up to date. Returns the time in milliseconds. */
@@ -170,6 +180,7 @@ export class PeerDriver {
     const begin = now();
     const peer = await open();
     this.#peers.push(peer);
+    if (settings.server) this.#openClient = open;
     return { url: peer.url, begin };
   }
 

@@ -8,7 +8,7 @@ import {
   formatValueTable,
   summarizeFigure,
 } from './comparison-tables.js';
-import { FIGURES, fillSizes, REDIS_CLIENTS, type ComparedFigure } from './figures.js';
+import { FIGURES, fillSizes, type ComparedFigure } from './figures.js';
 import { formatResultTable, ROWS } from './result-table.js';
 import { evaluateAll, type BenchResults } from './results.js';
 import { formatNumber } from '../harness/stats.js';
@@ -16,20 +16,20 @@ import type { Variant } from '../systems/bench-peer.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 const RIVALS = ['redis', 'redis-default', 'redis-auto', 'redis-everysec', 'nats', 'etcd'] as const;
-/** The systems in the README and in the charts. */
+/** The systems in the charts. */
 const SYSTEMS = ['fsync', 'redis', 'nats', 'etcd'] as const;
 
 /** The selections are fixed, so that they do not depend on which system wins. */
 const README_FIGURES = [
-  ...['write.replicated', 'ycsb.a', 'latency.p50'],
-  ...['catch-up.join', 'catch-up.memory', 'leader.writes1', 'leader.writes256'],
-];
-const README_CALLS = [
   'calls.embedded: gets/s, 64 in flight',
-  'calls.embedded: sets/s, 64 in flight',
+  'read.gets',
+  'calls.cluster client: gets/s, 1 in flight',
+  'calls.cluster client: sets/s, 1 in flight',
   'calls.cluster client: gets/s, 64 in flight',
   'calls.cluster client: sets/s, 64 in flight',
-  'calls.cluster client: incrs/s, 64 in flight',
+  'shapes.cluster client: sets/s, 64 connections',
+  'shapes.cluster client: gets/s of 50 KB of JSON, 16 in flight',
+  'shapes.cluster client: sets/s of 50 KB of JSON, 16 in flight',
 ];
 const GUEST_FIGURES = FIGURES.filter(({ scenario }) => scenario === 'guest' || scenario === 'idle');
 const CHARTS = {
@@ -75,13 +75,10 @@ function formatMedians(
 }
 
 export function formatReadmeTable(results: BenchResults): string {
-  const tables = [
-    formatMedians(results, selectFigures(results, README_CALLS), ['fsync', ...REDIS_CLIENTS]),
-    formatMedians(results, selectFigures(results, README_FIGURES), SYSTEMS),
-  ];
+  const table = formatMedians(results, selectFigures(results, README_FIGURES), ['fsync', 'redis']);
   const { cores, cpu, node } = results.machine;
   const note = `Medians on ${cores} cores (${cpu}) with Node.js ${node}. The best value is bold.`;
-  return [...tables, note].filter((part) => part !== '').join('\n\n');
+  return [table, note].filter((part) => part !== '').join('\n\n');
 }
 
 const buildPanel = (results: BenchResults, figure: ComparedFigure): ChartPanel => ({

@@ -1,7 +1,13 @@
 import type { Variant } from '../systems/bench-peer.js';
 import type { RowSpec } from './result-table.js';
 import type { BenchSizes } from '../scenarios/core/scenario.js';
-import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS } from '../scenarios/core/call-rows.js';
+import {
+  CALL_ROWS,
+  type CallRow,
+  formatCallRow,
+  LEADER_CALL_ROWS,
+  SHAPE_ROWS,
+} from '../scenarios/core/call-rows.js';
 import { SYSTEM_NAMES } from '../systems/system-names.js';
 
 /** A measurement of Rumeur with its defaults, and the systems that it is compared with. */
@@ -19,7 +25,7 @@ const REDIS = ['before', 'redis'] as const;
 const OTHER_REDIS = ['redis-auto', 'redis-everysec'] as const;
 const ETCD = ['before', 'etcd'] as const;
 /** The ways to use ioredis that the `calls` scenario compares. */
-export const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
+const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
 const BEFORE = ['before'] as const;
 
 const goal = (ratio: number, ...against: Variant[]): ComparedFigure['target'] => ({ ratio, against });
@@ -61,7 +67,12 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE, CPU_TARGET),
   cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
   cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
-  rate('read.gets', 'gets/s, {readKeys} keys', [...REDIS, 'redis-auto'], goal(2.5, 'redis', 'redis-auto')),
+  rate(
+    'read.gets',
+    'embedded: gets/s among {readKeys} keys',
+    [...REDIS, 'redis-auto'],
+    goal(2.5, 'redis', 'redis-auto'),
+  ),
   rate('ycsb.a', 'YCSB A (50% reads), ops/s', RIVALS),
   rate('ycsb.b', 'YCSB B (95% reads), ops/s', RIVALS),
   rate('ycsb.c', 'YCSB C (only reads), ops/s', RIVALS),
@@ -84,6 +95,7 @@ export const FIGURES: readonly ComparedFigure[] = [
   rate('leader.writes256', 'leader writes/s, 256 clients', ETCD, goal(1, 'etcd')),
   ...CALL_ROWS.map((row) => defineCall('calls', row, REDIS_CLIENTS)),
   ...LEADER_CALL_ROWS.map((row) => defineCall('leader-calls', row, ['etcd'])),
+  ...SHAPE_ROWS.map((row) => defineCall('shapes', row, ['redis'])),
   cost('guest.delayP99', 'event loop delay in a join of {keys} keys, p99 ms', BEFORE),
   cost('guest.delayMax', 'event loop delay in a join of {keys} keys, longest ms', BEFORE),
   cost('guest.firstFeed', 'first feed of 11 keys among {keys}, ms', BEFORE),

@@ -3,7 +3,7 @@ import type { CallLoad } from '../../harness/repeat-call.js';
 /** How the application reaches Rumeur. The last two use the cluster client too. */
 type Access = 'embedded' | 'one URL' | 'cluster client' | '16 shards' | 'leader bucket';
 
-export interface CallRow extends Pick<CallLoad, 'call' | 'inFlight'> {
+export interface CallRow extends Pick<CallLoad, 'call' | 'inFlight' | 'value' | 'hasOwnClients'> {
   readonly access: Access;
   /** The goal for the ratio to Redis with the defaults of ioredis, or to etcd for a leader bucket. */
   readonly target?: number;
@@ -29,6 +29,21 @@ export const LEADER_CALL_ROWS: readonly CallRow[] = [
   { access: 'leader bucket', call: 'set', inFlight: 16, target: 1 },
 ];
 
+/** The calls of an application that caches pages and query results, or that has many processes. */
+export const SHAPE_ROWS: readonly CallRow[] = [
+  { access: 'cluster client', call: 'get', inFlight: 64, hasOwnClients: true },
+  { access: 'cluster client', call: 'set', inFlight: 64, hasOwnClients: true },
+  { access: 'cluster client', call: 'get', inFlight: 16, value: '2 KB of JSON' },
+  { access: 'cluster client', call: 'set', inFlight: 16, value: '2 KB of JSON' },
+  { access: 'cluster client', call: 'get', inFlight: 16, value: '50 KB of JSON' },
+  { access: 'cluster client', call: 'set', inFlight: 16, value: '50 KB of JSON' },
+  { access: 'cluster client', call: 'get', inFlight: 16, value: '50 KB of HTML' },
+  { access: 'cluster client', call: 'set', inFlight: 16, value: '50 KB of HTML' },
+  { access: 'leader bucket', call: 'set', inFlight: 1 },
+];
+
 /** Returns the label of a row, which is also the name of its figure. */
-export const formatCallRow = ({ access, call, inFlight }: CallRow): string =>
-  `${access}: ${call}s/s, ${inFlight} in flight`;
+export function formatCallRow({ access, call, inFlight, value, hasOwnClients }: CallRow): string {
+  const calls = value ? `${call}s/s of ${value}` : `${call}s/s`;
+  return `${access}: ${calls}, ${inFlight} ${hasOwnClients ? 'connections' : 'in flight'}`;
+}

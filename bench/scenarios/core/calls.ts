@@ -4,10 +4,11 @@ import { BenchCluster } from '../../harness/bench-cluster.js';
 import type { ChildPeer } from '../../harness/child-peer.js';
 import { CALL_PREFIX } from '../../harness/repeat-call.js';
 import { isRival } from '../../systems/servers/rivals.js';
-import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS } from './call-rows.js';
+import { CALL_ROWS, type CallRow, formatCallRow, LEADER_CALL_ROWS, SHAPE_ROWS } from './call-rows.js';
 import { type BenchScenario, type BenchSizes, CLUSTER_SIZE, IN_FLIGHT, runInterleaved } from './scenario.js';
 
 const MAX_KEYS = 10_000;
+const LARGE_VALUE_KEYS = 200;
 /** The length of each phase, as a share of `durationMs`. Of a rival, only the client has a JIT compiler. */
 const SHARES = { warmUp: 1, rivalWarmUp: 0.25, measured: 0.5 };
 const COUNTER_BUCKET = 'counters';
@@ -47,7 +48,7 @@ class CallRunner {
 
   /** A rival has one kind of access, so the rows that differ only in that share a measurement. */
   async #measureRival(row: CallRow): Promise<number> {
-    const id = `${row.call} ${row.inFlight}`;
+    const id = formatCallRow({ ...row, access: 'one URL' });
     let rate = this.#rivalRates.get(id);
     rate ??= await this.#time(this.#cluster.at(0), row, SHARES.rivalWarmUp);
     this.#rivalRates.set(id, rate);
@@ -55,7 +56,8 @@ class CallRunner {
   }
 
   async #time(caller: ChildPeer, row: CallRow & { bucket?: string }, warmUpShare: number): Promise<number> {
-    const load = { ...row, count: this.#count };
+    const load = { ...row, count: row.value ? LARGE_VALUE_KEYS : this.#count };
+    if (row.value) await caller.call('fillKeys', load);
     await caller.call('repeatCall', { ...load, durationMs: warmUpShare * this.#durationMs });
     return caller.call('repeatCall', { ...load, durationMs: SHARES.measured * this.#durationMs });
   }
@@ -101,3 +103,4 @@ const defineScenario = (name: string, rows: readonly CallRow[]): BenchScenario =
 
 export const calls = defineScenario('calls', CALL_ROWS);
 export const leaderCalls = defineScenario('leader-calls', LEADER_CALL_ROWS);
+export const shapes = defineScenario('shapes', SHAPE_ROWS);

@@ -68,25 +68,17 @@ describe('the benchmark report', () => {
   });
 
   test('marks the best system of each README row, also where Rumeur loses', () => {
-    const table = formatReadmeTable(results);
-    expect(findRow(table, 'replicated sets/s')).toEqual(['**40.0**', '20.0', '', '5.00']);
-    expect(findRow(table, 'join of 100,000 keys, ms')).toEqual(['400', '**200**', '', '']);
-  });
-
-  test('shows remote calls in the README, beside each way to use ioredis', () => {
-    const label = 'cluster client: sets/s, 64 in flight';
-    const round = {
-      fsync: { [label]: 100 },
-      'redis-default': { [label]: 200 },
-      'redis-auto': { [label]: 300 },
-    };
+    const gets = 'embedded: gets/s, 64 in flight';
+    const sets = 'cluster client: sets/s, 1 in flight';
+    const round = { fsync: { [gets]: 400, [sets]: 100 }, redis: { [gets]: 200, [sets]: 300 } };
     const table = formatReadmeTable({ ...results, scenarios: { calls: { seconds: 1, rounds: [round] } } });
-    expect(findRow(table, label)).toEqual(['100', '200', '**300**', '']);
+    expect(findRow(table, gets)).toEqual(['**400**', '200']);
+    expect(findRow(table, sets)).toEqual(['100', '**300**']);
   });
 
   test('fills the marked sections of the real pages, and a second run changes nothing', () => {
     const files = renderDocs(results, [], (path) => readFileSync(join(ROOT, path), 'utf8'));
-    expect(files['README.md']).toContain('| **40.0** |');
+    expect(files['README.md']).toContain(formatReadmeTable(results));
     expect(files['docs/internals/benchmarks.md']).toContain('](bench-costs.svg)');
     expect(files['docs/internals/bench-costs.svg']).toContain('join of 100,000 keys');
     expect(renderDocs(results, [], (path) => files[path] ?? '')).toEqual(files);
