@@ -48,5 +48,5 @@ export const MAX_QUOTED_FAILURES = 3;
 export const MAX_FAILURES = 3;
 /** A probe asks for the list of peers this often. */
 export const LISTING_INTERVAL_MS = 5_000;
-/** A client that has not been used for this long sends only those probes, so that it costs the peers little. */
+/** A client that is unused for this long probes only once in `LISTING_INTERVAL_MS`, to cost the peers little. */
 export const UNUSED_AFTER_MS = 10_000;

@@ -73,6 +73,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   rttMs: number | null = null;
   lastRttMs = 0;
   silentMs = 0;
+  isStale = false;
   inFlight = 0;
   requests = 0;
   credit = 0;
@@ -83,7 +84,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   #streams: RemoteStreams | undefined;
   /** The peer's monotonic clock minus the client's. It errs on the low side, so writes expire early. */
   #clockOffsetMs = 0;
-  #unlistedMs = 0;
+  #sinceListingMs = 0;
   /** Unlike `inFlight`, it includes the calls that block. */
   #pendingCalls = 0;
   #isProbing = false;
@@ -118,7 +119,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   tick(probeIntervalMs: number): void {
-    this.#unlistedMs += TICK_MS;
+    this.#sinceListingMs += TICK_MS;
     if (this.#drainMs !== undefined) {
       this.#drainMs -= TICK_MS;
       if (this.#drainMs < 0) {
@@ -148,6 +149,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
     };
     const finish = (report?: PeerReport): void => {
       this.#isProbing = false;
+      this.isStale = false;
       if (hasRun) this.#host.onChange(this, report);
     };
     this.#breaker.execute(run).then(finish, (thrown: unknown) => {
@@ -203,8 +205,8 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   }
 
   async #refresh(connection: Connection): Promise<PeerReport | undefined> {
-    const listsPeers = this.#unlistedMs >= LISTING_INTERVAL_MS || this.isJoining;
-    if (listsPeers) this.#unlistedMs = 0;
+    const listsPeers = this.#sinceListingMs >= LISTING_INTERVAL_MS || this.isJoining;
+    if (listsPeers) this.#sinceListingMs = 0;
     try {
       this.report = await this.#requestReport(connection, listsPeers, Infinity);
       if (this.report.identity) this.#readmit(this.report);

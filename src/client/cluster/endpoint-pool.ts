@@ -77,7 +77,7 @@ export class EndpointPool {
   #change: Latch | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
-  /** How long the client has had no call, no stream and no pinned connection. */
+  /** How long the client has had no call, no stream and no ephemeral key. */
   #unusedMs = 0;
 
   constructor(options: PoolOptions) {
@@ -154,7 +154,7 @@ export class EndpointPool {
     tried?: ReadonlySet<ClusterEndpoint>,
     preferred?: ClusterEndpoint,
   ): ClusterEndpoint | undefined {
-    this.#unusedMs = 0;
+    this.#markUsed();
     const { target } = route;
     if (target === 'pinned' && !this.#pinned) this.#pin();
     if (target === 'pinned' || target === 'first') {
@@ -177,6 +177,18 @@ export class EndpointPool {
     // A follower would forward the write to the stopping leader, and its outcome could then be unknown.
     const isStopping = matches.some(({ stoppingAt }) => performance.now() - stoppingAt < MAX_STEP_DOWN_MS);
     return isStopping ? undefined : this.#balance(tried, holders);
+  }
+
+  /** A peer may have frozen since the last of the rare probes, so no endpoint gets a call before it replies. */
+  #markUsed(): void {
+    const wasUnused = this.#unusedMs > UNUSED_AFTER_MS;
+    this.#unusedMs = 0;
+    if (!wasUnused) return;
+    for (const endpoint of this.#endpoints) {
+      endpoint.isStale = true;
+      endpoint.probe();
+    }
+    this.#update();
   }
 
   /** Prefers even an impaired holder to a healthy endpoint, which may be unable to forward the call. */
@@ -238,7 +250,7 @@ export class EndpointPool {
     const isRebalanceDue = this.#ticks % (REBALANCE_MS / TICK_MS) === 0;
     // Keeping no endpoint makes the balancer choose again.
     if (isRebalanceDue) this.#balancer.keepOnly([]);
-    const isInUse = this.#pinned !== undefined || all.some((endpoint) => endpoint.isInUse);
+    const isInUse = this.pinnedListeners.size > 0 || all.some((endpoint) => endpoint.isInUse);
     this.#unusedMs = isInUse ? 0 : this.#unusedMs + TICK_MS;
     const probeIntervalMs = this.#unusedMs > UNUSED_AFTER_MS ? LISTING_INTERVAL_MS : PROBE_INTERVAL_MS;
     for (const endpoint of all) endpoint.tick(probeIntervalMs);

@@ -21,13 +21,15 @@ export interface ObservedEndpoint {
   readonly isUp: boolean;
   /** How long a probe has been pending since the last reply, or the last progress of a transfer. */
   readonly silentMs: number;
+  /** Whether the last probe is too old to rely on. A new one is then pending. */
+  readonly isStale?: boolean;
   /** The round-trip time of the last probe. */
   readonly lastRttMs: number;
   readonly report: Pick<PeerReport, 'isServing' | 'known' | 'reachable' | 'leaders'> | undefined;
 }
 
-export const acceptsCalls = ({ isUp, silentMs }: ObservedEndpoint): boolean =>
-  isUp && silentMs < SUSPECT_AFTER_MS;
+export const acceptsCalls = ({ isUp, isStale, silentMs }: ObservedEndpoint): boolean =>
+  isUp && !isStale && silentMs < SUSPECT_AFTER_MS;
 
 export function judgeState(
   endpoint: ObservedEndpoint,

@@ -3,24 +3,28 @@ import { LISTING_INTERVAL_MS } from '../../../src/client/client-limits.js';
 import { connect } from '../../../src/client/connect.js';
 import { Peer } from '../../../src/index.js';
 import { PeerReporter } from '../../../src/services/status/peer-reporter.js';
+import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
+import { Proxy } from '../../tools/proxy.js';
 
 jest.setTimeout(90_000);
 
 const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
 const WAIT = { withinMs: 60_000 };
 
+const track = closeAfterEach();
+const report = jest.spyOn(PeerReporter.prototype, 'report');
+/** Returns the times between the probes of a peer, in milliseconds. */
+const listGaps = ({ id }: Peer): number[] => {
+  const reports = report.mock.results.flatMap((result) => (result.type === 'return' ? result.value : []));
+  const times = reports.filter((sent) => sent.id === id).map(({ clockMs }) => clockMs);
+  return times.slice(1).map((time, i) => time - (times[i] as number));
+};
+const isLong = (gapMs = 0): boolean => gapMs > 0.9 * LISTING_INTERVAL_MS;
+
 test('an unused client probes rarely, unless it has a stream, and until its next call', async () => {
   await using quietPeer = await Peer.open(CONFIG);
   await using watchedPeer = await Peer.open(CONFIG);
-  const report = jest.spyOn(PeerReporter.prototype, 'report');
-  /** Returns the times between the probes of a peer, in milliseconds. */
-  const listGaps = ({ id }: Peer): number[] => {
-    const reports = report.mock.results.flatMap((result) => (result.type === 'return' ? result.value : []));
-    const times = reports.filter((sent) => sent.id === id).map(({ clockMs }) => clockMs);
-    return times.slice(1).map((time, i) => time - (times[i] as number));
-  };
-  const isLong = (gapMs = 0): boolean => gapMs > 0.9 * LISTING_INTERVAL_MS;
   await using watcher = await connect({ endpoints: [watchedPeer.url] });
   const change = watcher.watch().next();
   await using unused = await connect({ endpoints: [quietPeer.url] });
@@ -32,4 +36,19 @@ test('an unused client probes rarely, unless it has a stream, and until its next
   await eventually('the probes are frequent', () => !isLong(listGaps(quietPeer).at(-1)));
   await watchedPeer.set('a', 1);
   await change;
+});
+
+test('the first write of an unused client avoids a peer that has just frozen', async () => {
+  await using frozenPeer = await Peer.open(CONFIG);
+  await using healthyPeer = await Peer.open({ ...CONFIG, peers: [frozenPeer.url] });
+  await healthyPeer.whenSynced();
+  const proxy = track(await Proxy.to(frozenPeer.port));
+  const endpoints = [`http://127.0.0.1:${proxy.port}`, healthyPeer.url];
+  await using db = await connect({ endpoints, discover: false, balance: 'round-robin' });
+  await eventually('the probes are rare', () => isLong(listGaps(frozenPeer).at(-1)), WAIT);
+
+  proxy.hold('both');
+  await Promise.all([db.set('a', 1), db.set('b', 2)]);
+  proxy.heal();
+  expect(await healthyPeer.getMany(['a', 'b'])).toEqual([1, 2]);
 });
