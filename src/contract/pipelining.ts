@@ -46,6 +46,10 @@ export class PacketBuilder {
     return this.#items.length;
   }
 
+  get isFull(): boolean {
+    return this.count >= MAX_PACKET_CALLS || this.#length >= MAX_COMBINED_LENGTH;
+  }
+
   /** Whether an item can join the earlier ones. */
   hasRoom(item: string, value?: Uint8Array): boolean {
     return this.#length + item.length + (value?.length ?? 0) <= MAX_COMBINED_LENGTH;

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { type EntryMeta, formatMeta } from './entry-metadata.js';
-import { type StoredValue, toBytesOrUtf8 } from './stored-value.js';
+import { isBinaryText, type StoredValue, toValueBytes } from './stored-value.js';
 import type { VersionVector } from './vector/version-vector.js';
 
 /** The two lowest bits of a checksum encode the kind of entry. See `computeChecksum`. */
@@ -23,7 +23,7 @@ export function computeChecksum(
   meta?: EntryMeta,
 ): number {
   const hasValue = value !== null && value.length > 0;
-  let sum = hasValue ? crc32(toBytesOrUtf8(value)) : 0;
+  let sum = hasValue ? hashValue(value) : 0;
   if (context !== undefined) sum = crc32(context.hash(), sum);
   if (meta !== undefined) sum = crc32(formatMeta(meta), sum);
   // `>>> 0` makes the result unsigned.
@@ -31,6 +31,12 @@ export function computeChecksum(
   if (!hasValue) return withoutKind >>> 0;
   if (meta?.expiresAt !== undefined) return (withoutKind | EXPIRING) >>> 0;
   return (sum | PERMANENT) >>> 0;
+}
+
+function hashValue(value: StoredValue): number {
+  // `crc32` encodes a JSON text itself, without allocating a buffer.
+  const isBinary = typeof value === 'string' && isBinaryText(value);
+  return crc32(isBinary ? toValueBytes(value) : value);
 }
 
 /** Whether the checksum belongs to a permanent value. */

@@ -14,39 +14,39 @@ export type StoredValue = string | Uint8Array;
 
 /** The first byte of a binary value. */
 export const BINARY_MARK = 0;
-const BYTES_PREFIX = ' "';
+const BINARY_PREFIX = ' "';
 /** The prefix and the closing quote. */
-const FRAME_LENGTH = 3;
+const WRAPPER_LENGTH = 3;
 /** Base64 writes each group of three bytes as four characters, and pads the last group with `=`. */
 const GROUP_BYTES = 3;
 const GROUP_LENGTH = 4;
 
 /** Returns how many bytes fit in a stored text of this length. */
 export function getByteCapacity(textLength: number): number {
-  const groups = Math.floor((textLength - FRAME_LENGTH) / GROUP_LENGTH);
+  const groups = Math.floor((textLength - WRAPPER_LENGTH) / GROUP_LENGTH);
   return Math.max(0, groups * GROUP_BYTES);
 }
 
 /** Returns whether a text stands for a binary value. */
-export const isBinaryText = (json: string): boolean => json.startsWith(BYTES_PREFIX);
+export const isBinaryText = (json: string): boolean => json.startsWith(BINARY_PREFIX);
 
 /** Browsers have no `Buffer`, so they fall back to the slower `btoa` and `atob`. */
 const HAS_BUFFER = typeof Buffer === 'function';
 
-/** Returns a view of the same memory. Only for Node.js. */
-export const asBuffer = (bytes: Uint8Array): Buffer =>
+/** Returns a view of the same memory. */
+const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 export function bytesToJson(bytes: Uint8Array): string {
   const base64 = HAS_BUFFER
     ? asBuffer(bytes).toString('base64')
     : btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
-  return `${BYTES_PREFIX}${base64}"`;
+  return `${BINARY_PREFIX}${base64}"`;
 }
 
 /** @param json a stored value for which `isBinaryText` is true */
 export function bytesFromJson(json: string): Uint8Array {
-  const base64 = json.slice(BYTES_PREFIX.length, -1);
+  const base64 = json.slice(BINARY_PREFIX.length, -1);
   // Copy the bytes. Node.js allocates small buffers from a shared pool, which `.buffer` would expose.
   if (HAS_BUFFER) return new Uint8Array(Buffer.from(base64, 'base64'));
   return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
@@ -80,12 +80,9 @@ export function toValueBytes(value: StoredValue): Uint8Array {
   return bytes;
 }
 
-/** Returns the bytes of a value, or a text that has those bytes in UTF-8. Node.js can write or hash either. */
-export const toBytesOrUtf8 = (value: StoredValue): StoredValue =>
-  typeof value === 'string' && isBinaryText(value) ? toValueBytes(value) : value;
-
-/** Returns the size of a value in a frame. Only for Node.js. */
+/** Returns the size of a value in a frame. */
 export function measureValueBytes(value: StoredValue): number {
   if (typeof value !== 'string') return value.length;
-  return isBinaryText(value) ? 1 + sizeOfBytes(value) : Buffer.byteLength(value);
+  if (isBinaryText(value)) return 1 + sizeOfBytes(value);
+  return HAS_BUFFER ? Buffer.byteLength(value) : toValueBytes(value).length;
 }

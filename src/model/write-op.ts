@@ -36,10 +36,10 @@ export type LocalOp = (PutOp | IncrementOp | TouchOp | InvalidateOp) & {
 };
 
 /** A put whose value may still be the bytes that a client sent. Only a blind write stores those as they are. */
-export type StoredPutOp = Omit<PutOp, 'value'> & { readonly value: StoredValue | null };
+export type RawPutOp = Omit<PutOp, 'value'> & { readonly value: StoredValue | null };
 
-/** An op as the replica receives it. */
-export type SubmittedOp = LocalOp | (StoredPutOp & Pick<LocalOp, 'causes'>);
+/** A `LocalOp` whose value may be bytes. */
+export type RawLocalOp = LocalOp | (RawPutOp & Pick<LocalOp, 'causes'>);
 
 interface TtlFields {
   /** The time to live, in milliseconds. The bucket's policy must have the feature `metadata`. */
@@ -51,16 +51,16 @@ interface TtlFields {
 /** An op before `ttlMs` is converted to `expiresAt`. */
 export type WriteOp = LocalOp & TtlFields;
 
-/** An op as `KvService` receives it. */
-export type RequestedOp = SubmittedOp & TtlFields;
+/** A `WriteOp` whose value may be bytes. */
+export type RawWriteOp = RawLocalOp & TtlFields;
 
 /** Returns the op with its value as text. */
-export function toTextPut(op: StoredPutOp): PutOp {
+export function toTextPut(op: RawPutOp): PutOp {
   if (op.value === null || typeof op.value === 'string') return op as PutOp;
   return { ...op, value: toValueText(op.value) };
 }
 
-export const toTextOp = (op: RequestedOp): WriteOp => ('value' in op ? toTextPut(op) : op);
+export const toTextOp = (op: RawWriteOp): WriteOp => ('value' in op ? toTextPut(op) : op);
 
 /** The state of a bucket when a client began to load a missing value. */
 export interface LoadStart {
@@ -168,7 +168,7 @@ const NUMBER_BYTES = 8;
 const INTERVAL_BYTES = 3 * NUMBER_BYTES;
 
 /** Estimates the memory used by a queued op, in bytes. Non-Latin-1 text may use up to twice the estimate. */
-export function estimateOpSize(op: SubmittedOp): number {
+export function estimateOpSize(op: RawLocalOp): number {
   if (!('value' in op)) return op.key.length + NUMBER_BYTES;
   const context = op.context ? INTERVAL_BYTES * op.context.dots.intervalCount() : 0;
   return op.key.length + (op.value?.length ?? 0) + context;

@@ -12,7 +12,7 @@ import type { BucketName, PeerId } from '../model/base/ids.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
 import type { Cause } from '../model/entry-metadata.js';
 import type { CopyChange, PlacementView } from '../model/placement/placement-view.js';
-import type { SubmittedOp } from '../model/write-op.js';
+import type { RawLocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, ReplicaInput, OpResult } from '../replica/core/inputs-and-effects.js';
 import type { StoreView } from '../replica/state/store-interface.js';
@@ -68,7 +68,7 @@ export interface Engine {
    */
   write<T>(
     bucket: BucketName,
-    ops: readonly SubmittedOp[],
+    ops: readonly RawLocalOp[],
     map: (results: readonly OpResult[]) => T,
   ): Promise<T>;
   /** Sets the causes that all later calls of `write` record in a bucket. */

@@ -6,7 +6,7 @@ import { toRecordId } from '../model/idempotency-record-keys.js';
 import { hasValue } from '../model/ttl.js';
 import type { Cause } from '../model/entry-metadata.js';
 import type { PlacementView } from '../model/placement/placement-view.js';
-import type { SubmittedOp } from '../model/write-op.js';
+import type { RawLocalOp } from '../model/write-op.js';
 import type { BucketState } from '../replica/core/bucket-state.js';
 import { readClusterTime } from '../replica/core/clock-offset.js';
 import type { ReplicaCore } from '../replica/core/replica-core.js';
@@ -163,7 +163,7 @@ export class LocalEngine implements Engine {
 
   write<T>(
     bucket: BucketName,
-    ops: readonly SubmittedOp[],
+    ops: readonly RawLocalOp[],
     map: (results: readonly OpResult[]) => T,
   ): Promise<T> {
     const { loop } = this.supervisor.incarnation;

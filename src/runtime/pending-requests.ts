@@ -1,6 +1,6 @@
 import { RumeurError } from '../model/base/errors.js';
 import type { TableRegistry } from '../model/base/table-registry.js';
-import type { SubmittedOp } from '../model/write-op.js';
+import type { RawLocalOp } from '../model/write-op.js';
 import type {
   OpResult,
   ReplicaInput,
@@ -61,7 +61,7 @@ export class WriteGroup {
   /** The keys of the reads that have waited for this group. */
   readKeys: Set<string> | undefined;
   /** The ops that `#writtenKeys` lacks. Only a read adds them, so that writes alone do not pay for the set. */
-  readonly unindexed: (readonly SubmittedOp[])[] = [];
+  readonly unindexed: (readonly RawLocalOp[])[] = [];
   #writtenKeys: Set<string> | undefined;
   resolve: () => void = () => undefined;
   reject: (error: RumeurError) => void = () => undefined;
@@ -119,7 +119,7 @@ export class PendingRequests {
   }
 
   /** Whether a read of one of these keys waits for the newest group. */
-  hasWaitingRead(ops: readonly SubmittedOp[]): boolean {
+  hasWaitingRead(ops: readonly RawLocalOp[]): boolean {
     const readKeys = this.#groups.at(-1)?.readKeys;
     return readKeys !== undefined && ops.some(({ key }) => readKeys.has(key));
   }
@@ -157,7 +157,7 @@ export class PendingRequests {
    */
   write<T>(
     isFirst: boolean,
-    ops: readonly SubmittedOp[],
+    ops: readonly RawLocalOp[],
     bytes: number,
     map: (results: readonly OpResult[]) => T,
   ): Promise<T> {

@@ -2,7 +2,7 @@ import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import type { BucketName } from '../model/base/ids.js';
 import type { Durability } from '../config/config.js';
 import type { LeaderCommand } from '../model/consensus/leader-command-types.js';
-import { type SubmittedOp, estimateOpSize } from '../model/write-op.js';
+import { type RawLocalOp, estimateOpSize } from '../model/write-op.js';
 import type { CopyChange } from '../model/placement/placement-view.js';
 import type { Replica } from '../replica/replica.js';
 import type {
@@ -158,14 +158,14 @@ export class ReplicaLoop {
     this.enqueue({ kind: 'wake' });
   }
 
-  write(bucket: BucketName, ops: readonly SubmittedOp[]): Promise<readonly OpResult[]> {
+  write(bucket: BucketName, ops: readonly RawLocalOp[]): Promise<readonly OpResult[]> {
     return this.writeAndMap(bucket, ops, (results) => results);
   }
 
   /** Like `write`, but converts the results with `map`. That saves a second promise for each write. */
   writeAndMap<T>(
     bucket: BucketName,
-    ops: readonly SubmittedOp[],
+    ops: readonly RawLocalOp[],
     map: (results: readonly OpResult[]) => T,
   ): Promise<T> {
     let bytes = 0;

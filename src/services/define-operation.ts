@@ -22,7 +22,7 @@ import type { LocalOwner } from './ephemeral/local-owner.js';
 import type { CallerSession } from './sessions/session-request.js';
 import type { ServiceName, Services } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { RequestedOp } from '../model/write-op.js';
+import type { RawWriteOp } from '../model/write-op.js';
 import type { WriteResult } from '../contract/types/rows.js';
 import type { OptionalFields } from '../contract/shared-arguments.js';
 import type {
@@ -157,7 +157,7 @@ export interface Caller<S extends ServiceName = never> extends ParseContext {
    * Writes the ops as one commit. The write counts against the caller's limit on bytes in flight.
    * @throws `OVERLOADED`
    */
-  write(bucket: string, ops: readonly RequestedOp[], options?: Options): Promise<WriteResult[]>;
+  write(bucket: string, ops: readonly RawWriteOp[], options?: Options): Promise<WriteResult[]>;
   /**
    * Runs a write that cannot use the `write` method. Like `write`, it counts `bytes` against the caller's
    * limit on bytes in flight.

@@ -2,7 +2,10 @@
  * Reads and validates backups. The reader detects a defect only when it reaches the affected block, so a
  * caller that writes the data must run `verifyBackup` first.
  */
-import type { Buffer } from 'node:buffer';
+import { type Buffer, isUtf8 } from 'node:buffer';
+import { isCompactJson } from '../../contract/compact-json.js';
+import { isJson } from '../../model/base/is-json.js';
+import { BINARY_MARK } from '../../model/stored-value.js';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
@@ -131,6 +134,7 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
       entries += frame.count;
       if (entries > MAX_BLOCK_ENTRIES) throw malformed('too many writes for its block');
       validateFrame(frame);
+      checkValues(frame);
       frames.push(frame);
       rest = rest.subarray(length);
     }
@@ -138,6 +142,18 @@ function decodeFrames({ kind, content }: BackupBlock): Frame[] {
     throw error instanceof MalformedMessage ? createInvalidError('corrupt', error.message) : error;
   }
   return frames;
+}
+
+/** A rebuild stores these values as they are, so this is where they enter the cluster. */
+function checkValues(frame: Frame): void {
+  const { values } = frame;
+  for (let i = 0; i < frame.count; i++) {
+    const value = values.subarray(frame.valueEnd(i - 1), frame.valueEnd(i));
+    if (value.length === 0 || value[0] === BINARY_MARK) continue;
+    if (!isUtf8(value)) throw malformed('a value that is not UTF-8');
+    if (!isCompactJson(value, Infinity) && !isJson(value.toString()))
+      throw malformed('a value that is not JSON');
+  }
 }
 
 /**

@@ -6,7 +6,7 @@ import { computeChecksum } from '../../model/entry-checksum.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
-import { asBuffer, BINARY_MARK, toValueText } from '../../model/stored-value.js';
+import { BINARY_MARK, toValueText } from '../../model/stored-value.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';
@@ -147,7 +147,9 @@ export class Frame {
    * @throws MalformedMessage
    */
   static open(message: Uint8Array): Frame {
-    const bytes = asBuffer(message);
+    const bytes = Buffer.isBuffer(message)
+      ? message
+      : Buffer.from(message.buffer, message.byteOffset, message.byteLength);
     const size = readHeaderSize(bytes);
     if (size === undefined || size > bytes.length) throw malformed('a wrong length');
     if (bytes.readUInt32LE(FRAME_LENGTH_OFFSET) !== bytes.length) throw malformed('a wrong length');

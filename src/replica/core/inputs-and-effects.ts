@@ -2,7 +2,7 @@ import type { RumeurError } from '../../model/base/errors.js';
 import type { BucketName, LinkId, PeerId, PeerSessionId } from '../../model/base/ids.js';
 import type { Cell } from '../../model/cell.js';
 import type { Entry } from '../../model/entry.js';
-import type { SubmittedOp } from '../../model/write-op.js';
+import type { RawLocalOp } from '../../model/write-op.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { Quorum } from '../../model/quorum.js';
 import type { StoreBatch } from '../state/store-interface.js';
@@ -20,7 +20,7 @@ import type { DialFailure } from '../../model/links/dial-failures.js';
 /** One or more local operations in one commit. Either all of `ops` are applied or none. */
 export interface LocalWrite {
   readonly bucket: BucketName;
-  readonly ops: readonly SubmittedOp[];
+  readonly ops: readonly RawLocalOp[];
 }
 
 /**

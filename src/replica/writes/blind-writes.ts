@@ -6,7 +6,7 @@ import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { filterVisible, withLiveHosts } from '../../model/ttl.js';
 import { type StoredValue, toValueText } from '../../model/stored-value.js';
-import type { LocalOp, StoredPutOp, SubmittedOp } from '../../model/write-op.js';
+import type { LocalOp, RawPutOp, RawLocalOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { packValues } from '../../protocol/frame/encode.js';
 import { Frame } from '../../protocol/frame/frame.js';
@@ -56,9 +56,9 @@ export function writeBlind(core: ReplicaCore, turn: Turn, writes: readonly Local
   return outcomes;
 }
 
-type BlindOp = StoredPutOp & Pick<LocalOp, 'causes'>;
+type BlindOp = RawPutOp & Pick<LocalOp, 'causes'>;
 
-const isBlind = (op: SubmittedOp): op is BlindOp =>
+const isBlind = (op: RawLocalOp): op is BlindOp =>
   'value' in op &&
   op.ifVersion === undefined &&
   op.context === undefined &&

@@ -1,6 +1,6 @@
 import type { Socket } from 'socket.io';
 import { type ErrorBody, toRumeurError, RumeurError } from '../../model/base/errors.js';
-import { estimateOpSize, type RequestedOp } from '../../model/write-op.js';
+import { estimateOpSize, type RawWriteOp } from '../../model/write-op.js';
 import {
   type Services,
   type FullCaller,
@@ -194,7 +194,7 @@ export class ClientConnection implements FullCaller {
     return this.#disconnected.signal;
   }
 
-  write(bucket: string, ops: readonly RequestedOp[], options?: Options): Promise<WriteResult[]> {
+  write(bucket: string, ops: readonly RawWriteOp[], options?: Options): Promise<WriteResult[]> {
     const bytes = ops.reduce((total, op) => total + estimateOpSize(op), 0);
     return this.trackWrite(bytes, () => this.services.kv.write(bucket, ops, options));
   }
@@ -268,8 +268,8 @@ export class ClientConnection implements FullCaller {
 
   #runCall(call: readonly unknown[], value?: Uint8Array): void {
     const [id, event, ...payload] = call;
-    // The arguments of `set` are the key and the value.
-    if (value && event === 'set') payload[1] = new AttachedValue(value);
+    // Only a `set` has an attached value, which follows its key.
+    if (value) payload[1] = new AttachedValue(value);
     this.#receive(event, payload, (body) => this.#replies?.add(id as number, body));
   }
 

@@ -38,9 +38,13 @@ export function parseCallList(payload: readonly unknown[]): CallList | undefined
   if (!(bytes instanceof Uint8Array) || extra.length > 0) return undefined;
   if (!Array.isArray(lengths) || lengths.length !== calls.length || !lengths.every(isLength))
     return undefined;
+  const hasStrayValue = calls.some((call, i) => lengths[i] !== 0 && !isSetCall(call));
+  if (hasStrayValue) return undefined;
   const total = lengths.reduce((sum, length) => sum + length, 0);
   return total === bytes.length ? { calls, values: splitValues({ lengths, bytes }) } : undefined;
 }
+
+const isSetCall = (call: unknown): boolean => isPipelinedCall(call) && call[1] === 'set';
 
 const isLength = (length: unknown): length is number =>
   Number.isSafeInteger(length) && (length as number) >= 0;

@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { MAX_PACKET_CALLS, PacketBuilder, REPLIES_EVENT } from '../../contract/pipelining.js';
+import { PacketBuilder, REPLIES_EVENT } from '../../contract/pipelining.js';
 import { JsonText } from '../../contract/value-codec.js';
 import type { SessionUpdate } from '../../contract/client-handshake.js';
 
@@ -27,8 +27,7 @@ export class ReplyQueue {
     if (!this.#packet.hasRoom(text, value)) this.flush();
     const packet = this.#packet;
     packet.add(text, value);
-    const isFull = packet.count === MAX_PACKET_CALLS || !packet.hasRoom('');
-    if (isFull) this.flush();
+    if (packet.isFull) this.flush();
     else if (packet.count === 1) void Promise.resolve().then(() => this.flush());
   }
 

@@ -22,7 +22,7 @@ import { PRESENT, toSetMemberKey } from '../../model/policies/set.js';
 import { covers, type Grant, SOME_KEY } from '../../model/security/grant.js';
 import { filterVisible, type ReadClock } from '../../model/ttl.js';
 import type { StoredValue } from '../../model/stored-value.js';
-import { estimateOpSize, type StoredPutOp } from '../../model/write-op.js';
+import { estimateOpSize, type RawPutOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';
 import type { ReaderProvider } from '../kv/reads/reader-provider.js';
@@ -137,7 +137,7 @@ export class SubjectStorage {
   }
 
   /** Returns what a write adds under each grant. A delete may fail, so only a count finds what it has freed. */
-  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly StoredPutOp[]): Map<Grant, Usage> {
+  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly RawPutOp[]): Map<Grant, Usage> {
     const { subjectGrants = [] } = write.auth;
     const name = toUserName(bucket.name);
     const growths = new Map<Grant, Usage>();
@@ -158,7 +158,7 @@ export class SubjectStorage {
     return growths;
   }
 
-  #measureGrowth(op: StoredPutOp, cell: Cell, { context }: Options): Usage {
+  #measureGrowth(op: RawPutOp, cell: Cell, { context }: Options): Usage {
     const indexed = cell.length === 0 ? 1 : 0;
     if (op.value === null) return { keys: 0, bytes: 0, indexed };
     const visible = filterVisible(cell, this.#clock);
@@ -233,8 +233,8 @@ export class SubjectStorage {
 function listOps(
   { operation: { name }, args }: SubjectCall,
   { storesSetMembers }: Policy,
-): readonly StoredPutOp[] {
-  if (name === 'setMany' || name === 'batch') return args[0] as StoredPutOp[];
+): readonly RawPutOp[] {
+  if (name === 'setMany' || name === 'batch') return args[0] as RawPutOp[];
   const key = args[0] as string;
   if (name === 'set') return [{ key, value: args[1] as StoredValue }];
   if (name === 'incr' || name === 'decr') return [{ key, value: '' }];

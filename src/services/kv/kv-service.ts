@@ -21,7 +21,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import { getZoneCount, type Quorum } from '../../model/quorum.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import type { StoredValue } from '../../model/stored-value.js';
-import { type IncrementOp, type RequestedOp, toTextOp } from '../../model/write-op.js';
+import { type IncrementOp, type RawWriteOp, toTextOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
@@ -260,14 +260,14 @@ export class KvService implements Reads, EngineListener {
    *   leader has it on disk
    * @returns one result for each op, in order
    */
-  write(name: string, ops: readonly RequestedOp[], options?: CommitOptions): Promise<WriteResult[]> {
+  write(name: string, ops: readonly RawWriteOp[], options?: CommitOptions): Promise<WriteResult[]> {
     const bucketEngine = this.#getBucketEngine(this.#engine.bucket(name));
     const resolved = ops.some(hasMetadata) ? this.#resolveTtls(name, ops) : ops;
     if (bucketEngine instanceof GossipEngine) return bucketEngine.write(resolved);
     return bucketEngine.write(resolved.map(toTextOp), options);
   }
 
-  #resolveTtls(bucket: string, ops: readonly RequestedOp[]): readonly RequestedOp[] {
+  #resolveTtls(bucket: string, ops: readonly RawWriteOp[]): readonly RawWriteOp[] {
     if (ops.some((op) => 'owner' in op)) {
       requireFeature(this.#engine, bucket, 'ephemeral', 'or write a key that is not ephemeral');
     }
@@ -458,7 +458,7 @@ export class KvService implements Reads, EngineListener {
   }
 }
 
-const hasMetadata = (op: RequestedOp): boolean =>
+const hasMetadata = (op: RawWriteOp): boolean =>
   op.ttlMs !== undefined || op.expiresAt !== undefined || 'tags' in op || 'owner' in op;
 
 function createBucketEngine(bucket: BucketState, dependencies: KvDependencies): BucketEngine {
@@ -491,7 +491,7 @@ class GossipEngine implements BucketEngine {
     return applied ? applied.then(read) : read();
   }
 
-  write(ops: readonly RequestedOp[]): Promise<WriteResult[]> {
+  write(ops: readonly RawWriteOp[]): Promise<WriteResult[]> {
     return this.#latency.track(this.#engine.write(this.#bucket, ops, toWriteResults));
   }
 

@@ -29,7 +29,7 @@ import type { MaybePromise } from '../../contract/maybe-promise.js';
 import {
   createLeaseError,
   type PutOp,
-  type RequestedOp,
+  type RawWriteOp,
   toTextPut,
   type WriteOp,
 } from '../../model/write-op.js';
@@ -526,7 +526,7 @@ const toWritten = ({ version = '', timestamp = '' }: WriteResult): SetResult => 
  */
 function writeOne<T extends Partial<SetResult>>(
   caller: Caller<'kv'>,
-  op: RequestedOp,
+  op: RawWriteOp,
   options: Options,
   format: (result: WriteResult) => T,
 ): Promise<Reply<T>> {

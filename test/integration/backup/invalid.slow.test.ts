@@ -5,9 +5,14 @@ import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { brotliCompressSync, constants } from 'node:zlib';
+import { nanoid } from 'nanoid';
 import { type BackupBlock, decodeBlocks, encodeBlocks } from '../../../src/backup/format/blocks.js';
 import { verifyBackup } from '../../../src/backup/format/read-backup.js';
 import type { RumeurError } from '../../../src/index.js';
+import type { BucketName, WriterId } from '../../../src/model/base/ids.js';
+import { sealEntry } from '../../../src/model/entry.js';
+import { createStamp } from '../../../src/model/timestamp.js';
+import { Frame } from '../../../src/protocol/frame/frame.js';
 import { streamBytes } from '../../tools/backup.js';
 
 const GOLDEN = readFileSync(new URL('golden/v1.backup', import.meta.url));
@@ -34,6 +39,11 @@ async function rewrite(change: (blocks: BackupBlock[]) => BackupBlock[]): Promis
   for await (const block of decodeBlocks(streamBytes(GOLDEN))) blocks.push(block);
   const changed = Readable.from(change(blocks));
   return buffer(encodeBlocks(changed));
+}
+
+function buildBlock(value: string): BackupBlock {
+  const entry = sealEntry({ key: 'k', writerId: nanoid<WriterId>(), seq: 1, stamp: createStamp(1), value });
+  return { kind: 2, content: Frame.of('default' as BucketName, [entry]).bytes };
 }
 
 test('a backup is accepted in chunks of any size', async () => {
@@ -85,6 +95,7 @@ test.each<[string, (blocks: BackupBlock[]) => BackupBlock[], RegExp]>([
   ['an invalid header', () => [{ kind: 1, content: Buffer.from('{}') }], /header is invalid/],
   ['an unknown block', (blocks) => [...blocks, { kind: 9, content: Buffer.of(1) }], /kind 9/],
   ['an invalid frame', (blocks) => [...blocks, { kind: 2, content: Buffer.alloc(99, 1) }], /frame has/],
+  ['a value that is not JSON', (blocks) => [...blocks, buildBlock('1,"ok":false')], /not JSON/],
 ])('a backup with correct digests and %s is rejected', async (_name, change, expected) => {
   const changed = await rewrite(change);
   expect(await findProblem(changed)).toMatch(expected);

@@ -62,7 +62,7 @@ describe('a hostile peer', () => {
   });
   afterEach(async () => {
     raw.destroy();
-    await fixture.end(['the stored value is not JSON']);
+    await fixture.end();
   });
 
   // In MessagePack, 0xc1 is unused, 0xdd starts a list with a 32-bit length, and 0x91 a list of one item.
@@ -346,17 +346,6 @@ describe('a hostile peer', () => {
       for (const row of rows) expect(getWriterId(row.version)).toBe(getWriterId(version));
     },
   );
-
-  test('a value that is not JSON is either rejected or can be deleted, and the peer keeps running', async () => {
-    const write = buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' });
-    raw.send(buildPush([write]));
-    await eventually('the push is processed', async () => {
-      const ack = await victim.call('get', 'no json');
-      return raw.closed || ack.error?.code === 'INTERNAL';
-    });
-    await victim.value('delete', 'no json');
-    await victim.value('keys');
-  });
 
   test('after all attacks, a new peer receives everything and the victim restarts with all its data', async () => {
     const late = await cluster.start('late', { port: 0, peers: [friend.url], gossip: FAST_GOSSIP });

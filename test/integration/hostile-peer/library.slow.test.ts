@@ -18,15 +18,15 @@ describe('a hostile peer that links to an embedded peer', () => {
     await peer.close();
   });
 
-  test('a value that is not JSON closes the link, and watches keep working', async () => {
+  test('a damaged value closes the link, and watches keep working', async () => {
     const changes = peer.watch();
-    const write = buildWrite(nanoid<WriterId>(), 1, 'no json', { json: '{"a":' });
-    raw.send(buildPush([write]));
+    const write = buildWrite(nanoid<WriterId>(), 1, 'key', { json: '"original"' });
+    raw.send(buildPush([{ ...write, value: '"damaged"' }]));
     expect(await raw.waitFor('goodbye')).toMatchObject({ code: 'PROTOCOL_MISMATCH' });
     await raw.waitForClose();
 
-    expect(await peer.get('no json')).toBeUndefined();
-    await peer.set('no json', 'sound');
-    expect(await changes.next()).toMatchObject({ value: { key: 'no json', value: 'sound' } });
+    expect(await peer.get('key')).toBeUndefined();
+    await peer.set('key', 'sound');
+    expect(await changes.next()).toMatchObject({ value: { key: 'key', value: 'sound' } });
   });
 });

@@ -109,5 +109,8 @@ test('a packet is refused if its lengths do not describe its attachment', async 
     socket.emit(CALLS_EVENT, calls, lengths, Buffer.from('12'));
     expect(await failure).toMatchObject({ event: CALLS_EVENT, error: { code: 'ARGUMENT_INVALID' } });
   }
+  const failure = nextEvent(socket, 'failed');
+  socket.emit(CALLS_EVENT, [calls[0], [2, 'get', 'a']], [1, 1], Buffer.from('12'));
+  expect(await failure).toMatchObject({ event: CALLS_EVENT, error: { code: 'ARGUMENT_INVALID' } });
   expect(await peer.keys().toArray()).toEqual([]);
 });

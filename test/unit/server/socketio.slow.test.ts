@@ -294,28 +294,6 @@ describe('a connection that ends', () => {
 });
 
 describe('internal errors', () => {
-  test('a stored value that is not JSON causes a reported INTERNAL error, and is readable with raw', async () => {
-    const server = await start();
-    const socket = await client(server);
-    server.service.injectRaw('bad', '{"a":');
-    server.service.injectRaw('good', '1');
-    expect(await callForError(socket, 'get', 'bad')).toMatchObject({
-      code: 'INTERNAL',
-      hint: expect.any(String),
-    });
-    expect(await callForError(socket, 'entries')).toMatchObject({ code: 'INTERNAL' });
-    expect(await callForValue(socket, 'get', 'bad', { raw: true })).toBe('{"a":');
-    expect(await callForValue(socket, 'keys')).toEqual(['bad', 'good']);
-    const { id } = (await callForValue(socket, 'watch')) as { id: string };
-    const failure = nextEvent(socket, 'failed');
-    const change = nextEvent(socket, 'change');
-    server.service.injectRaw('bad', ']');
-    server.service.injectRaw('good', '2');
-    expect(await failure).toMatchObject({ event: 'watch', id, error: { code: 'INTERNAL' } });
-    expect(await change).toMatchObject({ id, key: 'good', value: 2 });
-    expect(server.reports).toEqual(['get', 'entries', 'watch'].map((event) => ({ code: 'INTERNAL', event })));
-  });
-
   test('an exception or rejection in a service causes a reported INTERNAL error', async () => {
     const server = await start();
     const socket = await client(server);

@@ -7,7 +7,7 @@ import { withoutRestoredCopies } from '../../../model/policies/without-restored-
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
 import { measureValueBytes } from '../../../model/stored-value.js';
-import type { StoredPutOp } from '../../../model/write-op.js';
+import type { RawPutOp } from '../../../model/write-op.js';
 import { stampToText } from '../../../model/timestamp.js';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.js';
 import type { Row, WriteResult } from '../../../contract/types/rows.js';
@@ -58,7 +58,7 @@ export function measureOversizedValue(
   return bytes > maxBytes ? bytes : undefined;
 }
 
-type KeyAndValue = Pick<StoredPutOp, 'key' | 'value'>;
+type KeyAndValue = Pick<RawPutOp, 'key' | 'value'>;
 
 const measureValue = (entry: KeyAndValue): number =>
   entry instanceof FrameEntry ? entry.valueBytes : measureValueBytes(entry.value ?? '');

@@ -105,8 +105,6 @@ const HOSTILE: readonly HostileCase[] = [
     'keys that are too long',
   ],
 
-  ['with a value that is not JSON', value('{'), 'a value that is not JSON'],
-  ['with a value that is not UTF-8', value(Uint8Array.of(0x22, 0xff, 0x22)), 'a value that is not UTF-8'],
   [
     'with a value that is too large',
     value(`"${'x'.repeat(MAX_VALUE_BYTES)}"`),
