@@ -11,14 +11,14 @@ export interface BenchValue {
 /** The large values that applications cache: query results and pages. */
 export type LargeValue = '2 KB of JSON' | '50 KB of JSON' | '50 KB of HTML';
 
-/** The approximate size of a row, as JSON and as HTML. */
-const ROW_BYTES = { json: 100, html: 70 };
+/** A row takes about 100 bytes as JSON, and 70 as HTML. */
+const ROW_COUNTS = { smallJson: 20, largeJson: 500, html: 715 };
 
 const CONTENT_BUILDERS: Record<LargeValue, () => unknown> = {
-  '2 KB of JSON': () => buildRows(2000 / ROW_BYTES.json),
-  '50 KB of JSON': () => buildRows(50_000 / ROW_BYTES.json),
+  '2 KB of JSON': () => buildRows(ROW_COUNTS.smallJson),
+  '50 KB of JSON': () => buildRows(ROW_COUNTS.largeJson),
   '50 KB of HTML': () =>
-    buildRows(50_000 / ROW_BYTES.html)
+    buildRows(ROW_COUNTS.html)
       .map(({ id, name, note }) => `<li class="item" id="${id}">${name} ${note}</li>\n`)
       .join(''),
 };
@@ -29,7 +29,7 @@ export const buildContent = (value: LargeValue): unknown => CONTENT_BUILDERS[val
 function buildRows(count: number): { id: number; name: string; note: string }[] {
   return Array.from({ length: count }, (_, id) => {
     const note = buildValue(id).text;
-    return { id, name: `Café ${id}`, price: id / 4, tags: ['new', 'sale'], note };
+    return { id, name: `Café ${id}`, price: id / 2, tags: ['new', 'sale'], note };
   });
 }
 

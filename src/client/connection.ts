@@ -19,7 +19,7 @@ import {
   type ReplyPacket,
   splitValues,
 } from '../contract/pipelining.js';
-import { toValueBytes, toValueText } from '../model/stored-value.js';
+import { toValueBytes, toValueText } from '../model/base/stored-value.js';
 import type { ClusterIdentity } from '../contract/types/peer-report.js';
 import { RumeurError, toRumeurError } from '../model/base/errors.js';
 import {

@@ -4,7 +4,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { compareNumber, LosslessNumber, parse } from 'lossless-json';
-import { bytesFromJson, isBinaryText } from '../model/stored-value.js';
+import { bytesFromJson, isBinaryText } from '../model/base/stored-value.js';
 import type { Bucket, Database } from '../contract/database.js';
 import { encodeValue } from '../contract/key-value-validation.js';
 import { type BucketSchema, STORED_CODEC } from '../contract/value-codec.js';

@@ -1,6 +1,6 @@
 /** A value that a library client has sent as bytes. The peer validates it here, without decoding it. */
 import { isUtf8 } from 'node:buffer';
-import { BINARY_MARK, type StoredValue, toValueText } from '../model/stored-value.js';
+import { BINARY_MARK, type StoredValue, toValueText } from '../model/base/stored-value.js';
 import { isCompactJson } from './compact-json.js';
 import { invalidValue, type ValueLimits } from './json-validation.js';
 import { checkBinarySize, encodeRaw } from './key-value-validation.js';

@@ -30,10 +30,11 @@ const SPACE = code(' ');
 
 const LITERALS = ['true', 'false', 'null'];
 const HEX_ESCAPE_DIGITS = 4;
+const BYTE_VALUES = 256;
 
 /** Returns a table that has a 1 at the code of each of these characters. */
 function createTable(characters: string): Uint8Array {
-  const table = new Uint8Array(256);
+  const table = new Uint8Array(BYTE_VALUES);
   for (const character of characters) table[code(character)] = 1;
   return table;
 }

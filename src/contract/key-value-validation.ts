@@ -8,7 +8,7 @@ import {
   bytesToJson,
   isByteArray,
   getByteCapacity,
-} from '../model/stored-value.js';
+} from '../model/base/stored-value.js';
 import {
   checkJson,
   describeType,

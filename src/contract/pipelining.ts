@@ -15,7 +15,7 @@ export const REPLIES_EVENT = 'replies';
 /** With larger packets, the client and the peer would wait for each other instead of working in parallel. */
 export const MAX_PACKET_CALLS = 32;
 /** A sender does not combine more characters than this. A longer call or reply gets a packet of its own. */
-export const MAX_COMBINED_LENGTH = 16_384;
+const MAX_COMBINED_LENGTH = 16_384;
 
 /** The value of a `set` or a `get` travels as bytes from this length. A shorter one is cheaper to escape. */
 export const MIN_ATTACHED_LENGTH = 1024;

@@ -6,7 +6,7 @@ import { contextFromText } from '../model/policies/client-causal-context.js';
 import { MAX_KEY_BYTES } from '../model/base/ids.js';
 import { describeType } from './json-validation.js';
 import { AttachedValue, checkValueBytes } from './attached-value.js';
-import { type StoredValue, toValueText } from '../model/stored-value.js';
+import { type StoredValue, toValueText } from '../model/base/stored-value.js';
 import type { RawOption } from './value-codec.js';
 import { MAX_LIST, MAX_TTL_MS } from './limits.js';
 import { type Options, pickOptions } from './shared-options.js';

@@ -1,4 +1,4 @@
-import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/stored-value.js';
+import { isBinaryText, bytesFromJson, sizeOfBytes } from '../model/base/stored-value.js';
 import { encodeRaw, encodeValue, type ValueLimits } from './key-value-validation.js';
 import type { StandardSchema } from './types/standard-schema.js';
 import type { RowChange } from './types/watch-and-topic-events.js';

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { type EntryMeta, formatMeta } from './entry-metadata.js';
-import { isBinaryText, type StoredValue, toValueBytes } from './stored-value.js';
+import { isBinaryText, type StoredValue, toValueBytes } from './base/stored-value.js';
 import type { VersionVector } from './vector/version-vector.js';
 
 /** The two lowest bits of a checksum encode the kind of entry. See `computeChecksum`. */

@@ -1,6 +1,6 @@
 import type { Version } from './renewals-and-invalidations.js';
 import type { Cause, Owner } from './entry-metadata.js';
-import { type StoredValue, toValueText } from './stored-value.js';
+import { type StoredValue, toValueText } from './base/stored-value.js';
 import type { Stamp } from './timestamp.js';
 import type { VersionVector } from './vector/version-vector.js';
 import { RumeurError } from './base/errors.js';

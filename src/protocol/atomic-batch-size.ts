@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer';
 import type { UnsealedEntry, Entry } from '../model/entry.js';
 import { formatMeta } from '../model/entry-metadata.js';
 import { isSameBatch } from '../model/atomic-batch.js';
-import { measureValueBytes, type StoredValue } from '../model/stored-value.js';
+import { measureValueBytes, type StoredValue } from '../model/base/stored-value.js';
 import { RumeurError } from '../model/base/errors.js';
 import { MAX_BATCH_BYTES, MAX_BATCH_WRITES } from './limits.js';
 import { MAX_UTF8_EXPANSION } from './codec/encoding-bounds.js';

@@ -22,6 +22,7 @@ export async function capturePackets(action: () => Promise<unknown>): Promise<Ca
 }
 
 function parseEvents(frames: readonly unknown[]): unknown[][] {
-  const events = frames.map(String).filter((frame) => frame.startsWith('2'));
+  // The types 2 and 5 are an event without and with attachments.
+  const events = frames.filter((frame) => typeof frame === 'string').filter((frame) => /^[25]/.test(frame));
   return events.map((frame) => JSON.parse(frame.slice(frame.indexOf('['))) as unknown[]);
 }

@@ -5,7 +5,7 @@
 import { type Buffer, isUtf8 } from 'node:buffer';
 import { isCompactJson } from '../../contract/compact-json.js';
 import { isJson } from '../../model/base/is-json.js';
-import { BINARY_MARK } from '../../model/stored-value.js';
+import { BINARY_MARK } from '../../model/base/stored-value.js';
 import { isInternalRecordKey } from '../../model/base/idempotency-key-prefix.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { getOrCreate } from '../../model/base/collections.js';
@@ -151,8 +151,8 @@ function checkValues(frame: Frame): void {
     const value = values.subarray(frame.valueEnd(i - 1), frame.valueEnd(i));
     if (value.length === 0 || value[0] === BINARY_MARK) continue;
     if (!isUtf8(value)) throw malformed('a value that is not UTF-8');
-    if (!isCompactJson(value, Infinity) && !isJson(value.toString()))
-      throw malformed('a value that is not JSON');
+    const isValid = isCompactJson(value, Infinity) || isJson(value.toString());
+    if (!isValid) throw malformed('a value that is not JSON');
   }
 }
 

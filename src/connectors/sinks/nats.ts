@@ -3,7 +3,7 @@
  * the stream drops a repeated message id within its duplicate window.
  */
 import { whenAborted } from '../../contract/abort.js';
-import { isByteArray } from '../../model/stored-value.js';
+import { isByteArray } from '../../model/base/stored-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import type { RejectedRecord, Sink, SinkRecord, SinkSession } from '../../contract/connectors/sink.js';
 import { rejectMissingDriver } from '../../contract/loading/missing-driver.js';

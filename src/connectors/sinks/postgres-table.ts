@@ -1,5 +1,5 @@
 /** The tables of the PostgreSQL sink: their shape, the statements for them, and the row of a record. */
-import { isByteArray } from '../../model/stored-value.js';
+import { isByteArray } from '../../model/base/stored-value.js';
 import { getPropertyText } from '../../contract/json-text.js';
 import { toHex } from '../../model/base/bytes.js';
 import { RumeurError } from '../../model/base/errors.js';

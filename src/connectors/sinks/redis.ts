@@ -5,7 +5,7 @@
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import { whenAborted } from '../../contract/abort.js';
-import { isByteArray } from '../../model/stored-value.js';
+import { isByteArray } from '../../model/base/stored-value.js';
 import { RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { isBucketName } from '../../model/base/ids.js';
 import type {

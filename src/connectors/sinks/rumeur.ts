@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitAtMost } from '../../contract/abort.js';
-import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/stored-value.js';
+import { bytesFromJson, bytesToJson, isByteArray, isBinaryText } from '../../model/base/stored-value.js';
 import type { Database } from '../../contract/database.js';
 import type { BucketDetails } from '../../contract/schemas/buckets.js';
 import type { KeyChange, KeyValue } from '../../contract/types/options.js';

@@ -8,7 +8,7 @@ import { request as requestHttp, type IncomingMessage, type RequestOptions } fro
 import { request as requestHttps } from 'node:https';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import QuickLRU from 'quick-lru';
-import { isByteArray } from '../../model/stored-value.js';
+import { isByteArray } from '../../model/base/stored-value.js';
 import { assert, RumeurError } from '../../model/base/errors.js';
 import { HTTP_STATUS } from '../../model/base/http-status.js';
 import { stringifyWith } from '../exact-values.js';

@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
-import { isBinaryText, type StoredValue, toValueBytes } from '../../model/stored-value.js';
+import { isBinaryText, type StoredValue, toValueBytes } from '../../model/base/stored-value.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { Entry } from '../../model/entry.js';
 import { findBatchRuns, measureBatchTable, writeBatchTable } from './batch-table.js';

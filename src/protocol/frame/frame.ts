@@ -6,7 +6,7 @@ import { computeChecksum } from '../../model/entry-checksum.js';
 import type { Entry } from '../../model/entry.js';
 import type { Intervals } from '../../model/base/intervals.js';
 import type { EntryMeta } from '../../model/entry-metadata.js';
-import { BINARY_MARK, toValueText } from '../../model/stored-value.js';
+import { BINARY_MARK, toValueText } from '../../model/base/stored-value.js';
 import type { Stamp } from '../../model/timestamp.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
 import { MAX_OPERATIONS } from '../limits.js';

@@ -5,7 +5,7 @@ import { computeChecksum } from '../../model/entry-checksum.js';
 import { buildMeta, type EntryMeta } from '../../model/entry-metadata.js';
 import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { filterVisible, withLiveHosts } from '../../model/ttl.js';
-import { type StoredValue, toValueText } from '../../model/stored-value.js';
+import { type StoredValue, toValueText } from '../../model/base/stored-value.js';
 import type { LocalOp, RawPutOp, RawLocalOp } from '../../model/write-op.js';
 import { estimateSize } from '../../protocol/atomic-batch-size.js';
 import { packValues } from '../../protocol/frame/encode.js';

@@ -20,7 +20,7 @@ import type { OperationName } from '../../contract/operations/operation-map.js';
 import { getRouting } from '../../contract/operations/operation-routing.js';
 import { pingOwner } from './heartbeats.js';
 import { AttachedValue } from '../../contract/attached-value.js';
-import { toValueText } from '../../model/stored-value.js';
+import { toValueText } from '../../model/base/stored-value.js';
 import {
   type CallList,
   createCallListError,

@@ -36,8 +36,8 @@ export function parseCallList(payload: readonly unknown[]): CallList | undefined
   if (!Array.isArray(calls) || calls.length === 0 || calls.length > MAX_PACKET_CALLS) return undefined;
   if (payload.length === 1) return { calls, values: [] };
   if (!(bytes instanceof Uint8Array) || extra.length > 0) return undefined;
-  if (!Array.isArray(lengths) || lengths.length !== calls.length || !lengths.every(isLength))
-    return undefined;
+  if (!Array.isArray(lengths) || !lengths.every(isLength)) return undefined;
+  if (lengths.length !== calls.length) return undefined;
   const hasStrayValue = calls.some((call, i) => lengths[i] !== 0 && !isSetCall(call));
   if (hasStrayValue) return undefined;
   const total = lengths.reduce((sum, length) => sum + length, 0);

@@ -21,7 +21,7 @@ import type { Policy } from '../../model/policies/policy.js';
 import { PRESENT, toSetMemberKey } from '../../model/policies/set.js';
 import { covers, type Grant, SOME_KEY } from '../../model/security/grant.js';
 import { filterVisible, type ReadClock } from '../../model/ttl.js';
-import type { StoredValue } from '../../model/stored-value.js';
+import type { StoredValue } from '../../model/base/stored-value.js';
 import { estimateOpSize, type RawPutOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { Engine } from '../../runtime/engine.js';

@@ -20,7 +20,7 @@ import type { SetMembersOp } from '../../model/consensus/leader-command-types.js
 import type { Policy } from '../../model/policies/policy.js';
 import { getZoneCount, type Quorum } from '../../model/quorum.js';
 import type { VersionVector } from '../../model/vector/version-vector.js';
-import type { StoredValue } from '../../model/stored-value.js';
+import type { StoredValue } from '../../model/base/stored-value.js';
 import { type IncrementOp, type RawWriteOp, toTextOp } from '../../model/write-op.js';
 import type { BucketState } from '../../replica/core/bucket-state.js';
 import type { ChangeList, Delivery, OpResult } from '../../replica/core/inputs-and-effects.js';

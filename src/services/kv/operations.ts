@@ -33,7 +33,7 @@ import {
   toTextPut,
   type WriteOp,
 } from '../../model/write-op.js';
-import type { StoredValue } from '../../model/stored-value.js';
+import type { StoredValue } from '../../model/base/stored-value.js';
 import { countKeys } from '../placement/count-keys.js';
 import { routeCount, routeKeyList, routeScan } from '../placement/route-call.js';
 import { runInvalidate } from './writes/bulk-delete-checks.js';

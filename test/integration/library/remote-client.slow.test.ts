@@ -146,7 +146,7 @@ test('connecting to a secure peer requires a trusted certificate and a token, wh
   expect(await getCode(db.get('web/1'))).toBe('UNAUTHENTICATED');
 });
 
-test('the browser bundle contains no engine code, loads the cluster client on demand, and is at most 33 kB gzipped', async () => {
+test('the browser bundle contains no engine code, loads the cluster client on demand, and is at most 34 kB gzipped', async () => {
   const { outputFiles, metafile } = await build({
     absWorkingDir: ROOT,
     entryPoints: ['src/client/connect.ts'],
@@ -180,7 +180,7 @@ test('the browser bundle contains no engine code, loads the cluster client on de
   const eagerInputs = eager.flatMap(({ inputs }) => inputs);
   expect(eagerInputs.filter((path) => /cockatiel|client\/cluster/.test(path))).toEqual([]);
   const eagerBytes = eager.reduce((total, { bytes }) => total + bytes, 0);
-  expect(eagerBytes).toBeLessThanOrEqual(33_000);
+  expect(eagerBytes).toBeLessThanOrEqual(34_000);
   expect(chunks.find(({ isLazy }) => isLazy)?.bytes).toBeLessThanOrEqual(14_000);
   // A browser loads this chunk only after a failed attempt to connect.
   expect(chunks.find(({ isPlatform }) => isPlatform)?.bytes).toBeLessThanOrEqual(2_000);

@@ -10,7 +10,7 @@ import {
   measureValueBytes,
   toValueBytes,
   toValueText,
-} from '../../../src/model/stored-value.js';
+} from '../../../src/model/base/stored-value.js';
 
 const limits = { valueBytes: 40, valueDepth: 3 };
 

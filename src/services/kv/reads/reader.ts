@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { compareUtf8 } from '../../../model/base/bytes.js';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { MIN_ATTACHED_LENGTH } from '../../../contract/pipelining.js';
-import type { StoredValue } from '../../../model/stored-value.js';
+import type { StoredValue } from '../../../model/base/stored-value.js';
 import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { RumeurError } from '../../../model/base/errors.js';
 import { type Cell, getCellKey } from '../../../model/cell.js';

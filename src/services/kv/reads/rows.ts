@@ -6,7 +6,7 @@ import { FrameEntry } from '../../../protocol/frame/frame.js';
 import { withoutRestoredCopies } from '../../../model/policies/without-restored-copies.js';
 import type { Policy } from '../../../model/policies/policy.js';
 import { dotToText } from '../../../model/vector/dot.js';
-import { measureValueBytes } from '../../../model/stored-value.js';
+import { measureValueBytes } from '../../../model/base/stored-value.js';
 import type { RawPutOp } from '../../../model/write-op.js';
 import { stampToText } from '../../../model/timestamp.js';
 import type { OpResult } from '../../../replica/core/inputs-and-effects.js';

@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { getHeapStatistics } from 'node:v8';
-import { isBinaryText } from '../../../model/stored-value.js';
+import { isBinaryText } from '../../../model/base/stored-value.js';
 import { decodeValue } from '../../../contract/key-value-validation.js';
 import type { WallClock } from '../../../model/ttl.js';
 import { copyParsed, type ParsedValue, ParsedValues } from './parsed-values.js';
