@@ -17,10 +17,8 @@ const BATCHES_IN_FLIGHT = 2;
 const PROGRESS_STEPS = 10;
 const TIMEOUT_MS = 3_600_000;
 const POLL_MS = 250;
-/** Compaction starts when the log is twice as large as its live data, plus this many bytes. */
-const COMPACTION_SLACK_BYTES = 8 * 2 ** 20;
 /** The calls are timed for this long, with a pause after each pair. */
-const TIMED_MS = 15_000;
+const TIMED_MS = 10_000;
 const CALL_PAUSE_MS = 2;
 const TAIL_SHARE = 0.99;
 
@@ -52,9 +50,9 @@ try {
   await first.kill();
   await time('Restart, s', () => first.start());
   figures['Resident memory after the restart, MiB'] = readResidentMiB([first.process.pid as number]);
+  await time('Backup with verification, s', () => createBackup(first));
   await time('Join of an empty peer, s', () => joinEmptyPeer(second));
   await second.kill();
-  await time('Backup with verification, s', () => createBackup(first));
   await measureCompaction(first.db);
 } finally {
   await fleet.close();
@@ -113,7 +111,7 @@ async function createBackup(peer: FleetPeer): Promise<void> {
   if (code !== 0) throw new Error(`the backup failed: ${stderr}`);
 }
 
-/** Overwrites random batches until compaction starts, and then times single calls beside the overwrites. */
+/** Overwrites random batches at full speed, and times single calls beside them, before and during compaction. */
 async function measureCompaction(db: Database): Promise<void> {
   printNote('overwriting until compaction starts');
   let isDone = false;
@@ -121,18 +119,20 @@ async function measureCompaction(db: Database): Promise<void> {
   const overwrites = writeBatches(db, () => (isDone ? undefined : pickBatch()));
   const isCompacting = async (): Promise<boolean> => {
     const { fileBytes = 0, liveBytes = 0 } = (await db.status()).disk ?? {};
-    return fileBytes > 2 * liveBytes + COMPACTION_SLACK_BYTES;
+    // Compaction starts a few megabytes after this point.
+    return fileBytes > 2 * liveBytes;
   };
   const measure = async (): Promise<void> => {
+    await timeCalls(db, 'before compaction');
     await eventually('compaction starts', isCompacting, { withinMs: TIMEOUT_MS, everyMs: POLL_MS });
-    await timeCalls(db);
+    await timeCalls(db, 'during compaction');
     isDone = true;
   };
   await Promise.all([overwrites, measure()]);
 }
 
-async function timeCalls(db: Database): Promise<void> {
-  printNote('timing calls');
+async function timeCalls(db: Database, phase: string): Promise<void> {
+  printNote(`timing calls ${phase}`);
   const gets: number[] = [];
   const sets: number[] = [];
   const endAt = performance.now() + TIMED_MS;
@@ -146,6 +146,6 @@ async function timeCalls(db: Database): Promise<void> {
     sets.push(performance.now() - readAt);
     await sleep(CALL_PAUSE_MS);
   }
-  figures['p99 of get during compaction, ms'] = quantile(gets, TAIL_SHARE);
-  figures['p99 of set during compaction, ms'] = quantile(sets, TAIL_SHARE);
+  figures[`p99 of get ${phase}, ms`] = quantile(gets, TAIL_SHARE);
+  figures[`p99 of set ${phase}, ms`] = quantile(sets, TAIL_SHARE);
 }
