@@ -85,7 +85,7 @@ export class ClusterEndpoint implements BalancedEndpoint, ObservedEndpoint {
   /** The peer's monotonic clock minus the client's. It errs on the low side, so writes expire early. */
   #clockOffsetMs = 0;
   #sinceListingMs = 0;
-  /** Unlike `inFlight`, it includes the calls that block. */
+  /** The calls without a reply. Unlike `inFlight`, it includes those that block, such as a lock request. */
   #pendingCalls = 0;
   #isProbing = false;
   #idleMs = 0;

@@ -179,7 +179,10 @@ export class EndpointPool {
     return isStopping ? undefined : this.#balance(tried, holders);
   }
 
-  /** A peer may have frozen since the last of the rare probes, so no endpoint gets a call before it replies. */
+  /**
+   * An unused client probes rarely, so a peer may have frozen unnoticed. Each endpoint must therefore reply to
+   * a new probe before it receives a call.
+   */
   #markUsed(): void {
     const wasUnused = this.#unusedMs > UNUSED_AFTER_MS;
     this.#unusedMs = 0;

@@ -12,8 +12,9 @@
 /** A value in either form. A large value keeps the form in which it arrives, because converting it is costly. */
 export type StoredValue = string | Uint8Array;
 
-/** The first byte of a binary value. */
+/** The first of the stored bytes of a binary value. */
 export const BINARY_MARK = 0;
+/** The start of the text of a binary value. */
 const BINARY_PREFIX = ' "';
 /** The prefix and the closing quote. */
 const WRAPPER_LENGTH = 3;
@@ -27,7 +28,7 @@ export function getByteCapacity(textLength: number): number {
   return Math.max(0, groups * GROUP_BYTES);
 }
 
-/** Returns whether a text stands for a binary value. */
+/** Returns whether a text encodes a binary value. */
 export const isBinaryText = (json: string): boolean => json.startsWith(BINARY_PREFIX);
 
 /** Browsers have no `Buffer`, so they fall back to the slower `btoa` and `atob`. */
