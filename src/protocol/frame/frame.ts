@@ -1,4 +1,4 @@
-import { Buffer, isAscii } from 'node:buffer';
+import { Buffer } from 'node:buffer';
 import { lowerBound } from '../../model/base/collections.js';
 import type { BatchRange } from '../../model/atomic-batch.js';
 import type { BucketName, WriterId } from '../../model/base/ids.js';
@@ -91,8 +91,6 @@ export class Frame {
   #expiries: Float64Array | number | undefined;
   /** Whether the frame is unloaded, and `#expiries` contains all of its metadata. */
   #hasOnlyExpiries = false;
-  /** All values concatenated into one string if they are all ASCII. Otherwise the empty string. */
-  #asciiValues: string | undefined;
 
   /** @param bytes at least the whole header, already verified */
   private constructor(bytes: Buffer, bucket = readBucket(bytes), writerId = readWriterId(bytes)) {
@@ -204,7 +202,6 @@ export class Frame {
     this.#bytes = undefined;
     this.#keys = undefined;
     this.#entries = undefined;
-    this.#asciiValues = undefined;
     this.#metas = undefined;
     this.#batchRuns = undefined;
   }
@@ -379,17 +376,14 @@ export class Frame {
   }
 
   /**
-   * Returns the text of a value, or `null` for a tombstone. This is very cheap for a loaded frame with only
-   * ASCII values, because each value is a substring of one cached string. A caller that passes the optional
-   * arguments saves the read of the header.
+   * Returns the text of a value, or `null` for a tombstone. A caller that passes the optional arguments saves
+   * the read of the header.
    */
   value(i: number, start = this.valueEnd(i - 1), end = this.valueEnd(i), check?: number): string | null {
     if (start === end) return null;
     if (this.#bytes === undefined || this.#bytes[this.#valuesAt + start] === BINARY_MARK) {
       return toValueText(this.readValueBytes(i, start, end, check));
     }
-    this.#asciiValues ??= isAscii(this.values) ? this.#bytes.toString('latin1', this.#valuesAt) : '';
-    if (this.#asciiValues !== '') return this.#asciiValues.slice(start, end);
     return this.#bytes.toString('utf8', this.#valuesAt + start, this.#valuesAt + end);
   }
 

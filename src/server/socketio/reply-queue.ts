@@ -23,7 +23,8 @@ export class ReplyQueue {
   /** @throws if the body cannot be serialized, which affects no other reply */
   add(id: number, body: { readonly value?: unknown }): void {
     const value = body.value instanceof Uint8Array ? body.value : undefined;
-    const text = `[${id},${formatBody(value ? { ...body, value: null } : body)}]`;
+    // A library client gets values in their stored form, so a body has no `JsonText`.
+    const text = JSON.stringify([id, value ? { ...body, value: null } : body]);
     if (!this.#packet.hasRoom(text, value)) this.flush();
     const packet = this.#packet;
     packet.add(text, value);
@@ -38,16 +39,4 @@ export class ReplyQueue {
     const replies = new JsonText(packet.formatItems());
     this.#socket.emit(REPLIES_EVENT, { replies, values: packet.joinValues(), seen: this.#takeUpdate() });
   }
-}
-
-/** The fields `ok`, `value` and `found`. */
-const FOUND_REPLY_FIELD_COUNT = 3;
-
-/** A library client gets values in their stored form, so a body has no `JsonText`. */
-function formatBody(body: { ok?: unknown; value?: unknown; found?: unknown }): string {
-  const { ok, value, found } = body;
-  const hasFoundText = ok === true && found === true && typeof value === 'string';
-  if (!hasFoundText || Object.keys(body).length !== FOUND_REPLY_FIELD_COUNT) return JSON.stringify(body);
-  // This is faster for the most frequent reply.
-  return `{"ok":true,"value":${JSON.stringify(value)},"found":true}`;
 }
