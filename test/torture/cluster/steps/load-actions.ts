@@ -32,6 +32,13 @@ export const writeAllSizes: OperatorAction = ({ deployment, choose }) => ({
       await deployment.call({ feature: 'values', client, bucket }, `${key} set`, () =>
         client.db.set(key, 'x'.repeat(length), { bucket: bucket.name }),
       );
+      // The HTTP client of this test sends only text.
+      const binaryClient = deployment.clients.library.find((other) => other === client);
+      if (!binaryClient) continue;
+      const bytes = Buffer.alloc(Math.ceil(length / 2), length);
+      await deployment.call({ feature: 'values', client, bucket }, `${key}-binary set`, () =>
+        binaryClient.db.set(`${key}-binary`, bytes, { bucket: bucket.name }),
+      );
     }
   },
 });
