@@ -8,7 +8,7 @@ const PAGE = /^((docs|deploy)\/.+|[^/]+)\.md$/;
 
 /** The reading order of each folder. Pages that are not listed follow in alphabetical order. */
 const ORDER = {
-  docs: 'index getting-started tour tour.fr consistency known-issues glossary',
+  docs: 'index getting-started tour tour.fr consistency supported-range known-issues glossary',
   'docs/guides':
     'without-redis nextjs embed client testing buckets caching changes presence sessions idempotency locks transactions placement connectors sinks cluster sizing security proxies kubernetes monitoring backup replace-peer upgrade troubleshooting',
   'docs/reference': 'cli config library http events errors status metrics logs limits permissions',

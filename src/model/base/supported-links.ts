@@ -1,4 +1,4 @@
-/** The slowest link of the supported range (docs/internals/invariants.md#supported-range). */
+/** The slowest link of the supported range (docs/supported-range.md). */
 
 /** 64 kbit/s. */
 const MIN_BYTES_PER_MS = 8;
