@@ -163,6 +163,10 @@ function formatDisk({ readOnly, failure, disk }: Status, now: number): string[] 
   lines.push(
     `disk ${formatSize(fileBytes)}, live ${formatSize(liveBytes)}, reclaimable ${formatSize(freeBytes)}`,
   );
+  if (disk.lostAt !== undefined) {
+    const age = formatDuration(now - disk.lostAt);
+    lines.push(pc.red(`the data directory was deleted ${age} ago, and the peer started empty`));
+  }
   if (disk.salvaged !== undefined) {
     const { restored, unreadable } = disk.salvaged;
     const verb = restored === 1 ? 'was' : 'were';

@@ -141,6 +141,7 @@ function* checkRunning(running: RunningFacts, now: number): Iterable<Finding> {
   yield* checkDns(own.dns ?? []);
   yield* checkVersions(cluster);
   yield* checkLimits(cluster);
+  yield* checkDataLoss(own);
   for (const { name, status } of listRespondingPeers(cluster)) {
     const { checkup } = status;
     const findings = [
@@ -295,6 +296,15 @@ function* checkDns(entries: readonly DnsEntry[]): Iterable<Finding> {
     if (error !== undefined) yield report('DNS_FAILED', `${name}: ${error}`, DNS_FIX);
     else if (addresses.length === 0) yield skip('dns', `DNS has not answered for ${name} yet`);
   }
+}
+
+function* checkDataLoss({ name, disk }: Status): Iterable<Finding> {
+  if (disk?.lostAt === undefined) return;
+  yield report(
+    'DATA_DIR_DELETED',
+    `${name} found its data directory deleted at ${new Date(disk.lostAt).toISOString()}, and started empty`,
+    'stop the program that deleted it. Unless other peers have the data, restore a backup. Then restart the peer',
+  );
 }
 
 function* checkDisk(name: string, { disk, diskError }: DiskCheckup): Iterable<Finding> {

@@ -40,6 +40,7 @@ export const CODES = {
   CLOCK_OFFSET: ['clocks', 'error'],
   PEER_READ_ONLY: ['disk', 'error'],
   DATA_DIR_UNUSABLE: ['disk', 'error'],
+  DATA_DIR_DELETED: ['disk', 'error'],
   DISK_LOW: ['disk', 'warning'],
   DISK_SLOW: ['disk', 'warning'],
   CERTIFICATE_EXPIRED: ['certificates', 'error'],

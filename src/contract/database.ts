@@ -17,7 +17,7 @@ import type { BucketDetails, BucketIdentity } from './schemas/buckets.js';
 import type { CreateBucketOptions, DeleteBucketOptions, UpdateBucketOptions } from './types/buckets.js';
 import type { VerifyOptions } from './types/verify-options.js';
 import type { ClusterStatus, RecentMetrics, Trace } from './schemas/diagnostics.js';
-import type { LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
+import type { AcquiredLock, LeaderOption, Lock, LockOptions, LockState } from './types/locks.js';
 import type {
   AbortOption,
   AsValue,
@@ -82,7 +82,7 @@ export interface KeyReader {
   /**
    * Returns the value of a key, or `undefined` if the key does not exist. If the key has concurrent values
    * (siblings), returns the value with the latest timestamp. A counter is returned as its sum, and a set as
-   * an array of its members.
+   * an array of its members. A binary value is a `Buffer` in Node.js, and a `Uint8Array` in a browser.
    * @throws `KEY_INVALID`, `BUCKET_UNKNOWN`, `DISK_FAILED`, `CATCHING_UP`; for a
    *   large set, `TOO_LARGE` (use `smembers`) or `OVERLOADED`
    */
@@ -194,8 +194,8 @@ export interface KeyValueStore extends KeyReader {
    */
   siblings<T = Json>(key: string, options?: BucketOption): Promise<SiblingValues<T>>;
   /**
-   * Adds to a counter, and returns the new total as this peer sees it. The bucket must have the `counter` or
-   * `leader` policy.
+   * Adds to a counter, and returns the new total as this peer sees it, with its expiry. The bucket must have
+   * the `counter` or `leader` policy.
    * @param by an integer, default 1; negative to decrement
    * @throws the errors of `set`, and `VALUE_INVALID` if the sum would not be a safe integer
    */
@@ -336,7 +336,7 @@ export interface Locks {
    * @param name 1 to 256 bytes
    * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `UNSUPPORTED_BY_POLICY` without a leader bucket;
    *   `LOCK_LOST` if `ttlMs` is too short for the grant to arrive; `NOT_LEADER` or `OUTCOME_UNKNOWN` if the
-   *   wait is limited and no leader responds in time
+   *   wait is limited and no leader responds in time; `NOT_LEADER` if the bucket's config needs `voters`
    */
   request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
   /** Waits for a lock with these options, and holds it until the callback finishes. */
@@ -351,6 +351,18 @@ export interface Locks {
     options: LockOptions,
     callback: (lock: Lock | null) => T | PromiseLike<T>,
   ): Promise<T>;
+  /**
+   * Waits for a lock like `request`, and holds it until you call `release`. The lock is renewed in the meantime,
+   * so a missing `release` blocks the other callers. If you close the database first, it expires after `ttlMs`.
+   *
+   * ```ts
+   * await using lock = await db.locks.acquire('backup');
+   * ```
+   * @throws the errors of `request`
+   */
+  acquire(name: string, options?: LockOptions & { readonly ifAvailable?: false }): Promise<AcquiredLock>;
+  /** With `ifAvailable`, the result is `null` if the lock is taken. */
+  acquire(name: string, options: LockOptions): Promise<AcquiredLock | null>;
   /**
    * Releases a lock for all of its holders. The next waiter acquires the lock immediately, with a higher
    * fencing token. A former holder notices the loss at its next renewal, within a third of its TTL. Until

@@ -6,12 +6,18 @@ export const LOCK_TTL_MS = 10_000;
 
 const RETRY_DELAY_MS = 50;
 
+function shouldRetry(error: RumeurError): boolean {
+  // The bucket gets no leader until the user changes its config.
+  if (error.details?.['needsVoters'] === true) return false;
+  return shouldRetryIdempotent(error);
+}
+
 /**
  * Retries a lock request for as long as `isWanted` returns true, even across leader elections and peer
  * restarts. Retrying is safe because every attempt carries the same lock id.
  */
 export const retryWhile = <T>(request: () => Promise<T>, isWanted: () => boolean): Promise<T> =>
-  retry(request, { shouldRetry: shouldRetryIdempotent, delayMs: RETRY_DELAY_MS, isWanted });
+  retry(request, { shouldRetry, delayMs: RETRY_DELAY_MS, isWanted });
 
 export const lockedError = (name: string): RumeurError =>
   new RumeurError('LOCKED', `the lock ${JSON.stringify(name)} is held by another client`, {

@@ -46,8 +46,9 @@ export const createLockModeSchema = (): z.ZodType<LockMode> => z.enum(['exclusiv
 
 export function createResultRowsSchema(): z.ZodType<OpResultRow[]> {
   const text = z.string().exactOptional();
+  const number = z.number().exactOptional();
   return boundedList(
-    z.object({ found: z.boolean(), version: text, timestamp: text, sum: z.number().exactOptional() }),
+    z.object({ found: z.boolean(), version: text, timestamp: text, sum: number, expiresAt: number }),
     MAX_LIST_LENGTH,
   );
 }

@@ -7,6 +7,7 @@ import {
   buildSalvagedEvent,
   buildReleaseFailedEvent,
   buildResumedEvent,
+  buildStoreMissingEvent,
 } from './disk-failure-messages.js';
 import type { Config } from '../config/config.js';
 import type { InitialStore, StoreOpener } from './store-opener.js';
@@ -36,6 +37,8 @@ export interface DiskState {
    * start-up, or if the recovery is still running.
    */
   readonly salvaged: SalvageResult | undefined;
+  /** When the running peer last found that its files were deleted, in milliseconds since 1970. */
+  readonly lostAt: number | undefined;
 }
 
 /**
@@ -57,6 +60,7 @@ export class ReplicaSupervisor {
    */
   #formerBytes = 0;
   #salvaged: SalvageResult | undefined;
+  #lostAt: number | undefined;
   #recovering: Promise<void> = Promise.resolve();
   #stopping: Promise<void> = Promise.resolve();
   #closed = false;
@@ -87,7 +91,7 @@ export class ReplicaSupervisor {
       const openStore = this.#running ?? this.#store;
       this.#sizes = openStore?.sizes() ?? this.#sizes;
     }
-    return { error, since, sizes: this.#sizes, salvaged: this.#salvaged };
+    return { error, since, sizes: this.#sizes, salvaged: this.#salvaged, lostAt: this.#lostAt };
   }
 
   /**
@@ -195,7 +199,8 @@ export class ReplicaSupervisor {
 
   async #open(): Promise<void> {
     const hasRunningCopy = this.incarnation.failure?.code === 'IN_USE';
-    const store = await this.#options.opener.open(this.#formerBytes, hasRunningCopy);
+    const store = await this.#options.opener.open(hasRunningCopy);
+    if (!store.stored && this.#formerBytes > 0) this.#reportLoss();
     this.#formerBytes = 0;
     this.#store = store;
     const { failure } = this.incarnation;
@@ -209,6 +214,12 @@ export class ReplicaSupervisor {
       { closeReason: undefined },
       failure,
     );
+  }
+
+  #reportLoss(): void {
+    const { config, onLog, wallClock } = this.#options;
+    this.#lostAt = wallClock();
+    onLog(buildStoreMissingEvent(config.dataDir));
   }
 
   async #resumeWrites(): Promise<void> {

@@ -3,7 +3,7 @@ import type { LogEvent } from '../replica/core/inputs-and-effects.js';
 import { openMemory, openStore, writeGitignore } from '../storage/open-store.js';
 import { MemoryFileSystem } from '../storage/log/memory-file-system.js';
 import type { ReadableStore, Store } from '../storage/store-types.js';
-import { buildCorruptionEvent, buildStoreMissingEvent } from './disk-failure-messages.js';
+import { buildCorruptionEvent } from './disk-failure-messages.js';
 import { processHeap } from './js-heap.js';
 import { createLoadCheck, settleHeap } from './memory-monitor.js';
 import { newId } from './new-id.js';
@@ -14,11 +14,10 @@ import type { StoredState } from '../replica/state/store-interface.js';
 export interface StoreOpener {
   /**
    * Opens the store read-only, on a new handle.
-   * @param previousBytes the size of its files when it was last open
    * @param hasRunningCopy whether another process is running from a copy of the store
    * @throws RumeurError `IN_USE`, `CONFIG_INVALID`, `DISK_FULL`, `DISK_FAILED`
    */
-  open(previousBytes?: number, hasRunningCopy?: boolean): Promise<ReadableStore>;
+  open(hasRunningCopy?: boolean): Promise<ReadableStore>;
 }
 
 /** A peer switches to a new identity at most once in this interval. */
@@ -39,7 +38,7 @@ export class ConfiguredStoreOpener implements StoreOpener {
     this.#onLog = onLog;
   }
 
-  async open(previousBytes = 0, hasRunningCopy = false): Promise<ReadableStore> {
+  async open(hasRunningCopy = false): Promise<ReadableStore> {
     const { storage, dataDir, cluster, buckets, limits } = this.#config;
     if (storage === 'memory') {
       await settleHeap(processHeap, limits.heapPercent);
@@ -62,7 +61,6 @@ export class ConfiguredStoreOpener implements StoreOpener {
       checkMemory: createLoadCheck(processHeap, limits.heapPercent),
     });
     await settleHeap(processHeap, limits.heapPercent);
-    if (!store.stored && previousBytes > 0) this.#onLog(buildStoreMissingEvent(dataDir));
     await writeGitignore(dataDir);
     return store;
   }

@@ -2,11 +2,13 @@ import { RumeurError } from '../model/base/errors.js';
 import { CorruptionError } from './log/corruption-error.js';
 
 const DISK_FULL_CODES: ReadonlySet<unknown> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
+/** The process or the machine has no free file descriptor. */
+const OPEN_FILE_CODES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE']);
 
 /**
  * Errors that mean that the process or the machine is out of resources. They do not indicate a disk fault.
  */
-const TRANSIENT_CODES: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN']);
+const TRANSIENT_CODES: ReadonlySet<unknown> = new Set([...OPEN_FILE_CODES, 'ENOMEM', 'EAGAIN']);
 
 /** The system wrote only part of the bytes, which usually means that the disk is full. */
 export class ShortWriteError extends Error {
@@ -32,6 +34,16 @@ export function toDiskError(thrown: unknown, directory: string): RumeurError {
       hint: 'free some space; a running peer resumes automatically',
       cause: thrown,
     });
+  }
+  if (OPEN_FILE_CODES.has(getErrorCode(thrown))) {
+    return new RumeurError(
+      'DISK_FAILED',
+      `too many files are open to use the data in ${directory}: ${reason}`,
+      {
+        hint: 'raise the limit with `ulimit -n 65536`, or with LimitNOFILE in systemd, and check the process for leaked sockets; a running peer resumes automatically',
+        cause: thrown,
+      },
+    );
   }
   if (thrown instanceof CorruptionError) {
     return new RumeurError('DISK_FAILED', `the data in ${directory} cannot be read: ${reason}`, {

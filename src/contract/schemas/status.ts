@@ -233,6 +233,11 @@ export const diskStatus = z.strictObject({
    * sections of the store that could not be read.
    */
   salvaged: z.strictObject({ restored: count, unreadable: count }).exactOptional(),
+  /**
+   * When the peer found that its data directory was deleted, and started empty, in milliseconds since 1970.
+   * Present until the process restarts.
+   */
+  lostAt: number.exactOptional(),
 });
 /** The state of the disk, and the size of the store. @interface */
 export type DiskStatus = Infer<typeof diskStatus>;

@@ -1,3 +1,4 @@
+/// <reference lib="esnext.disposable" preserve="true" />
 import type { LockMode, LockInfo } from '../../model/consensus/leader-command-types.js';
 import type { AbortOption } from './options.js';
 
@@ -12,15 +13,18 @@ export interface LeaderOption extends AbortOption {
   readonly bucket?: string | undefined;
 }
 
-/** The options of `locks.request`. `signal` cancels the wait, and has no effect once the lock is held. */
+/**
+ * The options of `locks.request` and `locks.acquire`. `signal` cancels the wait, and has no effect once the lock
+ * is held.
+ */
 export interface LockOptions extends LeaderOption {
   /** Default `exclusive`. A `shared` lock can have up to 256 holders at a time. */
   readonly mode?: LockMode | undefined;
-  /** If the lock is taken, passes `null` to the callback instead of waiting. */
+  /** If the lock is taken, the caller receives `null` instead of waiting. */
   readonly ifAvailable?: boolean | undefined;
   /**
    * How long to wait for the lock, in milliseconds. Default: no limit. On timeout, the request fails with
-   * `LOCKED`. If `ifAvailable` is set, the callback receives `null` instead.
+   * `LOCKED`. If `ifAvailable` is set, the caller receives `null` instead.
    *
    * If there is no leader, the request fails with `NOT_LEADER` or `OUTCOME_UNKNOWN`. That failure may be
    * reported after `timeoutMs` has passed. The extra delay is at most the timeout of one request to the
@@ -49,6 +53,17 @@ export interface Lock {
   readonly fencingToken: number;
   /** Aborted with `LOCK_LOST` as soon as the lock may have been lost. The holder must then stop its work. */
   readonly signal: AbortSignal;
+}
+
+/** A lock from `locks.acquire`, which the caller must release. */
+export interface AcquiredLock extends Lock {
+  /**
+   * Releases the lock. It never rejects, and a second call does nothing. Without a leader, it resolves after one
+   * second, and the lock expires unless the release succeeds later.
+   */
+  release(): Promise<void>;
+  /** Releases the lock at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**

@@ -5,6 +5,11 @@ export interface OpenSharedOptions {
   /** The time limit of each call in milliseconds, including any wait for a takeover. Default 10,000. */
   readonly timeoutMs?: number | undefined;
   /**
+   * Whether this process may run the peer. Default `true`. Pass `false` in a process that blocks its event loop,
+   * because a blocked owner delays the calls of all processes. Another process must then run the peer.
+   */
+  readonly canOwn?: boolean | undefined;
+  /**
    * Receives the problems that fail no call: a failed takeover, which is retried; a new owner with another
    * config; and the warnings of `connect`. Default: `console.warn`.
    */

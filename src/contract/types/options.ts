@@ -257,6 +257,8 @@ export interface MutationResult extends Partial<SetResult> {
 /** The result of `incr`. `value` is the new sum at this peer. */
 export interface IncrementResult {
   readonly value: number;
+  /** When the counter expires, in milliseconds since 1970 by the cluster's clock. Absent if it has no TTL. */
+  readonly expiresAt?: number;
   readonly version: string;
   readonly timestamp: string;
 }

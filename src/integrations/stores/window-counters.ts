@@ -1,6 +1,7 @@
 /** The fixed-window counters behind all rate limits. The first request of a key starts its window. */
 import type { Bucket } from '../../contract/database.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
+import { explainNewBucket } from '../../model/placement/bucket-hints.js';
 import { encodeId } from './conversions.js';
 import { hasCode } from './has-code.js';
 
@@ -8,7 +9,7 @@ export const DEFAULT_PREFIX = 'rate-limit:';
 const HINTS = new Map<ErrorCode, string>([
   [
     'UNSUPPORTED_BY_POLICY',
-    'pass db.bucket(name) for a bucket with the policy "counter" (approximate) or "leader" (exact)',
+    `${explainNewBucket('limits', 'counter')}. Then pass db.bucket('limits'). For an exact limit, use a leader bucket`,
   ],
   ['NOT_LEADER', 'do not set "forward": false for the bucket, and keep a majority of its voters running'],
 ]);
@@ -46,9 +47,8 @@ export class WindowCounters {
     // In a `counter` bucket, refunds at several peers can add up to a negative count.
     // `min` raises the new count to at least the cost of this request.
     const options = { ttlMs: windowMs, min: cost };
-    const { value } = await this.#bucket.incr(encoded, cost, options).catch(rethrowWithHint);
-    const counter = await this.#bucket.entry(encoded);
-    return toUsage(value, counter?.expiresAt);
+    const { value, expiresAt } = await this.#bucket.incr(encoded, cost, options).catch(rethrowWithHint);
+    return toUsage(value, expiresAt);
   }
 
   /** Does nothing if the key has no window. */
@@ -81,7 +81,7 @@ export class WindowCounters {
   }
 }
 
-/** A window without a counter has just ended. */
+/** If another program has written the counter without a TTL, the window is reported to end now. */
 function toUsage(count: number, expiresAt = Date.now()): RateLimitUsage {
   return { totalHits: Math.max(0, count), resetTime: new Date(expiresAt) };
 }
@@ -91,6 +91,8 @@ function rethrowWithHint(cause: unknown): never {
   for (const [code, hint] of HINTS) {
     if (!hasCode(cause, code)) continue;
     const { message, details } = cause as RumeurError;
+    // This error already has the right hint.
+    if (details?.['needsVoters'] === true) break;
     throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
   }
   throw cause;

@@ -45,11 +45,14 @@ export function bytesToJson(bytes: Uint8Array): string {
   return `${BINARY_PREFIX}${base64}"`;
 }
 
-/** @param json a stored value for which `isBinaryText` is true */
+/**
+ * Returns a `Buffer` in Node.js.
+ * @param json a stored value for which `isBinaryText` is true
+ */
 export function bytesFromJson(json: string): Uint8Array {
   const base64 = json.slice(BINARY_PREFIX.length, -1);
-  // Copy the bytes. Node.js allocates small buffers from a shared pool, which `.buffer` would expose.
-  if (HAS_BUFFER) return new Uint8Array(Buffer.from(base64, 'base64'));
+  // `Buffer.from` takes small buffers from a shared pool, which `.buffer` would expose.
+  if (HAS_BUFFER) return Buffer.alloc(sizeOfBytes(json), base64, 'base64');
   return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
 }
 

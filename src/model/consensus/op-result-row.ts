@@ -6,4 +6,6 @@ export interface OpResultRow {
   readonly timestamp?: string;
   /** The new value of a counter, or the number of set members that were added or removed. */
   readonly sum?: number;
+  /** When the counter expires, in milliseconds since 1970. Present only after an increment. */
+  readonly expiresAt?: number;
 }

@@ -40,12 +40,12 @@ export async function openHandle(
   options: OpenSharedOptions,
   clients = getProcessClients(),
 ): Promise<Database> {
-  const { timeoutMs, onWarning } = parseOptions(options);
+  const { timeoutMs, canOwn, onWarning } = parseOptions(options);
   const config = await loadSharedConfig(input);
   const directoryId = await new SharedDirectory(config.dataDir).ensure();
-  // The time limit is a property of the connection.
-  const key = `${directoryId} ${timeoutMs}`;
-  const entry = getOrCreate(clients, key, () => createEntry(config, timeoutMs));
+  // These options are properties of the client.
+  const key = `${directoryId} ${timeoutMs} ${canOwn}`;
+  const entry = getOrCreate(clients, key, () => createEntry(config, timeoutMs, canOwn));
   const mismatch = findMismatch(digestConfig(config), entry.config, process.pid);
   if (mismatch) throw mismatch;
 
@@ -75,17 +75,20 @@ function getProcessClients(): Map<string, ClientEntry> {
   return clients;
 }
 
-function parseOptions({ timeoutMs, onWarning = console.warn, ...unknown }: OpenSharedOptions) {
+function parseOptions({ timeoutMs, canOwn = true, onWarning = console.warn, ...unknown }: OpenSharedOptions) {
   const [name] = Object.keys(unknown);
   if (name !== undefined) {
-    const hint = 'valid options: timeoutMs, onWarning';
+    const hint = 'valid options: timeoutMs, canOwn, onWarning';
     throw new RumeurError('ARGUMENT_INVALID', `unknown option "${name}"`, { hint });
   }
+  if (typeof canOwn !== 'boolean') {
+    throw new RumeurError('ARGUMENT_INVALID', 'option "canOwn" must be true or false');
+  }
   const effectiveTimeoutMs = checkOptions({ timeoutMs, onWarning });
-  return { timeoutMs: effectiveTimeoutMs, onWarning };
+  return { timeoutMs: effectiveTimeoutMs, canOwn, onWarning };
 }
 
-function createEntry(config: Config, timeoutMs: number): ClientEntry {
+function createEntry(config: Config, timeoutMs: number, canOwn: boolean): ClientEntry {
   const handles = new Map<WarningListener, number>();
   const warn: WarningListener = (error) => {
     // A listener that throws must not end the election.
@@ -93,7 +96,7 @@ function createEntry(config: Config, timeoutMs: number): ClientEntry {
   };
   return {
     config: digestConfig(config),
-    client: openSharedClient(config, timeoutMs, warn),
+    client: openSharedClient(config, { timeoutMs, canOwn, onWarning: warn }),
     lifetime: new Lifetime(),
     handles,
   };

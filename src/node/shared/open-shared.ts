@@ -20,7 +20,7 @@ import type { OpenSharedOptions } from '../../contract/types/open-shared-options
  *
  * @param config as for `Peer.open`, but without `server` and with storage on disk
  * @throws the errors of `Peer.open`; `CONFIG_INVALID` naming the fields that differ from the owner's config;
- *   `PEER_UNREACHABLE` if the owner does not respond for `timeoutMs`; `ARGUMENT_INVALID`
+ *   `PEER_UNREACHABLE` if no owner responds for `timeoutMs`; `ARGUMENT_INVALID`
  */
 export async function openShared(
   config: string | ConfigInput,

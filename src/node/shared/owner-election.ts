@@ -22,6 +22,8 @@ const RETRY_BACKOFF = { firstMs: POLL_MS, maxMs: 2_000 };
 export interface OwnerElectionOptions {
   /** How long an owner may be silent, in milliseconds. */
   readonly timeoutMs: number;
+  /** If false, this process only watches the owners. */
+  readonly canOwn: boolean;
   readonly onWarning: (error: RumeurError) => void;
   /** Called when a takeover has succeeded or failed, so that `getOwner` has a new result. */
   readonly onChange: () => void;
@@ -121,12 +123,12 @@ export class OwnerElection {
   }
 
   async #elect(): Promise<ElectedOwner> {
-    const { timeoutMs } = this.#options;
+    const { timeoutMs, canOwn } = this.#options;
     const { signal } = this.#leaving;
     let deadline = performance.now() + timeoutMs;
     for (;;) {
       signal.throwIfAborted();
-      const lock = await this.#directory.tryLock();
+      const lock = canOwn ? await this.#directory.tryLock() : undefined;
       if (lock) return { record: await this.#runPeer(lock) };
       const record = await this.#directory.readOwner();
       if (record) {
@@ -135,7 +137,8 @@ export class OwnerElection {
         // As in `Peer.open`, loading a large store has no time limit.
         if (state.kind === 'busy') deadline = performance.now() + timeoutMs;
       }
-      if (performance.now() >= deadline) throw this.#createSilenceError(record);
+      if (performance.now() >= deadline)
+        throw canOwn ? this.#createSilenceError(record) : this.#createNoOwnerError();
       await sleep(POLL_MS);
     }
   }
@@ -150,6 +153,14 @@ export class OwnerElection {
       await owner.close();
       throw toRumeurError(error);
     }
+  }
+
+  #createNoOwnerError(): RumeurError {
+    return new RumeurError(
+      'PEER_UNREACHABLE',
+      `no process has served the peer in ${this.#config.dataDir} for ${this.#options.timeoutMs} ms, and this one has "canOwn: false"`,
+      { hint: 'start a process that calls openShared with the same config, and without "canOwn"' },
+    );
   }
 
   #createSilenceError(record: OwnerRecord | undefined): RumeurError {

@@ -11,8 +11,7 @@ import { PlainSession } from '../../client/sessions/plain-session.js';
 import type { Config } from '../../config/config.js';
 import { CLUSTER_HANDSHAKE } from '../../contract/cluster-handshake.js';
 import type { Invoker } from '../../contract/invoker.js';
-import type { RumeurError } from '../../model/base/errors.js';
-import { OwnerElection } from './owner-election.js';
+import { OwnerElection, type OwnerElectionOptions } from './owner-election.js';
 import { OWNER_HOST, SECRET_HEADER } from './shared-peer-owner.js';
 import type { OwnerRecord } from './shared-directory.js';
 
@@ -36,11 +35,11 @@ export interface SharedClient {
 /** @throws the errors of `openShared` */
 export async function openSharedClient(
   config: Config,
-  timeoutMs: number,
-  onWarning: (error: RumeurError) => void,
+  options: Omit<OwnerElectionOptions, 'onChange'>,
 ): Promise<SharedClient> {
+  const { timeoutMs, onWarning } = options;
   const session = new PlainSession(timeoutMs, onWarning);
-  const election = new OwnerElection(config, { timeoutMs, onWarning, onChange: () => pool.redial() });
+  const election = new OwnerElection(config, { ...options, onChange: () => pool.redial() });
   const pool: EndpointPool = new EndpointPool({
     endpoints: [{ url: `the shared peer in ${config.dataDir}`, weight: 1 }],
     balance: 'latency',

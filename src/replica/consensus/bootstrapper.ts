@@ -15,6 +15,7 @@ import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
 import { selectInitialHolder, selectVoters, sortVoters } from './voter-selection.js';
+import { formatBucketSetting, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
 import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 
 /**
@@ -275,9 +276,7 @@ export class Bootstrapper {
     if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
-    if (!options.hasExplicitVoters && core.options.usesDns) {
-      return 'with DNS discovery, the config must set "voters" for the bucket, for example to 3';
-    }
+    if (!options.hasExplicitVoters && core.options.usesDns) return this.#explainMissingVoters();
     return this.#resolveVoterUrls();
   }
 
@@ -315,7 +314,18 @@ export class Bootstrapper {
       voters.set(voter.peer, voter);
     }
     if (options.hasExplicitVoters || DEFAULT_GROUP_SIZES.includes(voters.size)) return [...voters.values()];
-    return `without configured voters, this peer and its seeds must be 3 or 5 peers in total (found ${voters.size})`;
+    return this.#explainMissingVoters();
+  }
+
+  /** Whether the config lacks `voters`, and no neighbour has sent an existing group. */
+  get needsVoters(): boolean {
+    if (this.#context.log.hardState.bootstrapConfig) return false;
+    return this.blockedReason === this.#explainMissingVoters();
+  }
+
+  #explainMissingVoters(): string {
+    const setting = formatBucketSetting(toUserName(this.#context.log.bucket.name), 'leader', 1);
+    return `the config must set "voters", unless this peer and its "peers" are 3 or 5 addresses in total: write ${setting}. ${VOTERS_ADVICE}`;
   }
 }
 

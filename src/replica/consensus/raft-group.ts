@@ -67,7 +67,11 @@ export class RaftGroup {
     this.#pinnedLinks = new PinnedLinks(context);
     this.readBarrier = new ReadBarrier(context);
     this.queue = new ProposalQueue(context, this.readBarrier, () =>
-      createNotLeaderError(toUserName(context.log.bucket.name), this.leadership),
+      createNotLeaderError(
+        toUserName(context.log.bucket.name),
+        this.leadership,
+        this.bootstrapper.needsVoters,
+      ),
     );
     this.#election = new Election(context, (turn, voterSets) => this.#becomeLeader(turn, voterSets));
     this.bootstrapper = new Bootstrapper(context, (turn, isOwn) => {

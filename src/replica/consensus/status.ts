@@ -85,8 +85,13 @@ function describeVacancies({ log: { voters }, options }: GroupContext): string |
 /**
  * Creates the `NOT_LEADER` error. The message and the detail fields are those of the classic leader election
  * exercise.
+ * @param needsVoters whether waiting is pointless, because the config does not determine the voters
  */
-export function createNotLeaderError(bucket: string, leadership: Leadership): RumeurError {
+export function createNotLeaderError(
+  bucket: string,
+  leadership: Leadership,
+  needsVoters: boolean,
+): RumeurError {
   const { role, term } = leadership;
   const leader = leadership.leader ?? leadership.presumedLeader;
   const details = {
@@ -94,6 +99,7 @@ export function createNotLeaderError(bucket: string, leadership: Leadership): Ru
     term,
     leaderId: leader?.name ?? 'Unknown',
     leaderUrl: leader?.url ?? null,
+    ...(needsVoters && { needsVoters }),
   };
   return new RumeurError('NOT_LEADER', 'Not the leader', { hint: buildHint(bucket, leadership), details });
 }

@@ -217,6 +217,8 @@ export interface OpResult {
   readonly cell: Cell;
   /** The value of the counter after an increment. */
   readonly sum?: number;
+  /** When that counter expires, in milliseconds since 1970. */
+  readonly expiresAt?: number;
 }
 
 /** The neighbour that delivered a write, and the mechanism by which the write arrived. */

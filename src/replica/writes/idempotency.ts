@@ -131,18 +131,19 @@ function findOutcome(
 const hasWritten = (outcome: RecordedOutcome): boolean =>
   !(outcome instanceof RumeurError) && outcome.some(({ version }) => version !== undefined);
 
-const toRow = ({ found, entry, sum }: OpResult): OpResultRow => ({
+const toRow = ({ found, entry, sum, expiresAt }: OpResult): OpResultRow => ({
   found,
   ...(entry ? { version: dotToText(entry), timestamp: stampToText(entry.stamp) } : {}),
   ...(sum !== undefined && { sum }),
+  ...(expiresAt !== undefined && { expiresAt }),
 });
 
 /**
  * Rebuilds an op's original result from an idempotency record. The `cell` field is not recorded, so it is
  * left empty.
  */
-function toResult({ found, version, timestamp, sum }: OpResultRow, key: string): OpResult {
-  const result = { found, cell: [], ...(sum !== undefined && { sum }) };
+function toResult({ version, timestamp, ...fields }: OpResultRow, key: string): OpResult {
+  const result = { ...fields, cell: [] };
   if (version === undefined) return result;
   const written = stampFromText(timestamp ?? '') ?? STAMP_ZERO;
   return { ...result, entry: { ...dotFromText(version), key, stamp: written, value: null, check: 0 } };

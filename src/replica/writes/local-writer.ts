@@ -11,7 +11,7 @@ import { isInternalRecordKey } from '../../model/idempotency-record-keys.js';
 import { fromAscending, type Intervals, NO_INTERVALS, subtract } from '../../model/base/intervals.js';
 import { createNotServingError } from '../../model/placement/not-serving-error.js';
 import { toUserName } from '../../model/placement/stored-names.js';
-import { filterVisible, withLiveHosts } from '../../model/ttl.js';
+import { filterVisible, findLastExpiry, withLiveHosts } from '../../model/ttl.js';
 import { counterValue } from '../../model/policies/counter.js';
 import type { WriteContent, WriterState } from '../../model/policies/policy.js';
 import type { Stamp } from '../../model/timestamp.js';
@@ -221,7 +221,9 @@ export class LocalWriter {
       const result = entry ? { found, entry, cell: turn.get(bucket, op.key) } : { found, cell };
       if ('increment' in op) {
         const visible = this.#filterVisible(turn, result.cell);
-        results[i] = { ...result, sum: counterValue(visible, result.cell) };
+        const sum = counterValue(visible, result.cell);
+        const expiresAt = findLastExpiry(visible);
+        results[i] = Number.isFinite(expiresAt) ? { ...result, sum, expiresAt } : { ...result, sum };
       } else {
         results[i] = result;
       }

@@ -515,14 +515,28 @@ export class ReplicaInspector {
  * Builds the `disk` and `failure` fields of the status. `disk` is omitted for an in-memory store. `failure`
  * is present only while the store is not writable.
  */
-function buildDiskStatus({ error, since, sizes, salvaged }: DiskState): Pick<Status, 'disk' | 'failure'> {
+function buildDiskStatus({
+  error,
+  since,
+  sizes,
+  salvaged,
+  lostAt,
+}: DiskState): Pick<Status, 'disk' | 'failure'> {
   const failure = error && { code: error.code, message: error.message, since };
   if (!sizes) return failure ? { failure } : {};
   const state = toDiskCondition(error);
   const { fileBytes, liveBytes, freeBytes } = sizes;
   // The state is also `ok` after a failure that the disk did not cause.
   const diskFailure = state === 'ok' ? undefined : failure;
-  const disk = { state, ...diskFailure, fileBytes, liveBytes, freeBytes, ...(salvaged && { salvaged }) };
+  const disk = {
+    state,
+    ...diskFailure,
+    fileBytes,
+    liveBytes,
+    freeBytes,
+    ...(salvaged && { salvaged }),
+    ...(lostAt !== undefined && { lostAt }),
+  };
   return failure ? { failure, disk } : { disk };
 }
 

@@ -20,6 +20,7 @@ type LockRequest = Omit<LockCommand, 'by'>;
 interface Proposer {
   readonly defaultTimeoutMs: number;
   readonly isClosed: boolean;
+  readonly isBootstrapped: boolean;
   readonly copyError: RumeurError | undefined;
   propose(command: LeaderCommand, withinMs?: number): Promise<CommandResult>;
 }
@@ -63,7 +64,9 @@ export class BucketLocks {
       this.#proposer.propose({ do: 'cancelWait', name: request.name, requestId }).catch(() => undefined);
     };
     const removeListener = disconnected && whenAborted(disconnected, cancel);
-    const attempt = (): Promise<Grant> => {
+    const attempt = async (): Promise<Grant> => {
+      // A lock request would wait for its whole `waitMs`. A read fails sooner, with the reason why there is no leader.
+      if (!this.#proposer.isBootstrapped) await this.#proposer.propose({ do: 'read' });
       if (disconnected?.aborted) throw lockedError(request.name);
       const waitMs = Math.max(0, request.waitMs - elapsedMs());
       const waitedMs = request.waitedMs + elapsedMs();

@@ -33,6 +33,10 @@ export class ConsensusBucket {
     return this.#engine.closedError !== undefined || this.copyError !== undefined;
   }
 
+  get isBootstrapped(): boolean {
+    return this.state.position !== undefined;
+  }
+
   /** Set while this peer's copy does not serve. */
   get copyError(): RumeurError | undefined {
     return findCopyError(this.#engine, this.name);

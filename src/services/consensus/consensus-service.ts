@@ -4,6 +4,7 @@ import { type BucketName, DEFAULT_BUCKET } from '../../model/base/ids.js';
 import type { Engine } from '../../runtime/engine.js';
 import { DEFAULT_ACK_TIMEOUT_MS } from '../kv/writes/write-quorum.js';
 import { ConsensusBucket } from './consensus-bucket.js';
+import { explainNewBucket, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import type { PolicyName } from '../../model/policies/policy.js';
@@ -13,9 +14,6 @@ import { getPolicy } from '../../model/policies/get-policy.js';
 const MAX_SNAPSHOT_WAIT_MS = 250;
 /** By default, a request waits for at least this many election timeouts, so that it outlasts a split vote. */
 const ELECTIONS_PER_REQUEST = 4;
-
-const EXAMPLE_CONFIG =
-  '"buckets": { "locks": { "policy": "leader", "voters": ["host1:3001", "host2:3001", "host3:3001"] } }';
 
 /** Gives access to the leader buckets of this peer: their voters, locks and read barriers. */
 export class ConsensusService {
@@ -62,7 +60,7 @@ export class ConsensusService {
     const names = [...this.buckets.keys()].map(toUserName).join(', ');
     const hint =
       names === ''
-        ? `run \`rumeur <config> bucket create locks --policy leader\`, or add one to the config of each peer: ${EXAMPLE_CONFIG}`
+        ? `${explainNewBucket('locks', 'leader', 1)}. ${VOTERS_ADVICE}`
         : `specify one of the leader buckets: ${names}`;
     if (name === undefined) {
       throw new RumeurError('UNSUPPORTED_BY_POLICY', 'this operation requires a leader bucket', { hint });

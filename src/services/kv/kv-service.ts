@@ -46,7 +46,7 @@ import { createRenewalCheck, findRepairError } from './reads/partial-batches.js'
 import { LoadLeases } from './writes/load-leases.js';
 import type { RuleFilter } from './tags/invalidation-rules.js';
 
-const USE_PLAIN_GET = 'or read this bucket with a plain get';
+const USE_PLAIN_GET = 'read this bucket with a plain get';
 
 /**
  * Reads and writes keys, counters and sets.
@@ -269,9 +269,9 @@ export class KvService implements Reads, EngineListener {
 
   #resolveTtls(bucket: string, ops: readonly RawWriteOp[]): readonly RawWriteOp[] {
     if (ops.some((op) => 'owner' in op)) {
-      requireFeature(this.#engine, bucket, 'ephemeral', 'or write a key that is not ephemeral');
+      requireFeature(this.#engine, bucket, 'ephemeral', 'write a key that is not ephemeral');
     }
-    requireFeature(this.#engine, bucket, 'metadata', 'or write without tags and a TTL');
+    requireFeature(this.#engine, bucket, 'metadata', 'write without tags and a TTL');
     const now = this.#engine.now();
     return ops.map((op) => {
       const expiresAt = resolveExpiry(op, now);
@@ -292,7 +292,7 @@ export class KvService implements Reads, EngineListener {
    * @throws `VALUE_INVALID` if the sum would not be a safe integer
    */
   increment(name: string, key: string, by: number, options?: IncrementOptions): Promise<IncrementResult> {
-    const bucket = requireFeature(this.#engine, name, 'counters', 'or set a value that is a number');
+    const bucket = requireFeature(this.#engine, name, 'counters', 'set a value that is a number');
     return this.#getBucketEngine(bucket).increment(this.#buildIncrement(key, by, options), options);
   }
 
@@ -325,7 +325,7 @@ export class KvService implements Reads, EngineListener {
   }
 
   #changeSetMembers(name: string, op: SetMembersOp, idempotencyKey?: string): Promise<number> {
-    const bucket = requireFeature(this.#engine, name, 'sets', 'or set a value that is an array');
+    const bucket = requireFeature(this.#engine, name, 'sets', 'set a value that is an array');
     return this.#getBucketEngine(bucket).changeSetMembers(op, idempotencyKey);
   }
 
@@ -337,7 +337,7 @@ export class KvService implements Reads, EngineListener {
    * @throws `RATE_LIMITED` if the caller has used up that quota
    */
   invalidate(name: string, filter: InvalidateFilter, caller = ''): Promise<number> {
-    const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete the keys with clear');
+    const bucket = requireFeature(this.#engine, name, 'metadata', 'delete the keys with clear');
     const request = { bucket: bucket.name, filter, caller, hasLeader: bucket.policy.usesConsensus };
     return this.#getBucketEngine(bucket).runBulkDelete(() => this.#invalidations.invalidate(request));
   }
@@ -354,7 +354,7 @@ export class KvService implements Reads, EngineListener {
 
   /** Returns the number of values that `invalidate` would delete at this peer. */
   async countMatches(name: string, filter: InvalidateFilter): Promise<number> {
-    const bucket = requireFeature(this.#engine, name, 'metadata', 'or delete the keys with clear');
+    const bucket = requireFeature(this.#engine, name, 'metadata', 'delete the keys with clear');
     if (bucket.policy.usesConsensus) await this.readBarrier(name);
     return this.#invalidations.count(bucket.name, filter);
   }
@@ -515,5 +515,6 @@ function toIncrementResult([result]: readonly OpResult[]): IncrementResult {
   if (!result?.entry || result.sum === undefined) {
     throw new RumeurError('INTERNAL', 'the increment returned no result');
   }
-  return { value: result.sum, ...formatWriteId(result.entry) };
+  const { sum, expiresAt, entry } = result;
+  return { value: sum, ...(expiresAt !== undefined && { expiresAt }), ...formatWriteId(entry) };
 }

@@ -68,7 +68,8 @@ const defineCounterOperation = (name: 'incr' | 'decr', summary: string, sign: 1 
     summary,
     args: [KEY, AMOUNT],
     options: pickOptions('bucket', 'ttlMs', 'expiresAt', 'min', ...COMMIT),
-    output: ({ reply, written, ackedBy }) => reply(z.strictObject({ value: z.int(), ...written, ackedBy })),
+    output: ({ reply, written, ackedBy }) =>
+      reply(z.strictObject({ value: z.int(), expiresAt: z.number().exactOptional(), ...written, ackedBy })),
     access: 'write',
     resource: 'content',
     policies: ['counter', 'leader'],

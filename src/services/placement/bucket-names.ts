@@ -3,8 +3,9 @@
  * The stored name of a shard and the name of a system bucket select nothing.
  */
 import type { Config } from '../../config/config.js';
+import { explainNewBucket } from '../../model/placement/bucket-hints.js';
 import { RumeurError } from '../../model/base/errors.js';
-import type { BucketName } from '../../model/base/ids.js';
+import { type BucketName, isBucketName } from '../../model/base/ids.js';
 import type { PlacementView } from '../../model/placement/placement-view.js';
 import { createConflictError } from '../../model/placement/conflict-error.js';
 import type { BucketDefinition } from '../../model/placement/statements.js';
@@ -129,8 +130,9 @@ export class BucketNames {
     const more = names.length > MAX_NAMES_IN_HINT ? ', ...' : '';
     const listed = names.slice(0, MAX_NAMES_IN_HINT).join(', ');
     const shownName = userName.slice(0, MAX_QUOTED_LENGTH);
+    const creation = isBucketName(userName) ? `. To add this one, ${explainNewBucket(userName, 'lww')}` : '';
     return new RumeurError('BUCKET_UNKNOWN', `unknown bucket '${shownName}'`, {
-      hint: `the buckets are: ${listed}${more}. Add one with \`bucket create\``,
+      hint: `the buckets are: ${listed}${more}${creation}`,
       ...(isDeleted && { details: { reason: 'deleted' } }),
     });
   }

@@ -120,7 +120,10 @@ function toResult(
   options: Options,
 ): TransactionResult {
   if ('rows' in outcome) {
-    const results = outcome.rows.map(({ sum, ...row }) => (sum === undefined ? row : { ...row, value: sum }));
+    // A commit in several buckets does not record the expiry of a counter, so no result has it.
+    const results = outcome.rows.map(({ sum, expiresAt: _expiresAt, ...row }) =>
+      sum === undefined ? row : { ...row, value: sum },
+    );
     return { ok: true, results };
   }
   const indexes = new Set(outcome.failed);

@@ -232,3 +232,23 @@ describe('an owner', () => {
     await holder.close();
   });
 });
+
+describe('a process with canOwn: false', () => {
+  const options = { canOwn: false, timeoutMs: 300, onWarning: () => undefined };
+
+  test('does not start the peer', async () => {
+    const refusal = errorWith('PEER_UNREACHABLE', 'canOwn: false');
+    await expect(openShared(host.config, options)).rejects.toMatchObject(refusal);
+  });
+
+  test('does not take over, and finds the next owner', async () => {
+    const first = await host.open();
+    await first.set('a', 1);
+    const worker = await openShared(host.config, options);
+    await first.close();
+    await expect(worker.get('a')).rejects.toMatchObject({ code: 'PEER_UNREACHABLE' });
+    await host.open();
+    await eventually('the worker reads again', async () => (await worker.get('a')) === 1);
+    await worker.close();
+  });
+});

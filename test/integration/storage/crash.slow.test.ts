@@ -122,6 +122,7 @@ describe('crashes and lost, restored and copied stores', () => {
     );
     await eventually('the data is recovered', async () => (await two.get('k')) === 'kept');
     await eventually('the peer is writable', async () => (await two.set('next', 1)).version !== '');
+    expect((await two.cli('doctor')).stdout).toContain('DATA_DIR_DELETED');
     await two.kill('SIGKILL');
     await two.start();
     expect(await two.get('next')).toBe(1);

@@ -102,7 +102,8 @@ export function dryRun(turn: Turn, pending: PendingState, ops: readonly LeaderOp
       entries.push(entry);
       written.set(op.key, entry);
     }
-    return { found: visible.length > 0, entry, sum };
+    const expiresAt = 'increment' in op ? meta?.expiresAt : undefined;
+    return { found: visible.length > 0, entry, sum, expiresAt };
   });
   const buildRows = (last: number): OpResultRow[] => outcomes.map((outcome) => toRow(outcome, last));
   return { entries, buildRows };
@@ -113,11 +114,13 @@ interface OpOutcome {
   /** The write of the op, if it has changed its key. */
   readonly entry: Entry | undefined;
   readonly sum: number | undefined;
+  readonly expiresAt: number | undefined;
 }
 
-function toRow({ found, entry, sum }: OpOutcome, lastIndex: number): OpResultRow {
+function toRow({ found, entry, sum, expiresAt }: OpOutcome, lastIndex: number): OpResultRow {
   const row = entry ? toWrittenRow(found, entry, lastIndex) : { found };
-  return sum === undefined ? row : { ...row, sum };
+  if (sum === undefined) return row;
+  return expiresAt === undefined ? { ...row, sum } : { ...row, sum, expiresAt };
 }
 
 function toWrittenRow(found: boolean, entry: Entry, lastIndex: number): OpResultRow {

@@ -15,6 +15,7 @@ import type { EphemeralService } from '../../ephemeral/ephemeral-service.js';
 import type { LatencyTracker } from '../../status/latency-tracker.js';
 import type { TtlTracker } from '../ttl-tracker.js';
 import type { ReaderProvider } from '../reads/reader-provider.js';
+import { explainNewBucket } from '../../../model/placement/bucket-hints.js';
 import { toUserName } from '../../../model/placement/stored-names.js';
 
 /**
@@ -81,12 +82,21 @@ export function requireFeature(
     .buckets()
     .filter(({ policy }) => policy.features.has(feature) && !policy.usesConsensus);
   const userNames = new Set(suitable.map((candidate) => toUserName(candidate.name)));
-  const names = userNames.size === 0 ? 'the config has none' : [...userNames].join(', ');
+  const hint = `${explainSuitableBucket(feature, [...userNames])}. Alternatively, ${alternative}`;
   throw new RumeurError(
     'UNSUPPORTED_BY_POLICY',
     `the bucket '${toUserName(name)}' has the policy "${bucket.policy.name}", which does not support this request`,
-    {
-      hint: `use a bucket with the policy "${RECOMMENDED_POLICY[feature]}" (${names}), ${alternative}`,
-    },
+    { hint },
   );
+}
+
+/** @param names the existing buckets that have the feature */
+function explainSuitableBucket(feature: PolicyFeature, names: readonly string[]): string {
+  const policy = RECOMMENDED_POLICY[feature];
+  // A new bucket is named after the feature.
+  const name = names[0] ?? feature;
+  const selection = `use db.bucket('${name}'), or the option --bucket ${name}`;
+  if (names.length > 0)
+    return `it needs a bucket with the policy "${policy}" (${names.join(', ')}): ${selection}`;
+  return `it needs a bucket with the policy "${policy}": ${explainNewBucket(feature, policy)}. Then ${selection}`;
 }

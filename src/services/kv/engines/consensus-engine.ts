@@ -38,7 +38,7 @@ export class ConsensusEngine implements BucketEngine {
         this.#engine,
         this.#bucket.name,
         'siblings',
-        'or write with ifVersion instead of a context',
+        'write with ifVersion instead of a context',
       );
     }
     // The ops contain no invalidation rules. The leader orders all writes, so plain deletes are enough to
@@ -49,7 +49,8 @@ export class ConsensusEngine implements BucketEngine {
   async increment(op: IncrementOp, options?: CommitOptions): Promise<IncrementResult> {
     const [row] = await this.#commit(withIdempotencyKey([op], options?.idempotencyKey), options);
     const { sum, version, timestamp } = row as Required<OpResultRow>;
-    return { value: sum, version, timestamp };
+    const expiresAt = row?.expiresAt;
+    return { value: sum, ...(expiresAt !== undefined && { expiresAt }), version, timestamp };
   }
 
   async changeSetMembers(op: SetMembersOp, idempotencyKey?: string): Promise<number> {

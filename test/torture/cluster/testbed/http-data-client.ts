@@ -1,6 +1,7 @@
 import { Agent, type IncomingMessage, request } from 'node:http';
-import { text } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
 import { type ErrorCode, RumeurError } from '../../../../src/index.js';
+import { formatValue } from '../format-value.js';
 
 const TIMEOUT_MS = 20_000;
 const agent = new Agent({ keepAlive: true, timeout: TIMEOUT_MS });
@@ -56,17 +57,19 @@ export class HttpDataClient implements DataCalls {
     const url = `${this.#url}${path}?${formatQuery(options)}`;
     const signal = AbortSignal.timeout(TIMEOUT_MS);
     let response: IncomingMessage;
-    let content: string;
+    let bytes: Buffer;
     try {
       response = await new Promise((resolve, reject) => {
         request(url, { method, headers, agent, signal }, resolve)
           .on('error', reject)
           .end(JSON.stringify(body));
       });
-      content = await text(response);
+      bytes = await buffer(response);
     } catch (error) {
       throw new RumeurError('OUTCOME_UNKNOWN', String(error));
     }
+    if (response.headers['content-type'] === 'application/octet-stream') return { value: bytes } as T;
+    const content = bytes.toString();
     const isJson = response.headers['content-type']?.includes('json');
     const reply = (isJson ? JSON.parse(content) : {}) as { code?: ErrorCode; error?: string };
     if (reply.code) throw new RumeurError(reply.code, reply.error ?? content);
@@ -74,13 +77,17 @@ export class HttpDataClient implements DataCalls {
     return reply as T;
   }
 
-  /** Returns the JSON text of each value of a bucket. */
+  /** Returns the text of each value of a bucket. */
   async readBucket(bucket: string): Promise<Map<string, string>> {
     const contents = new Map<string, string>();
     let page: { entries: { key: string; value: unknown }[]; more?: boolean; after?: string } | undefined;
     do {
       page = await this.send('GET', '/entries', { bucket, after: page?.after });
-      for (const { key, value } of page?.entries ?? []) contents.set(key, JSON.stringify(value));
+      for (const { key, value } of page?.entries ?? []) {
+        // A listing omits binary values.
+        const whole = value === undefined ? await this.get(key, { bucket }) : value;
+        contents.set(key, formatValue(whole));
+      }
     } while (page?.more);
     return contents;
   }

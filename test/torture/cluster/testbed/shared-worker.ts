@@ -3,7 +3,8 @@ import { type ConfigInput, openShared } from '../../../../src/index.js';
 
 const REPORT_AFTER_MS = 30_000;
 
-const db = await openShared(JSON.parse(String(process.argv[2])) as ConfigInput);
+const [config = '', kind] = process.argv.slice(2);
+const db = await openShared(JSON.parse(config) as ConfigInput, { canOwn: kind !== 'busy' });
 
 // The process must exit by itself after `close`.
 process.once('SIGTERM', () => {

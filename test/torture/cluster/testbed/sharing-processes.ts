@@ -9,13 +9,17 @@ import { RoutedProcess, type RoutedProcessOptions } from './routed-process.js';
 const WORKER_MODULE = fileURLToPath(new URL('./shared-worker.js', import.meta.url));
 const POLL_MS = 25;
 
-/** The processes that call `openShared` with one config: the test process and two workers. Each can take over. */
+/**
+ * The processes that call `openShared` with one config. The test process and two workers can take over. A busy
+ * worker declines to, and `replaceOwner` fails if it ever does.
+ */
 export class SharingProcesses {
   /** The database of the test process. */
   db: Database | undefined;
   readonly #config: ConfigInput;
   readonly #options: RoutedProcessOptions;
   readonly #workers = new Set<RoutedProcess>();
+  #busyWorker: RoutedProcess | undefined;
 
   constructor(config: ConfigInput, options: RoutedProcessOptions) {
     this.#config = config;
@@ -29,7 +33,11 @@ export class SharingProcesses {
   /** The workers start first, so one of them becomes the owner. */
   async start(): Promise<void> {
     await Promise.all([this.#startWorker(), this.#startWorker()]);
-    await this.#open();
+    this.#busyWorker = new RoutedProcess(
+      [WORKER_MODULE, JSON.stringify(this.#config), 'busy'],
+      this.#options,
+    );
+    await Promise.all([this.#busyWorker.started, this.#open()]);
   }
 
   /** Ends the worker that runs the peer, and starts a new one, as a process manager would. */
@@ -57,7 +65,7 @@ export class SharingProcesses {
   }
 
   async stop(signal: NodeJS.Signals): Promise<void> {
-    await this.#close();
+    await Promise.all([this.#close(), this.#busyWorker?.stop(signal)]);
     await Promise.all([...this.#workers].map((worker) => worker.stop(signal)));
   }
 

@@ -2,6 +2,7 @@ import { Readable } from 'node:stream';
 import { getConnector, runConnector, type Sink, type SinkRecord } from '../../../../src/connectors/index.js';
 import type { Database } from '../../../../src/index.js';
 import type { Choices } from '../choices.js';
+import { formatValue } from '../format-value.js';
 import { findDifferences } from '../model.js';
 import { describeError } from '../recorder.js';
 import type { PooledClient } from '../testbed/client-pool.js';
@@ -44,7 +45,7 @@ export class ConnectorWorkload implements ClusterWorkload {
           const row = `${record.bucket} ${record.key}`;
           if (record.value === undefined) this.#table.delete(row);
           else this.#table.set(row, record);
-          recorder.log(`connector ${row} is ${JSON.stringify(record.value)}`);
+          recorder.log(`connector ${row} is ${formatValue(record.value)}`);
           recorder.use(['connector']);
         }
         return Promise.resolve(undefined);
@@ -63,7 +64,7 @@ export class ConnectorWorkload implements ClusterWorkload {
       if (!bucket.startsWith('data-')) continue;
       for (const [key, value] of entries) expected.set(`${bucket} ${key}`, value);
     }
-    const copy = new Map([...this.#table].map(([row, { value }]) => [row, JSON.stringify(value)]));
+    const copy = new Map([...this.#table].map(([row, { value }]) => [row, formatValue(value)]));
     return findDifferences(copy, expected).map((text) => `wrong connector target: ${text}`);
   }
 

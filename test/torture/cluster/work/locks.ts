@@ -36,9 +36,13 @@ export function createLockWorkloads(deployment: Deployment): ClusterWorkload[] {
     const client = choose.one(deployment.clients.library);
     const options = { bucket: bucket.name, ttlMs: TTL_MS, timeoutMs: MAX_WAIT_MS, ifAvailable: true };
     const holdMs = choose.integer(0, MAX_HOLD_MS);
-    await deployment.call({ feature: 'locks', client, bucket }, 'lock', () =>
-      client.db.locks.request('job', options, (lock) => lock && hold(bucket.name, lock, holdMs)),
-    );
+    const request = (): Promise<unknown> =>
+      client.db.locks.request('job', options, (lock) => lock && hold(bucket.name, lock, holdMs));
+    const acquire = async (): Promise<unknown> => {
+      const lock = await client.db.locks.acquire('job', options);
+      return lock && hold(bucket.name, lock, holdMs).finally(() => lock.release());
+    };
+    await deployment.call({ feature: 'locks', client, bucket }, 'lock', holdMs % 2 === 0 ? request : acquire);
   }
 
   return [{ work }, { work }];

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Database, type FeedItem, RumeurError } from '../../../../src/index.js';
 import { Choices } from '../choices.js';
+import { formatValue } from '../format-value.js';
 import { findDifferences } from '../model.js';
 import { describeError } from '../recorder.js';
 import type { Deployment, LiveBucket } from '../testbed/deployment.js';
@@ -18,7 +19,7 @@ export function applyChange(copy: Map<string, string>, item: FeedItem): void {
   // Each set of the workloads has at most one member.
   const value = item.added ? [item.member] : item.value;
   if (value === undefined) copy.delete(item.key);
-  else copy.set(item.key, JSON.stringify(value));
+  else copy.set(item.key, formatValue(value));
 }
 
 class BucketReader {

@@ -1,0 +1,17 @@
+/** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.slow.test.ts follows them. */
+import type { PolicyName } from '../policies/policy.js';
+
+/** Two peers that each start alone would both become the only voter, so they must know each other. */
+export const VOTERS_ADVICE =
+  '"voters": 1 suits a single peer, or two that list each other in "peers". With more peers, set it to 3';
+
+export function formatBucketSetting(name: string, policy: PolicyName, voters?: number): string {
+  const votersField = voters === undefined ? '' : `, "voters": ${voters}`;
+  return `"buckets": { "${name}": { "policy": "${policy}"${votersField} } }`;
+}
+
+/** Returns the two ways to add a bucket. @param name a valid name, because it becomes part of a command */
+export function explainNewBucket(name: string, policy: PolicyName, voters?: number): string {
+  const command = `rumeur <config> bucket create ${name} --policy ${policy}`;
+  return `run \`${command}\`, or add ${formatBucketSetting(name, policy, voters)} to the config of each peer`;
+}
