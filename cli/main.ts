@@ -1,7 +1,8 @@
 import { RumeurError, toRumeurError } from '../src/model/base/errors.js';
 import { containsInvitation, parseArgv, type Invocation } from './argv.js';
 import { EXIT, getExitCode } from './exit-codes.js';
-import { exitOnClosedOutput, formatError, flushOutput, printDiagnostic, print } from './output.js';
+import { exitOnOutputError, formatError, flushOutput, printDiagnostic, print } from './output.js';
+import { formatFix } from './format/link-failure.js';
 import { COMMANDS } from './command-registry.js';
 import { VERSION } from '../src/model/base/package-version.js';
 import { PROGRAM_NAME } from './program-name.js';
@@ -16,7 +17,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   // Hide the invitation from the process list, where all users could read it. Setting the title overwrites
   // the arguments.
   if (argv.some(containsInvitation)) process.title = 'rumeur';
-  exitOnClosedOutput();
+  exitOnOutputError();
   const code = await runCommandLine(argv);
   await flushOutput();
   // Exit explicitly, because an open connection to a hung peer would keep the process alive.
@@ -29,10 +30,15 @@ async function runCommandLine(argv: readonly string[]): Promise<number> {
     const invocation = parseArgv(argv, defaultUrl, hasDefaultPeer());
     return await runInvocation(invocation, defaultUrl);
   } catch (thrown) {
-    const error = toRumeurError(thrown);
-    printDiagnostic(formatError(error));
-    return getExitCode(error.code);
+    return reportFailure(thrown, `${PROGRAM_NAME} <config>`);
   }
+}
+
+/** Returns the exit code. @param command the start of a command line that targets the peer, for the hint */
+function reportFailure(thrown: unknown, command: string): number {
+  const error = toRumeurError(thrown);
+  printDiagnostic(formatFix(formatError(error), command));
+  return getExitCode(error.code);
 }
 
 async function runInvocation(invocation: Invocation, defaultUrl: string | undefined): Promise<number> {
@@ -56,6 +62,8 @@ async function runInvocation(invocation: Invocation, defaultUrl: string | undefi
   const cliSession = new CliSession(invocation.config, globals, defaultUrl);
   try {
     return (await command.run({ arguments: args, options, cliSession })) ?? EXIT.done;
+  } catch (thrown) {
+    return reportFailure(thrown, cliSession.command);
   } finally {
     cliSession.close();
   }

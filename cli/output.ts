@@ -1,9 +1,28 @@
+import { fstatSync, writeFileSync } from 'node:fs';
 import { RumeurError } from '../src/model/base/errors.js';
 import { EXIT } from './exit-codes.js';
 
+let isStdoutFile: boolean | undefined;
+
+/** Writes to stdout, or exits if that fails. Returns whether stdout can accept more. */
+export function writeOutput(text: string | Uint8Array): boolean {
+  // In a worker thread, stdout has no descriptor.
+  const { fd } = process.stdout as { fd?: number };
+  if (fd === undefined) return process.stdout.write(text);
+  isStdoutFile ??= fstatSync(fd).isFile();
+  if (!isStdoutFile) return process.stdout.write(text);
+  try {
+    // `process.stdout` ignores a short write to a file, which is how a full disk first shows itself.
+    writeFileSync(fd, text);
+    return true;
+  } catch (error) {
+    return exitAfterFailedOutput(error as NodeJS.ErrnoException);
+  }
+}
+
 /** Writes a result to stdout. Resolves when stdout can accept more. */
 export async function print(text: string | Uint8Array): Promise<void> {
-  const hasRoom = process.stdout.write(text);
+  const hasRoom = writeOutput(text);
   if (!hasRoom) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
@@ -66,14 +85,17 @@ export function formatName(name: string): string {
   return needsQuotes ? escapeControlCharacters(JSON.stringify(name)) : name;
 }
 
-/** Exits cleanly when the reader closes stdout, as `| head` does. */
-export function exitOnClosedOutput(): void {
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code === 'EPIPE') process.exit(0);
-    const failure = new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error });
-    printDiagnostic(formatError(failure));
-    process.exit(EXIT.refused);
-  });
+function exitAfterFailedOutput(error: NodeJS.ErrnoException): never {
+  // The reader has closed the pipe on purpose, as `| head` does.
+  if (error.code === 'EPIPE') process.exit(0);
+  const failure = new RumeurError('INTERNAL', `cannot print: ${error.message}`, { cause: error });
+  printDiagnostic(formatError(failure));
+  process.exit(EXIT.refused);
+}
+
+/** Ends the process when stdout or stderr fails. */
+export function exitOnOutputError(): void {
+  process.stdout.on('error', exitAfterFailedOutput);
   // If stderr fails, the error cannot be reported.
   process.stderr.on('error', () => process.exit(EXIT.refused));
 }

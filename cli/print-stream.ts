@@ -2,7 +2,7 @@ import { toRumeurError } from '../src/model/base/errors.js';
 import type { Connection } from '../src/client/connection.js';
 import { isRecord } from '../src/client/connection-errors.js';
 import { pauseReading } from './connection.js';
-import { printDiagnostic } from './output.js';
+import { printDiagnostic, writeOutput } from './output.js';
 import type { CliSession } from './cli-session.js';
 import type { ItemOf, StreamName } from '../src/contract/operations/operation-map.js';
 
@@ -43,7 +43,7 @@ export async function printStream<N extends StreamName>(
     const onEvent = (body: ItemOf<N, 'raw'>): void => {
       try {
         const text = format(body);
-        if (text !== '') process.stdout.write(text);
+        if (text !== '') writeOutput(text);
         if (process.stdout.writableLength > MAX_BUFFERED_BYTES) resume ??= pauseReading(client);
       } catch (thrown) {
         reject(toRumeurError(thrown));

@@ -14,11 +14,14 @@ import {
 } from '../import-export/list-buckets.js';
 import {
   type ExportPage,
-  readJsonPages,
+  OBJECT_FORMATTER,
+  readValuePages,
   readNdjsonPages,
   type ExportSelection,
 } from '../import-export/export-pages.js';
-import { detectFormat, STDIO, type FileFormat } from '../import-export/files.js';
+import { detectFormat, STDIO } from '../import-export/files.js';
+import { getKeyField } from '../import-export/key-field.js';
+import { createRecordFormatter } from '../import-export/plain-records.js';
 import { TransferProgress, formatSeconds } from '../import-export/progress.js';
 import { pluralize } from '../../src/reporting/format.js';
 
@@ -26,19 +29,22 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdout']],
     options: [
-      ['--format <format>', 'ndjson or json (default: from the file extension; ndjson for stdout)'],
+      ['--format <format>', 'csv, json or ndjson (default: from the file extension; ndjson for stdout)'],
+      ['--key <field>', 'write plain records, which have their key in this field'],
       ['--prefix <prefix>', 'export only keys with this prefix, for example with a restricted token'],
       CONSISTENCY,
     ],
     details: `Exports all buckets except the state of connectors, or
       only the one given by --bucket. NDJSON has a header with the buckets and
       their policies, then one {"key":...,"value":...} per line with its bucket, expiry and tags. A trailer
-      lets import detect truncation. JSON is one object that maps keys to values. A JSON file holds one bucket and no
+      lets import detect truncation. JSON is one object that maps keys to values. With --key, the
+      file has only the records, as import --key reads them. JSON files and files written with --key hold one bucket and no
       metadata, and the command warns about anything left out. An existing file is replaced only after the
       export succeeds. The export is not a snapshot: each key has the value it had when it was read.`,
     examples: [
       'config1 export backup.ndjson',
       'config1 export data.json --bucket default',
+      'config1 export cities.csv --key id --prefix city:',
       'config1 export - | grep city',
     ],
   },
@@ -47,9 +53,11 @@ export const command: CommandModule = {
     const { cliSession } = context;
     const file = getArgument(context, 0);
     const format = detectFormat(file, getTextOption(context, 'format'));
+    const keyField = getKeyField(context, format);
+    const hasMetadata = format === 'ndjson' && !keyField;
     const client = await cliSession.connect();
     const { bucket: requestedBucket, consistency } = cliSession.options;
-    const buckets = await selectBuckets(client, requestedBucket, format);
+    const buckets = await selectBuckets(client, requestedBucket, hasMetadata);
     const selection: ExportSelection = {
       policies: new Map([...buckets].map(([name, { policy }]) => [name, policy])),
       prefix: getTextOption(context, 'prefix') ?? '',
@@ -62,10 +70,13 @@ export const command: CommandModule = {
     };
     const total = [...buckets.values()].reduce((sum, { keys = 0 }) => sum + keys, 0);
     const progress = new TransferProgress({ label: 'export', total });
-    const pages =
-      format === 'json'
-        ? readJsonPages(client, selection, (text) => progress.log(formatJsonWarning(text)))
-        : readNdjsonPages(client, selection);
+    const warn = (text: string): void => progress.log(formatLossWarning(text));
+    const formatter = keyField
+      ? createRecordFormatter({ format, path: file, keyField, warn })
+      : OBJECT_FORMATTER;
+    const pages = hasMetadata
+      ? readNdjsonPages(client, selection)
+      : readValuePages(client, selection, formatter, warn);
     let keys: number;
     try {
       if (file === STDIO) keys = await writeAll(pages, progress, print);
@@ -84,13 +95,14 @@ export const command: CommandModule = {
   },
 };
 
-const formatJsonWarning = (text: string): string => `warning: ${text}; --format ndjson exports everything`;
+const formatLossWarning = (text: string): string =>
+  `warning: ${text}; --format ndjson without --key exports everything`;
 
 /** @throws RumeurError `BUCKET_UNKNOWN`; `FORBIDDEN` if the export would silently miss buckets */
 async function selectBuckets(
   client: Connection,
   requestedBucket: string | undefined,
-  format: FileFormat,
+  hasMetadata: boolean,
 ): Promise<BucketSummaries> {
   const buckets = await listBuckets(client);
   if (requestedBucket === undefined && !(await canListAllBuckets(client))) {
@@ -103,17 +115,17 @@ async function selectBuckets(
     );
   }
   const userBuckets = [...buckets].filter(([name, { policy }]) => !isControlBucket(name, policy));
-  if (requestedBucket === undefined && format === 'ndjson') return new Map(userBuckets);
+  if (requestedBucket === undefined && hasMetadata) return new Map(userBuckets);
   const name = requestedBucket ?? DEFAULT_BUCKET;
   const bucket = requireBucket(buckets, name);
   const others = userBuckets.filter(([other, { keys }]) => other !== name && keys !== 0);
   if (requestedBucket === undefined && others.length > 0) {
     const omitted = others.map(([other]) => other).join(', ');
-    printDiagnostic(formatJsonWarning(`the JSON format leaves out the buckets ${omitted}`));
+    printDiagnostic(formatLossWarning(`this format leaves out the buckets ${omitted}`));
   }
-  if (format === 'json' && bucket.policy !== 'lww') {
+  if (!hasMetadata && bucket.policy !== 'lww') {
     printDiagnostic(
-      formatJsonWarning(`the JSON format does not record the policy "${bucket.policy}" of ${name}`),
+      formatLossWarning(`this format does not record the policy "${bucket.policy}" of ${name}`),
     );
   }
   return new Map([[name, bucket]]);

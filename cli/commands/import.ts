@@ -5,7 +5,7 @@ import type { Connection } from '../../src/client/connection.js';
 import { getArgument, getTextOption, type CommandContext, type CommandModule } from '../command.js';
 import { mayExceedBytes } from '../bulk-load/size-bounds.js';
 import { EXIT } from '../exit-codes.js';
-import { printDiagnostic, print } from '../output.js';
+import { escapeControlCharacters, printDiagnostic, print } from '../output.js';
 import type { CliSession } from '../cli-session.js';
 import { listBuckets, requireBucket } from '../import-export/list-buckets.js';
 import {
@@ -29,6 +29,8 @@ import {
 import { BulkLoader } from '../bulk-load/bulk-loader.js';
 import type { CallPipeline } from '../bulk-load/call-pipeline.js';
 import { createImportPipeline, ImportWriter } from '../import-export/import-writer.js';
+import { DuplicateKeys } from '../import-export/duplicate-keys.js';
+import { getKeyField, type KeyField, shorten } from '../import-export/key-field.js';
 import { readInput } from '../import-export/read-input.js';
 import { BucketMapper } from '../import-export/bucket-mapper.js';
 import { pluralize } from '../../src/reporting/format.js';
@@ -37,17 +39,25 @@ export const command: CommandModule = {
   usage: {
     arguments: [['<file>', 'the file; - is stdin']],
     options: [
-      ['--format <format>', 'ndjson or json (default: from the file extension; ndjson for stdin)'],
-      ['--strict', 'validate the whole input first, and write nothing if a line is invalid'],
+      ['--format <format>', 'csv, json or ndjson (default: from the file extension; ndjson for stdin)'],
+      ['--key <field>', 'store each record whole, under the value of this column or field'],
+      ['--prefix <prefix>', 'with --key: put this text before each key'],
+      ['--strict', 'validate the whole input first, and write nothing if a record is invalid'],
       ['--from-bucket <name>', 'import only this bucket of the file'],
     ],
-    details: `NDJSON has one {"key": ..., "value": ...} per line. JSON is one object that maps keys to values.
+    details: `With --key, the file is CSV with a header line, a JSON array of records, or one record per line. A
+      CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |. Without
+      --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys to values.
       Each record goes to the bucket that it was exported from, unless --bucket names another. Nothing is
       written if an export is truncated, or if one of its buckets is missing at the peer or has a different
-      policy. Invalid lines are reported by number and skipped, and the exit code is then 4. Numbers keep
+      policy. Invalid records are reported with their line and key, and skipped. If a key occurs twice, the last
+      record wins. The command reports such duplicates in CSV, in JSON, and with --key. After any such report, the exit code is 4.
+      Numbers keep
       their full precision. You can safely interrupt an import and run it again. Counters are set to the value
       in the file. Set members are added to the existing members.`,
     examples: [
+      'config1 import cities.csv --key id --prefix city:',
+      'config1 import users.json --key email',
       'config1 import data.ndjson',
       'config1 import data.json --strict',
       'config1 import backup.ndjson --from-bucket orders --bucket restored',
@@ -58,6 +68,10 @@ export const command: CommandModule = {
   async run(context) {
     const path = getArgument(context, 0);
     const format = detectFormat(path, getTextOption(context, 'format'));
+    const keyField = getKeyField(context, format);
+    if (!keyField && getTextOption(context, 'prefix') !== undefined) {
+      throw new RumeurError('ARGUMENT_INVALID', '--prefix needs --key', { hint: 'add --key <field>' });
+    }
     const size = path === STDIO ? undefined : await getFileSize(path);
     const { head, chunks } = await peek(readChunks(path), HEADER_PEEK_BYTES);
     if (head.length === 0) {
@@ -67,8 +81,10 @@ export const command: CommandModule = {
     }
     const isStrict = context.options['strict'] === true;
     const isExport = format === 'ndjson' && startsWithHeader(head);
-    if (!isStrict && !isExport) {
-      const job = await Import.open(context, { file: path, format, size });
+    // An export or a JSON file that is cut off or malformed changes nothing.
+    const needsCheck = isStrict || isExport || format === 'json';
+    if (!needsCheck) {
+      const job = await Import.open(context, { file: path, format, keyField, isStrict, size });
       return job.send(chunks);
     }
     // The input is read twice, once to check it and once to import it. A pipe can be read only once, so it is
@@ -77,8 +93,14 @@ export const command: CommandModule = {
     const spool = isPipe ? await spoolToFile(chunks) : undefined;
     try {
       const file = spool?.file ?? path;
-      const job = await Import.open(context, { file, format, size: await getFileSize(file) });
-      const isValid = await job.check(isStrict);
+      const job = await Import.open(context, {
+        file,
+        format,
+        keyField,
+        isStrict,
+        size: await getFileSize(file),
+      });
+      const isValid = await job.check();
       return isValid ? await job.send() : EXIT.refused;
     } finally {
       await spool?.remove();
@@ -89,6 +111,9 @@ export const command: CommandModule = {
 interface Input {
   readonly file: string;
   readonly format: FileFormat;
+  readonly keyField: KeyField | undefined;
+  /** Whether a bad record, a duplicate key or a warning must prevent the whole import. */
+  readonly isStrict: boolean;
   /** The size of the input in bytes, or `undefined` for a pipe. */
   readonly size: number | undefined;
 }
@@ -112,8 +137,11 @@ class Import {
   readonly #destination: Destination;
   readonly #pipeline: CallPipeline;
   readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
+  /** The keys that `#route` has accepted in the current pass, if each may occur only once. */
+  #keys: DuplicateKeys | undefined;
   #invalidCount = 0;
   #expiredCount = 0;
+  #duplicateCount = 0;
 
   private constructor(input: Input, destination: Destination) {
     this.#input = input;
@@ -141,13 +169,14 @@ class Import {
    * @throws RumeurError if the export is incomplete, if its buckets do not match the peer's, or if the token
    *   may not write to them
    */
-  async check(isStrict: boolean): Promise<boolean> {
+  async check(): Promise<boolean> {
+    const { isStrict } = this.#input;
     const { cliSession, client, targets } = this.#destination;
     const progress = new TransferProgress({ label: 'check', total: this.#input.size });
     const completeness = new CompletenessCheck();
     let lines = 0;
     try {
-      for await (const { entries, position } of this.#read()) {
+      for await (const { entries, position } of this.#read(progress, isStrict)) {
         for (const line of entries) {
           completeness.add(line);
           lines++;
@@ -162,9 +191,10 @@ class Import {
     completeness.checkComplete();
     // Check the token's write permission on each bucket by sending an empty batch, which writes nothing.
     for (const bucket of targets.check(completeness)) await client.call('setMany', [], { bucket });
-    if (this.#invalidCount === 0) return true;
-    printDiagnostic(`nothing was written: ${this.#formatInvalidCount()}`);
-    if (cliSession.json) await print(`${JSON.stringify({ written: 0, bad: this.#invalidCount })}\n`);
+    if (this.#isClean) return true;
+    printDiagnostic(`nothing was written: ${this.#listProblems().join(', ')}`);
+    const result = { written: 0, bad: this.#invalidCount, duplicates: this.#duplicateCount };
+    if (cliSession.json) await print(`${JSON.stringify(result)}\n`);
     return false;
   }
 
@@ -185,21 +215,43 @@ class Import {
       const result = {
         written: this.#written,
         bad: this.#invalidCount,
+        duplicates: this.#duplicateCount,
         expired: this.#expiredCount,
         seconds,
       };
       await print(`${JSON.stringify(result)}\n`);
     }
-    return this.#invalidCount === 0 ? EXIT.done : EXIT.refused;
+    return this.#isClean ? EXIT.done : EXIT.refused;
   }
 
   /**
    * Reads the input without a limit on value size. `#route` checks the size later, because the limit depends
    * on the target bucket.
+   * @param findsDuplicates whether to report the repeated keys among the records that the caller routes
    */
-  #read(chunks?: AsyncIterable<Uint8Array>): ReturnType<typeof readInput> {
-    const { file, format } = this.#input;
-    return readInput(file, format, { ...this.#destination.limits, valueBytes: Infinity }, chunks);
+  async *#read(
+    progress: TransferProgress,
+    findsDuplicates: boolean,
+    chunks?: AsyncIterable<Uint8Array>,
+  ): ReturnType<typeof readInput> {
+    const { file, format, keyField } = this.#input;
+    const limits = { ...this.#destination.limits, valueBytes: Infinity };
+    const warn = (text: string): void => {
+      if (this.#input.isStrict) this.#invalidCount++;
+      progress.log(this.#input.isStrict ? text : `warning: ${text}`);
+    };
+    // An export repeats a key for its siblings, and for the pages of a set.
+    const mayRepeatKeys = format === 'ndjson' && !keyField;
+    if (findsDuplicates && !mayRepeatKeys) this.#keys = new DuplicateKeys();
+    try {
+      yield* readInput({ file, format, keyField, limits, warn }, chunks);
+      for (const { key, line, earlierLine } of this.#keys?.list() ?? []) {
+        this.#duplicateCount++;
+        progress.log(`${formatPlace({ number: line, key })}: repeats the key of line ${earlierLine}`);
+      }
+    } finally {
+      this.#keys?.close();
+    }
   }
 
   #isExpired({ expiresAt }: ImportRecord): boolean {
@@ -208,7 +260,7 @@ class Import {
 
   async #sendAll(progress: TransferProgress, chunks: AsyncIterable<Uint8Array> | undefined): Promise<void> {
     const completeness = new CompletenessCheck();
-    for await (const { entries, position } of this.#read(chunks)) {
+    for await (const { entries, position } of this.#read(progress, true, chunks)) {
       for (const line of entries) {
         completeness.add(line);
         if (isManifest(line)) continue;
@@ -234,14 +286,17 @@ class Import {
    */
   #route(line: ParsedRecord, progress: TransferProgress): Routed | undefined {
     if (isInvalidRecord(line)) {
-      this.#report(progress, line.number, line.problem);
+      this.#report(progress, line, line.problem);
       return undefined;
     }
     if (!this.#destination.targets.isSelected(line)) return undefined;
     const routed = this.#findTarget(line);
-    if (!('problem' in routed)) return routed;
-    this.#report(progress, line.number, routed.problem);
-    return undefined;
+    if ('problem' in routed) {
+      this.#report(progress, line, routed.problem);
+      return undefined;
+    }
+    this.#keys?.add(line.key, line.number);
+    return routed;
   }
 
   #findTarget(record: ImportRecord): Routed | { readonly problem: string } {
@@ -259,7 +314,7 @@ class Import {
     return getOrCreate(this.#loaders, bucket, () => {
       const writer = new ImportWriter(this.#destination.client, bucket, policy);
       return new BulkLoader<ImportRecord>(this.#pipeline, writer, (record, error) => {
-        this.#report(progress, record.number, `${error.message} (${error.code})`);
+        this.#report(progress, record, `${error.message} (${error.code})`);
       });
     });
   }
@@ -268,28 +323,36 @@ class Import {
     return [...this.#loaders.values()].reduce((sum, { written }) => sum + written, 0);
   }
 
-  #report(progress: TransferProgress, number: number, problem: string): void {
+  #report(progress: TransferProgress, place: Place, problem: string): void {
     this.#invalidCount++;
-    progress.log(`${this.#unit} ${number}: ${problem}`);
+    progress.log(`${formatPlace(place)}: ${escapeControlCharacters(problem)}`);
   }
 
-  /**
-   * The word that user-facing messages use for one input record: `line` for NDJSON, and `member` for JSON.
-   */
-  get #unit(): string {
-    return this.#input.format === 'json' ? 'member' : 'line';
+  get #isClean(): boolean {
+    return this.#invalidCount === 0 && this.#duplicateCount === 0;
   }
 
   #summarize(seconds: number): void {
     const parts = [`${pluralize(this.#written, 'key')} written in ${formatSeconds(seconds)}`];
     if (this.#expiredCount > 0) parts.push(`${pluralize(this.#expiredCount, 'expired key')} skipped`);
-    if (this.#invalidCount > 0) parts.push(`${this.#formatInvalidCount()} skipped`);
-    printDiagnostic(parts.join(', '));
+    printDiagnostic([...parts, ...this.#listProblems()].join(', '));
   }
 
-  #formatInvalidCount(): string {
-    return pluralize(this.#invalidCount, `bad ${this.#unit}`);
+  #listProblems(): string[] {
+    const problems: string[] = [];
+    const unit = this.#input.format === 'ndjson' ? 'bad line' : 'bad record';
+    const outcome = this.#input.isStrict ? '' : ' skipped';
+    if (this.#invalidCount > 0) problems.push(pluralize(this.#invalidCount, unit) + outcome);
+    if (this.#duplicateCount > 0) problems.push(pluralize(this.#duplicateCount, 'duplicate key'));
+    return problems;
   }
+}
+
+type Place = Pick<ParsedRecord, 'number' | 'key'>;
+
+function formatPlace({ number, key }: Place): string {
+  if (key === undefined) return `line ${number}`;
+  return escapeControlCharacters(`line ${number}, key ${JSON.stringify(shorten(key))}`);
 }
 
 /** Keys expire by the time of the cluster, and the local clock may be wrong. Every token may call `whoami`. */

@@ -1,6 +1,6 @@
 import { printStream } from '../print-stream.js';
 import { getTextOption, type CommandModule } from '../command.js';
-import { printDiagnostic, warnIfPattern, formatName } from '../output.js';
+import { printDiagnostic, warnIfPattern, formatName, writeOutput } from '../output.js';
 import { JsonText, renderJson } from '../../src/contract/value-codec.js';
 import type { ItemOf } from '../../src/contract/operations/operation-map.js';
 
@@ -67,7 +67,7 @@ export const command: CommandModule = {
           printDiagnostic('the peer cannot resume this watch: changes were missed; continuing from now');
         } else {
           printDiagnostic('the peer cannot resume this watch: printing all values again');
-          process.stdout.write(cliSession.json ? '{"reset":true}\n' : 'reset\n');
+          writeOutput(cliSession.json ? '{"reset":true}\n' : 'reset\n');
         }
         return false;
       },

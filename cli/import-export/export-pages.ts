@@ -108,45 +108,67 @@ async function formatRow({ client, options, bucket }: Source, row: EntryRow): Pr
   return [formatRecord({ bucket, key, expiresAt, tags, value })];
 }
 
-const DROPPED_BY_JSON = [
+const DROPPED_METADATA = [
   ['expiresAt', 'the expiry times'],
   ['tags', 'the tags'],
   ['siblings', 'the concurrent values'],
 ] as const;
 
+/** The syntax of a file that has values without their metadata. */
+export interface ValueFormatter {
+  readonly start: string;
+  readonly separator: string;
+  readonly end: string;
+  /** The end of a file without values. */
+  readonly emptyEnd: string;
+  /** @param value JSON text */
+  format(key: string, value: string): string;
+}
+
+/** One JSON object that maps keys to values. */
+export const OBJECT_FORMATTER: ValueFormatter = {
+  start: '{',
+  separator: ',',
+  end: '\n}\n',
+  emptyEnd: '}\n',
+  format: (key, value) => `\n${JSON.stringify(key)}:${removeLineBreaks(value)}`,
+};
+
 /**
- * Yields the text of one JSON object that maps keys to values. The selection must contain a single bucket.
+ * Yields the text of a file without metadata. The selection must contain a single bucket.
  * @param warn called once for each kind of metadata that the format drops
- * @throws RumeurError `VALUE_INVALID` for a binary value
+ * @throws RumeurError `VALUE_INVALID` for a binary value, and the errors of the formatter
  */
-export async function* readJsonPages(
+export async function* readValuePages(
   client: Connection,
   { policies, prefix, readOptions }: ExportSelection,
+  formatter: ValueFormatter,
   warn: (text: string) => void,
 ): AsyncGenerator<ExportPage> {
   const [bucket = DEFAULT_BUCKET] = policies.keys();
-  const unreported = new Map(DROPPED_BY_JSON);
+  const unreported = new Map(DROPPED_METADATA);
   const options = { bucket, ...readOptions(bucket), raw: true, prefix } as const;
   let isEmpty = true;
-  yield { keys: 0, text: '{' };
+  yield { keys: 0, text: formatter.start };
   for await (const page of listPages(client, 'entries', [], options)) {
     const rows = page.filter(isExported);
     if (rows.length === 0) continue;
     for (const [field, description] of unreported) {
       const row = rows.find((candidate) => candidate[field] !== undefined);
       if (!row) continue;
-      warn(`the JSON format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
+      warn(`this format drops ${description} of keys such as ${JSON.stringify(row.key)}`);
       unreported.delete(field);
     }
-    const separator = isEmpty ? '\n' : ',\n';
-    yield { keys: rows.length, text: separator + rows.map(formatProperty).join(',\n') };
+    const texts = rows.map((row) => formatter.format(row.key, requireJson(row)));
+    const separator = isEmpty ? '' : formatter.separator;
+    yield { keys: rows.length, text: separator + texts.join(formatter.separator) };
     isEmpty = false;
   }
-  yield { keys: 0, text: isEmpty ? '}\n' : '\n}\n' };
+  yield { keys: 0, text: isEmpty ? formatter.emptyEnd : formatter.end };
 }
 
-function formatProperty({ key, value }: EntryRow): string {
-  if (value !== undefined) return `${JSON.stringify(key)}:${removeLineBreaks(value)}`;
-  const message = `${JSON.stringify(key)} holds bytes, which the JSON format cannot store`;
-  throw new RumeurError('VALUE_INVALID', message, { hint: 'use --format ndjson' });
+function requireJson({ key, value }: EntryRow): string {
+  if (value !== undefined) return value;
+  const message = `${JSON.stringify(key)} holds bytes, which this format cannot store`;
+  throw new RumeurError('VALUE_INVALID', message, { hint: 'use --format ndjson without --key' });
 }

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { fileError } from '../../src/backup/targets/atomic-file.js';
 import { RumeurError } from '../../src/model/base/errors.js';
 
-const FORMATS = ['ndjson', 'json'] as const;
+const FORMATS = ['ndjson', 'json', 'csv'] as const;
 export type FileFormat = (typeof FORMATS)[number];
 
 /** The file name that means stdin or stdout. */
@@ -18,14 +18,15 @@ export function detectFormat(file: string, named: string | undefined): FileForma
     const format = FORMATS.find((candidate) => candidate === named);
     if (format !== undefined) return format;
     throw new RumeurError('ARGUMENT_INVALID', `unknown format ${JSON.stringify(named)}`, {
-      hint: 'use --format ndjson or --format json',
+      hint: 'use --format ndjson, --format json or --format csv',
     });
   }
   const extension = extname(file).toLowerCase();
   if (extension === '.json') return 'json';
+  if (extension === '.csv' || extension === '.tsv') return 'csv';
   if (file === STDIO || extension === '.ndjson' || extension === '.jsonl') return 'ndjson';
   throw new RumeurError('ARGUMENT_INVALID', `cannot detect the format of ${file} from its extension`, {
-    hint: 'add --format ndjson (one {"key": ..., "value": ...} per line) or --format json (one object)',
+    hint: 'add --format ndjson (one record per line), --format json or --format csv',
   });
 }
 

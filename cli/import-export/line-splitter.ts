@@ -10,7 +10,7 @@ export interface InputLine {
 }
 
 /** The maximum line size. It is large enough for the escaped form of any value that a peer accepts. */
-const MAX_LINE_BYTES = 64 * 2 ** 20;
+export const MAX_LINE_BYTES = 64 * 2 ** 20;
 const NEWLINE = 0x0a;
 const BYTE_ORDER_MARK = '\uFEFF';
 

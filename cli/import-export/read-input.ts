@@ -1,63 +1,102 @@
-import { buffer } from 'node:stream/consumers';
 import type { ValueLimits } from '../../src/contract/key-value-validation.js';
 import { RumeurError } from '../../src/model/base/errors.js';
+import { CsvReader } from './csv-reader.js';
 import { readChunks, type FileFormat } from './files.js';
-import { type ExportManifest, parseManifestLine } from './manifest.js';
+import { JsonSplitter } from './json-splitter.js';
+import { type KeyField, parsePlainRecord } from './key-field.js';
 import { LineSplitter, type InputLine } from './line-splitter.js';
-import { parseLine, parseObject, type ParsedRecord } from './record-format.js';
+import { type ExportManifest, parseManifestLine } from './manifest.js';
+import { parseLine, parseMember, type ParsedRecord } from './record-format.js';
+
+type Entries = Iterable<ParsedRecord | ExportManifest>;
+
+export interface InputOptions {
+  readonly file: string;
+  readonly format: FileFormat;
+  /** Present if the file has plain records. */
+  readonly keyField: KeyField | undefined;
+  readonly limits: ValueLimits;
+  readonly warn: (text: string) => void;
+}
 
 /** A group of parsed records, and the number of input bytes read so far. */
 export interface InputChunk {
-  readonly entries: Iterable<ParsedRecord | ExportManifest>;
+  readonly entries: Entries;
   readonly position: number;
 }
 
+/** Parses one format. Each method returns the records that are complete. */
+interface RecordReader {
+  push(chunk: Uint8Array): Entries;
+  end(): Entries;
+}
+
 /**
- * Parses a file or stdin. NDJSON is streamed in bounded memory, and JSON is read whole.
+ * Parses a file or stdin in bounded memory.
  * @param chunks the content, if the caller has already opened the file
+ * @throws RumeurError `ARGUMENT_INVALID` or `VALUE_INVALID` if the rest of the input cannot be read
  */
 export async function* readInput(
-  file: string,
-  format: FileFormat,
-  limits: ValueLimits,
-  chunks: AsyncIterable<Uint8Array> = readChunks(file),
+  options: InputOptions,
+  chunks: AsyncIterable<Uint8Array> = readChunks(options.file),
 ): AsyncGenerator<InputChunk> {
-  if (format === 'json') {
-    const bytes = await buffer(chunks);
-    yield { entries: parseJsonObject(file, bytes, limits), position: bytes.length };
-    return;
-  }
-  const splitter = new LineSplitter();
+  const reader = createReader(options);
   let position = 0;
   for await (const chunk of chunks) {
     position += chunk.length;
-    yield { entries: parseLines(splitter.push(chunk), limits), position };
+    yield { entries: reader.push(chunk), position };
   }
-  yield { entries: parseLines(splitter.end(), limits), position };
+  yield { entries: reader.end(), position };
 }
 
-function* parseLines(
-  lines: readonly InputLine[],
-  limits: ValueLimits,
-): Generator<ParsedRecord | ExportManifest> {
-  for (const { number, text, problem } of lines) {
-    if (text === undefined) yield { number, problem: problem ?? 'unreadable' };
-    else yield parseManifestLine(number, text) ?? parseLine(number, text, limits);
-  }
+function createReader(options: InputOptions): RecordReader {
+  const { format, keyField, limits, warn } = options;
+  if (format === 'json') return createJsonReader(options);
+  if (format === 'csv' && keyField) return new CsvReader(keyField, limits, warn);
+  return createSplittingReader(new LineSplitter(), (number, text) => {
+    if (!keyField) return parseManifestLine(number, text) ?? parseLine(number, text, limits);
+    try {
+      return parsePlainRecord(number, text, keyField, limits);
+    } catch (error) {
+      return { number, problem: (error as SyntaxError).message };
+    }
+  });
 }
 
-function parseJsonObject(file: string, bytes: Uint8Array, limits: ValueLimits): ParsedRecord[] {
-  try {
-    return parseObject(new TextDecoder('utf-8', { fatal: true }).decode(bytes), limits);
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new RumeurError(
-      'ARGUMENT_INVALID',
-      `${file} is not a JSON object that maps keys to values: ${reason}`,
-      {
+function createSplittingReader(
+  splitter: Pick<LineSplitter, 'push' | 'end'>,
+  parse: (number: number, text: string) => ParsedRecord | ExportManifest,
+): RecordReader {
+  function* parseAll(lines: readonly InputLine[]): Entries {
+    for (const { number, text, problem = 'unreadable' } of lines) {
+      yield text === undefined ? { number, problem } : parse(number, text);
+    }
+  }
+  return { push: (chunk) => parseAll(splitter.push(chunk)), end: () => parseAll(splitter.end()) };
+}
+
+/** A syntax error ends the input, because the start of the next item is then unknown. */
+function createJsonReader({ file, keyField, limits }: InputOptions): RecordReader {
+  const reader = createSplittingReader(new JsonSplitter(keyField ? '[' : '{'), (number, text) => {
+    try {
+      return keyField ? parsePlainRecord(number, text, keyField, limits) : parseMember(number, text, limits);
+    } catch (cause) {
+      throw new SyntaxError(`the item in line ${number} is invalid: ${(cause as Error).message}`, { cause });
+    }
+  });
+  const expected = keyField ? 'a JSON array of records' : 'a JSON object that maps keys to values';
+  const withFormatError = (step: () => Entries): Entries => {
+    try {
+      return [...step()];
+    } catch (cause) {
+      throw new RumeurError('ARGUMENT_INVALID', `${file} is not ${expected}: ${(cause as Error).message}`, {
         cause,
-        hint: 'if the file has one {"key": ..., "value": ...} per line, add --format ndjson',
-      },
-    );
-  }
+        hint: 'an array needs --key <field>, an object needs no option, and one record per line needs --format ndjson',
+      });
+    }
+  };
+  return {
+    push: (chunk) => withFormatError(() => reader.push(chunk)),
+    end: () => withFormatError(() => reader.end()),
+  };
 }

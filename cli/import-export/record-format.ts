@@ -8,7 +8,6 @@ import {
   findDuplicateName,
   listProperties,
   stringifiesTo,
-  validateAndCompact,
 } from '../../src/contract/json-text.js';
 import { mayExceedValueLimits } from '../bulk-load/size-bounds.js';
 
@@ -34,6 +33,8 @@ export interface ImportRecord {
 /** A record that cannot be imported, with the reason. */
 interface InvalidRecord {
   readonly number: number;
+  /** Absent if the record has no readable key. */
+  readonly key?: string | undefined;
   readonly problem: string;
 }
 
@@ -46,8 +47,15 @@ export function parseLine(number: number, text: string, limits: ValueLimits): Pa
   try {
     return validateRecord(parseRecord(number, text), limits);
   } catch (thrown) {
-    return { number, problem: toRumeurError(thrown).message };
+    return { number, key: findKey(text), problem: toRumeurError(thrown).message };
   }
+}
+
+function findKey(invalidLine: string): string | undefined {
+  if (!isJson(invalidLine)) return undefined;
+  const parsed: unknown = JSON.parse(invalidLine);
+  const key = isRecord(parsed) ? parsed['key'] : undefined;
+  return typeof key === 'string' ? key : undefined;
 }
 
 /** Checks a record against the limits. A string `value` must already be valid JSON. */
@@ -57,7 +65,7 @@ export function validateRecord(record: ImportRecord, limits: ValueLimits): Parse
     if (mayExceedValueLimits(record.value, limits)) encodeRaw(record.value, limits);
     return record;
   } catch (thrown) {
-    return { number: record.number, problem: toRumeurError(thrown).message };
+    return { number: record.number, key: record.key, problem: toRumeurError(thrown).message };
   }
 }
 
@@ -102,7 +110,7 @@ function parseRecord(number: number, text: string): ImportRecord {
   const parsed: unknown = JSON.parse(text);
   if (!isRecord(parsed)) throw new Error('not an object with "key" and "value"');
   const { value, base64, ...fields } = parsed;
-  if (fields['key'] === undefined) throw new Error('missing "key"');
+  if (fields['key'] === undefined) throw new Error('missing "key" (to use another field, add --key <field>)');
   if (value === undefined && base64 === undefined) throw new Error('missing "value"');
   for (const name of Object.keys(fields)) {
     const field = FIELDS.get(name);
@@ -138,15 +146,12 @@ function decodeBytes(json: string): Uint8Array {
   throw new Error('"base64" must be a valid base64 string');
 }
 
-/** Parses a JSON object that maps keys to values. @throws Error if the text is not a JSON object */
-export function parseObject(text: string, limits: ValueLimits): ParsedRecord[] {
-  const json = validateAndCompact(text);
-  if (!json.startsWith('{')) throw new Error('the top-level value must be an object');
-  const seen = new Set<string>();
-  return listProperties(json).map(([key, value], index) => {
-    const number = index + 1;
-    if (seen.has(key)) return { number, problem: `the key ${JSON.stringify(key)} occurs twice` };
-    seen.add(key);
-    return validateRecord({ number, key, value }, limits);
-  });
+/** Parses one `"key": value` of a JSON object. @throws SyntaxError */
+export function parseMember(number: number, text: string, limits: ValueLimits): ParsedRecord {
+  const json = `{${text}}`;
+  JSON.parse(json);
+  const [member] = listProperties(compactJson(json));
+  if (!member) throw new SyntaxError('a member is missing');
+  const [key, value] = member;
+  return validateRecord({ number, key, value }, limits);
 }

@@ -1,7 +1,7 @@
 import { findShard } from '../../src/model/base/find-shard.js';
 import type { Policy } from '../../src/model/policies/policy.js';
 import { splitSetMemberKey } from '../../src/model/policies/set.js';
-import { KeySorter } from './key-sorter.js';
+import { KeySorter } from '../bulk-load/key-sorter.js';
 import type { RestorePlan } from './restore-plan.js';
 
 interface Shard {

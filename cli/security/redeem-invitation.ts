@@ -1,5 +1,9 @@
+import { ADDRCONFIG } from 'node:dns';
+import { lookup } from 'node:dns/promises';
 import { writeFile } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
 import { hostname } from 'node:os';
+import { urlToHttpOptions } from 'node:url';
 import type { Connection } from '../../src/client/connection.js';
 import { CONFIG_ID } from '../../src/model/placement/stored-names.js';
 import { RumeurError, toRumeurError } from '../../src/model/base/errors.js';
@@ -20,7 +24,8 @@ import { DEFAULT_CONFIG_FILE } from '../find-default-config.js';
 import { withKeyring } from './with-keyring.js';
 import { isSecure } from '../../src/config/security-mode.js';
 
-const WILDCARD_HOST = '0.0.0.0';
+const IPV4_WILDCARD = '0.0.0.0';
+const IPV6_WILDCARD = '::';
 const DEFAULT_PORT = 3001;
 const FIRST_UNPRIVILEGED_PORT = 1024;
 
@@ -129,14 +134,24 @@ async function draftConfig(url: string): Promise<ConfigInput> {
   const inviterPort = Number(new URL(url).port);
   const firstPort = inviterPort < FIRST_UNPRIVILEGED_PORT ? DEFAULT_PORT : inviterPort;
   const [shortHostname = 'peer'] = /^[\w-]{1,64}/.exec(hostname()) ?? [];
+  const host = await chooseHost(url);
   return new EnvironmentOverrides(process.env, { isOnlySource: false }).applyTo({
     name: shortHostname,
-    host: WILDCARD_HOST,
-    port: await findNextFreePort(firstPort, WILDCARD_HOST),
+    host,
+    port: await findNextFreePort(firstPort, host),
     // Use a fixed directory instead of one named after the peer. The peer's name may change, and another
     // config on this machine may use the same name.
     dataDir: '.rumeur/rumeur',
   }) as ConfigInput;
+}
+
+/** If this machine reaches the inviter only over IPv6, the other peers will dial it over IPv6 too. */
+async function chooseHost(inviterUrl: string): Promise<string> {
+  const name = urlToHttpOptions(new URL(inviterUrl)).hostname ?? '';
+  // If the name does not resolve, the join reports that.
+  const addresses = await lookup(name, { all: true, hints: ADDRCONFIG }).catch(() => []);
+  const isIpv6Only = addresses.length > 0 && addresses.every(({ address }) => isIPv6(address));
+  return isIpv6Only ? IPV6_WILDCARD : IPV4_WILDCARD;
 }
 
 /** Returns the inviter's bucket configs, without settings that do not apply on this machine. */

@@ -25,7 +25,7 @@ const MANIFEST = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as
   object
 >;
 const SUBPATHS = Object.keys(MANIFEST.exports).filter((path) => path !== './package.json');
-const MAX_FILES = 620;
+const MAX_FILES = 600;
 const MAX_UNPACKED_BYTES = 11_500_000;
 
 /**
@@ -107,7 +107,6 @@ describe('the package', () => {
     expect(top(packed)).toEqual(
       [
         'CHANGELOG.md',
-        'CONTRIBUTING.md',
         'deploy',
         ...(existsSync(join(ROOT, 'examples')) ? ['examples'] : []),
         'LICENSE',
@@ -130,7 +129,7 @@ describe('the package', () => {
       expect.arrayContaining(['console/worker.js.gz', 'console/LICENSES.txt', 'bin/LICENSES.txt']),
     );
     const developmentFiles = packed.filter((path) =>
-      /test(?!ing\.md)|\.tsbuildinfo|bench\/|\.vitepress|\.rumeur/.test(path),
+      /test(?!ing\.md)|\.tsbuildinfo|bench\/|internals\/|\.vitepress|\.rumeur/.test(path),
     );
     expect(developmentFiles).toEqual([]);
   });

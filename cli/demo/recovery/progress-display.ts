@@ -1,5 +1,6 @@
 import { MultiBar, type SingleBar } from 'cli-progress';
 import { pc } from '../../format/colors.js';
+import { writeOutput } from '../../output.js';
 
 const FORMAT = '{name} {bar} {percentage}%  {keys} keys  {note}';
 /** Interval between progress lines when stderr is not a terminal. */
@@ -43,7 +44,7 @@ export class ProgressDisplay {
       // if the bars are stopped first.
       this.#multi.update();
     } else {
-      process.stdout.write(`${text}\n`);
+      writeOutput(`${text}\n`);
     }
   }
 

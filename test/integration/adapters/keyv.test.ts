@@ -1,7 +1,22 @@
-import { afterAll } from '@jest/globals';
+/** test/system/stacks/keyv.long.test.ts runs the official test suite. */
+import { afterAll, expect, test } from '@jest/globals';
+import Keyv from 'keyv';
 import { Peer } from '../../../src/index.js';
-import { describeKeyv } from './keyv.suite.js';
+import { RumeurKeyvStore } from '../../../src/integrations/keyv.js';
+import { eventually } from '../../tools/eventually.js';
 
-const peer = await Peer.open({ port: 0, log: { level: 'silent' } });
+const peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
 afterAll(() => peer.close());
-describeKeyv(peer);
+const cache = new Keyv({ store: new RumeurKeyvStore(peer) });
+
+test('stores a value in the bucket', async () => {
+  await cache.set('city', { name: 'Lyon' });
+  expect(await cache.get('city')).toEqual({ name: 'Lyon' });
+  expect(await peer.has('keyv:city')).toBe(true);
+});
+
+test('an expired value is also removed from the bucket', async () => {
+  const ttlMs = 20;
+  await cache.set('short', 1, ttlMs);
+  await eventually('the value has expired', async () => !(await peer.has('keyv:short')));
+});

@@ -276,7 +276,7 @@ describe('without a peer', () => {
       /cannot use both --string and --json-value/,
     ],
     [['config1', 'addPeer', 'nohost'], 2, /no port/],
-    [['config1', 'import', 'data.csv'], 2, /cannot detect the format/],
+    [['config1', 'import', 'data.xlsx'], 2, /cannot detect the format/],
     [['config1', 'import', 'missing.ndjson'], 2, /no such file/],
     [['config1', 'get', 'k', '--timeout', 'soon'], 2, /--timeout must be .* "soon"/],
     [['--url', 'ftp://x', 'get', 'k'], 2, /ftp/],

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { lstat, mkdir, readdir, readFile, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -32,6 +32,7 @@ describe('import and export', () => {
     for (const name of ['trip', 'ends', 'bad', 'strict', 'json', 'stdin', 'pipe', 'limits', 'raw', 'raw2']) {
       buckets[name] = {};
     }
+    for (const name of ['csv', 'array', 'duplicates', 'full']) buckets[name] = {};
     for (const policy of ['counter', 'set', 'siblings', 'fww'] as const) {
       for (const name of [policy, `${policy}2`]) buckets[name] = { policy };
     }
@@ -123,7 +124,7 @@ describe('import and export', () => {
       'limits',
     ]);
     expect(code).toBe(4);
-    expect(stderr).toMatch(/^line 7: .*TOO_LARGE/m);
+    expect(stderr).toMatch(/^line 7, key "large": .*TOO_LARGE/m);
     expect((await run('keys', '--bucket', 'limits')).stdout).toBe('one\nthree\n');
   });
 
@@ -164,6 +165,46 @@ describe('import and export', () => {
     const empty = await run('export', '-', '--format', 'json', '--bucket', 'pipe');
     expect(empty.stdout).toBe('{}\n');
   });
+
+  test.each([
+    ['csv', 'csv', 'id,zip,note\n1,01234,"a, ""b""\nc"\n2,,é\n'],
+    ['array', 'json', '[\n{"id":1,"price":1.10},\n{"id":"b","tags":["x"]}\n]\n'],
+  ])('export returns the %s file that import has read', async (bucket, extension, text) => {
+    const options = ['--key', 'id', '--prefix', 'city:', '--bucket', bucket];
+    await writeFile(path(`in.${extension}`), text);
+    expect(await run('import', path(`in.${extension}`), ...options)).toMatchObject({ code: 0 });
+    expect(await run('get', 'city:1', '--bucket', bucket)).toMatchObject({ code: 0 });
+    expect(await run('export', path(`out.${extension}`), ...options)).toMatchObject({ code: 0 });
+    expect(await readFile(path(`out.${extension}`), 'utf8')).toBe(text);
+    // Without the prefix, the file would lose a part of each key.
+    const lossy = await run('export', path(`out.${extension}`), '--key', 'id', '--bucket', bucket);
+    expect(lossy.stderr).toContain('"city:1" does not have its key in the field "id"');
+  });
+
+  test('names duplicate keys and oversized records, and keeps the last record of a key', async () => {
+    await writeFile(path('twice.csv'), `id,n\na,1\natlas,${'x'.repeat(2000)}\na,2\n`);
+    const args = ['import', path('twice.csv'), '--key', 'id', '--bucket', 'duplicates'];
+    expect((await run(...args, '--strict')).stderr).toContain(
+      'nothing was written: 1 bad record, 1 duplicate key',
+    );
+    const { code, stderr } = await run(...args);
+    expect(code).toBe(4);
+    expect(stderr).toMatch(/^line 3, key "atlas": /m);
+    expect(stderr).toContain('line 4, key "a": repeats the key of line 2');
+    expect(await exportRecords('duplicates')).toBe('{"key":"a","value":{"id":"a","n":"2"}}\n');
+  });
+
+  test.each(['get page', 'export -'])(
+    '%s fails if its output file cannot hold everything',
+    async (command) => {
+      await run('set', 'page', 'x'.repeat(1500), '--bucket', 'full');
+      // The limit of one block stands in for a full disk.
+      const script = `ulimit -f 1; exec "$0" "$1" "$2" ${command} --bucket full > "$3"`;
+      const result = spawnSync('sh', ['-c', script, process.execPath, CLI, peer.config, path('short.txt')]);
+      expect(result.status).toBe(4);
+      expect(String(result.stderr)).toContain('cannot print: EFBIG');
+    },
+  );
 
   test('imports from stdin, and an export exits cleanly when its reader closes the pipe', async () => {
     const lines = Array.from(

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { KeySorter } from '../../../cli/restore/key-sorter.js';
+import { KeySorter } from '../../../cli/bulk-load/key-sorter.js';
 import { RestoreJob } from '../../../cli/restore/restore-job.js';
 import type { RestorePlan } from '../../../cli/restore/restore-plan.js';
 import { readHeader } from '../../../src/backup/format/read-backup.js';

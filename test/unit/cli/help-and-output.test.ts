@@ -358,8 +358,8 @@ test('detects the format of a file', () => {
     'json',
   ]);
   expect(detectFormat('a.json', 'ndjson')).toBe('ndjson');
-  expect(() => detectFormat('a.csv', undefined)).toThrow(/cannot detect the format/);
-  expect(() => detectFormat('a.json', 'csv')).toThrow(/unknown format/);
+  expect(() => detectFormat('a.xlsx', undefined)).toThrow(/cannot detect the format/);
+  expect(() => detectFormat('a.json', 'xml')).toThrow(/unknown format/);
 });
 
 test('reduces a JSON log line to its message, and keeps other lines', () => {

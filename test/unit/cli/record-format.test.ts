@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc, { anyCharacter } from '../../tools/properties.js';
-import { isInvalidRecord, parseLine, parseObject } from '../../../cli/import-export/record-format.js';
+import { parseLine } from '../../../cli/import-export/record-format.js';
 
 const LIMITS = { valueBytes: 100, valueDepth: 3 };
 
@@ -70,31 +70,5 @@ describe('parseLine', () => {
         },
       ),
     );
-  });
-});
-
-describe('parseObject', () => {
-  test('keeps order, digits and __proto__', () => {
-    expect(parseObject('{ "b": 1.10, "1": [ ], "__proto__": "x" }', LIMITS)).toEqual([
-      { number: 1, key: 'b', value: '1.10' },
-      { number: 2, key: '1', value: '[]' },
-      { number: 3, key: '__proto__', value: '"x"' },
-    ]);
-  });
-
-  test('reports each invalid member separately', () => {
-    const parsed = parseObject('{"a":1,"":2,"a":3,"c":{"d":1,"d":2},"e":5}', LIMITS);
-    const outcomes = parsed.map((record) => (isInvalidRecord(record) ? record.problem : record.key));
-    expect(outcomes).toEqual([
-      'a',
-      expect.stringContaining('must not be empty'),
-      'the key "a" occurs twice',
-      'c',
-      'e',
-    ]);
-  });
-
-  test.each(['[]', '1', '', '{"a":1', 'null'])('rejects %j', (text) => {
-    expect(() => parseObject(text, LIMITS)).toThrow();
   });
 });

@@ -36,7 +36,7 @@ export class KeySorter {
     try {
       this.#writeRun(this.#keys.sort(compareUtf8));
     } catch (cause) {
-      const message = `cannot sort the keys of the backup in ${tmpdir()}: ${toRumeurError(cause).message}`;
+      const message = `cannot sort the keys in ${tmpdir()}: ${toRumeurError(cause).message}`;
       throw new RumeurError('DISK_FAILED', message, {
         cause,
         hint: 'set TMPDIR to a directory with free space',
@@ -48,7 +48,7 @@ export class KeySorter {
 
   #writeRun(keys: readonly string[]): void {
     if (this.#file === undefined) {
-      const path = join(tmpdir(), `rumeur-restore-${randomUUID()}`);
+      const path = join(tmpdir(), `rumeur-keys-${randomUUID()}`);
       this.#file = openSync(path, 'ax+', PRIVATE_FILE_MODE);
       unlinkSync(path);
     }

@@ -1,0 +1,57 @@
+/** Files of plain records, such as CSV rows. A whole record is a value, and one of its fields gives the key. */
+import { compactJson, getPropertyText } from '../../src/contract/json-text.js';
+import type { ValueLimits } from '../../src/contract/key-value-validation.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import { type CommandContext, getTextOption } from '../command.js';
+import type { FileFormat } from './files.js';
+import { type ParsedRecord, validateRecord } from './record-format.js';
+
+/** The options `--key` and `--prefix`. The key of a record is the prefix, followed by the field's value. */
+export interface KeyField {
+  readonly name: string;
+  readonly prefix: string;
+}
+
+/** @throws RumeurError `ARGUMENT_INVALID` if the format needs `--key` */
+export function getKeyField(context: CommandContext, format: FileFormat): KeyField | undefined {
+  const name = getTextOption(context, 'key');
+  if (name !== undefined) return { name, prefix: getTextOption(context, 'prefix') ?? '' };
+  if (format !== 'csv') return undefined;
+  throw new RumeurError('ARGUMENT_INVALID', 'a CSV file needs a key column', {
+    hint: 'add --key <column>, with the name of a column whose values are unique',
+  });
+}
+
+/**
+ * Returns the key of a record, if its field is a number or a non-empty string.
+ * @param json valid JSON
+ */
+export function readKey(json: string, { name, prefix }: KeyField): string | undefined {
+  if (!json.startsWith('{')) return undefined;
+  const field = getPropertyText(json, name)?.trim() ?? '';
+  // Use the number's text, because parsing could round it.
+  if (/^-?\d/.test(field)) return prefix + field;
+  if (!field.startsWith('"') || field === '""') return undefined;
+  return prefix + (JSON.parse(field) as string);
+}
+
+/** Parses an item of a JSON array, or a line of NDJSON. @throws SyntaxError */
+export function parsePlainRecord(
+  number: number,
+  text: string,
+  field: KeyField,
+  limits: ValueLimits,
+): ParsedRecord {
+  JSON.parse(text);
+  const value = compactJson(text);
+  const key = readKey(value, field);
+  if (key !== undefined) return validateRecord({ number, key, value }, limits);
+  const problem = `no string or number in the field ${JSON.stringify(field.name)} of ${shorten(value)}`;
+  return { number, problem };
+}
+
+const MAX_QUOTED_CHARACTERS = 80;
+
+/** Shortens input for a message. */
+export const shorten = (text: string): string =>
+  text.length > MAX_QUOTED_CHARACTERS ? `${text.slice(0, MAX_QUOTED_CHARACTERS)}…` : text;

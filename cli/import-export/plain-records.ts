@@ -1,0 +1,80 @@
+/** Formats the values of a bucket as the plain records that `import --key` reads. */
+import Papa from 'papaparse';
+import { listProperties } from '../../src/contract/json-text.js';
+import { RumeurError } from '../../src/model/base/errors.js';
+import type { ValueFormatter } from './export-pages.js';
+import type { FileFormat } from './files.js';
+import { type KeyField, readKey } from './key-field.js';
+import { removeLineBreaks } from './record-format.js';
+
+interface RecordFile {
+  readonly format: FileFormat;
+  /** Its extension selects the delimiter of CSV. */
+  readonly path: string;
+  readonly keyField: KeyField;
+  /** Called once if the format changes a value. */
+  readonly warn: (text: string) => void;
+}
+
+const NO_BRACKETS = { start: '', separator: '', end: '', emptyEnd: '' };
+const ARRAY_BRACKETS = { start: '[', separator: ',', end: '\n]\n', emptyEnd: ']\n' };
+
+export function createRecordFormatter(file: RecordFile): ValueFormatter {
+  if (file.format === 'csv') return createCsvFormatter(file);
+  const isArray = file.format === 'json';
+  return {
+    ...(isArray ? ARRAY_BRACKETS : NO_BRACKETS),
+    format(key, value) {
+      checkKeyField(key, value, file.keyField);
+      const line = removeLineBreaks(value);
+      return isArray ? `\n${line}` : `${line}\n`;
+    },
+  };
+}
+
+function createCsvFormatter({ path, keyField, warn }: RecordFile): ValueFormatter {
+  const delimiter = /\.tsv$/i.test(path) ? '\t' : ',';
+  const formatRow = (cells: readonly string[]): string => `${Papa.unparse([cells], { delimiter })}\n`;
+  /** The first record determines the columns. */
+  let columns: string[] | undefined;
+  let hasWarned = false;
+
+  function formatCell(key: string, json = ''): string {
+    const text = json.trim();
+    if (text.startsWith('"')) return JSON.parse(text) as string;
+    if (!hasWarned)
+      warn(`CSV has only strings, so it changes the other fields of keys such as ${JSON.stringify(key)}`);
+    hasWarned = true;
+    return text;
+  }
+
+  return {
+    ...NO_BRACKETS,
+    emptyEnd: formatRow([keyField.name]),
+    format(key, value) {
+      checkKeyField(key, value, keyField);
+      const fields = new Map(listProperties(value));
+      const header = columns ? '' : formatRow([...fields.keys()]);
+      columns ??= [...fields.keys()];
+      checkColumns(key, fields.keys(), columns);
+      return header + formatRow(columns.map((name) => formatCell(key, fields.get(name))));
+    },
+  };
+}
+
+/** Throws `VALUE_INVALID` unless the value contains its key, because the file stores only values. */
+function checkKeyField(key: string, value: string, keyField: KeyField): void {
+  if (readKey(value, keyField) === key) return;
+  const message = `the value of ${JSON.stringify(key)} does not have its key in the field ${JSON.stringify(keyField.name)}`;
+  throw new RumeurError('VALUE_INVALID', message, {
+    hint: 'use the --bucket, --key and --prefix of the import, or export to an .ndjson file without --key',
+  });
+}
+
+/** @throws RumeurError `VALUE_INVALID` if a field has no column */
+function checkColumns(key: string, fieldNames: Iterable<string>, columns: readonly string[]): void {
+  const extra = [...fieldNames].find((name) => !columns.includes(name));
+  if (extra === undefined) return;
+  const message = `the value of ${JSON.stringify(key)} has the field ${JSON.stringify(extra)}, which the first record lacks`;
+  throw new RumeurError('VALUE_INVALID', message, { hint: 'export to a .json file instead' });
+}

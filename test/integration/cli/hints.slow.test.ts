@@ -1,0 +1,102 @@
+/** A new user meets these errors first. Each test does exactly what the hint says, and then repeats the call. */
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { type ConfigInput, type Database, type Peer, type RumeurError } from '../../../src/index.js';
+import { RateLimiter } from '../../../src/integrations/rate-limit.js';
+import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { eventually } from '../../tools/eventually.js';
+import { findFreePorts } from '../../tools/ports.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
+
+function extract(text: string, pattern: RegExp): string {
+  const [, found] = pattern.exec(text) ?? [];
+  if (found === undefined) throw new Error(`${String(pattern)} is not in: ${text}`);
+  return found;
+}
+
+describe('the config line in a hint', () => {
+  const { start } = new EmbeddedPeers();
+  const readSetting = (hint: string) =>
+    JSON.parse(`{${extract(hint, /("buckets": .*? \} \})/)}}`) as Partial<ConfigInput>;
+  const readBucket = (hint: string): string => /db\.bucket\('(\w+)'\)/.exec(hint)?.[1] ?? 'default';
+  const lock = (db: Database) => db.locks.request('job', () => 'done');
+
+  type Call = (db: Database, bucket: string) => Promise<unknown>;
+  const LEADER_WITHOUT_VOTERS = { buckets: { locks: { policy: 'leader' } } } as const;
+
+  test.each<[string, Partial<ConfigInput>, Call]>([
+    ['a lock', {}, lock],
+    ['a lock in a leader bucket without voters', LEADER_WITHOUT_VOTERS, lock],
+    [
+      'a write to a leader bucket without voters',
+      LEADER_WITHOUT_VOTERS,
+      (db) => db.bucket('locks').set('a', 1),
+    ],
+    ['a counter', {}, (db, bucket) => db.bucket(bucket).incr('visits')],
+    ['a set', {}, (db, bucket) => db.bucket(bucket).sadd('tags', 'news')],
+    ['an unknown bucket', {}, (db) => db.bucket('users').set('ada', 1)],
+    [
+      'a rate limit',
+      {},
+      (db, bucket) => new RateLimiter(db.bucket(bucket), { limit: 1, windowMs: 1000 }).consume('ada'),
+    ],
+  ])('makes %s work on one host', async (_name, config, call) => {
+    const before = await start('app', config);
+    const { hint = '' } = (await call(before, 'default').catch((error: unknown) => error)) as RumeurError;
+    await before.close();
+    const after = await start('app', readSetting(hint));
+    await expect(call(after, readBucket(hint))).resolves.toBeDefined();
+  });
+
+  test('makes a lock work on two hosts', async () => {
+    const ports = await findFreePorts(2);
+    const startBoth = (config: Partial<ConfigInput>): Promise<Peer[]> =>
+      Promise.all(ports.map((port) => start(`host${port}`, { port, peers: ports, ...config })));
+    const before = await startBoth(LEADER_WITHOUT_VOTERS);
+    const errors = await Promise.all(before.map((peer) => lock(peer).catch((error: unknown) => error)));
+    await Promise.all(before.map((peer) => peer.close()));
+    const after = await startBoth(readSetting((errors[1] as RumeurError).hint ?? ''));
+    expect(await Promise.all(after.map(lock))).toEqual(['done', 'done']);
+  });
+});
+
+describe('the command in a hint', () => {
+  let cluster: Cluster;
+  let peer: TestPeer;
+  beforeEach(async () => {
+    cluster = new Cluster();
+    const [port = 0] = await findFreePorts(1);
+    peer = cluster.configure('one', { port });
+  });
+  afterEach(() => cluster.stop());
+
+  /** Returns the arguments that follow the config in the first command of a message. */
+  const readCommand = (stderr: string): string[] => {
+    const [, afterConfig = ''] = stderr.split(`${peer.config} `);
+    return extract(afterConfig, /^([^`\n]+)/).split(' ');
+  };
+
+  test.each([
+    ['a lock', ['lock', 'job', '--', process.execPath, '--version']],
+    ['a counter', ['incr', 'visits']],
+    ['a set', ['sadd', 'tags', 'news']],
+    ['an unknown bucket', ['set', 'ada', '1', '--bucket', 'users']],
+  ])('makes %s work on one host', async (_name, args) => {
+    await peer.start();
+    const { stderr } = await cli([peer.config, ...args], { cwd: cluster.folder });
+    expect(await peer.cli(...readCommand(stderr))).toMatchObject({ code: 0 });
+    const option = /--bucket \w+/.exec(stderr)?.[0].split(' ') ?? [];
+    expect(await cli([peer.config, ...args, ...option], { cwd: cluster.folder })).toMatchObject({ code: 0 });
+  });
+
+  test('starts the peer that a command needs', async () => {
+    const { stderr } = await peer.cli('get', 'a');
+    const stop = new AbortController();
+    const running = peer.abortableCli(stop.signal, ...readCommand(stderr));
+    try {
+      await eventually('the write succeeds', async () => (await peer.cli('set', 'a', '1')).code === 0);
+    } finally {
+      stop.abort();
+      await running;
+    }
+  });
+});

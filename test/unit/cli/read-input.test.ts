@@ -1,0 +1,173 @@
+import { describe, expect, test } from '@jest/globals';
+import { Readable } from 'node:stream';
+import Papa from 'papaparse';
+import { DuplicateKeys } from '../../../cli/import-export/duplicate-keys.js';
+import type { FileFormat } from '../../../cli/import-export/files.js';
+import { readInput } from '../../../cli/import-export/read-input.js';
+import fc, { anyCharacter } from '../../tools/properties.js';
+
+/** Returns the records and the warnings. It fails if small chunks give another result than one large chunk. */
+async function read(format: FileFormat, content: string | Buffer, keyName?: string): Promise<unknown[]> {
+  const bytes = Buffer.from(content);
+  const readChunks = async (chunks: Uint8Array[]): Promise<unknown[]> => {
+    const results: unknown[] = [];
+    const keyField = keyName === undefined ? undefined : { name: keyName, prefix: '' };
+    const limits = { valueBytes: 1000, valueDepth: 10 };
+    const warn = (text: string) => results.push(text);
+    for await (const { entries } of readInput(
+      { file: 'input', format, keyField, limits, warn },
+      Readable.from(chunks),
+    )) {
+      results.push(...entries);
+    }
+    return results;
+  };
+  const whole = await readChunks([bytes]);
+  expect(await readChunks([...bytes].map((byte) => Uint8Array.of(byte)))).toEqual(whole);
+  return whole;
+}
+
+const problem = (number: number, key: string | undefined, text: string) => ({
+  number,
+  key,
+  problem: expect.stringContaining(text),
+});
+
+describe('CSV', () => {
+  test('handles a BOM, quoted line breaks, blank lines and mixed line ends', async () => {
+    const text = '\uFEFF"id",note\r\n01,"two\r\nlines, ""quoted"""\r\n\r\n2,5" é\n3,\r\n';
+    expect(await read('csv', text, 'id')).toEqual([
+      { number: 2, key: '01', value: JSON.stringify({ id: '01', note: 'two\r\nlines, "quoted"' }) },
+      { number: 5, key: '2', value: JSON.stringify({ id: '2', note: '5" é' }) },
+      { number: 6, key: '3', value: '{"id":"3","note":""}' },
+    ]);
+  });
+
+  test.each([';', '\t', '|'])('finds the delimiter %j', async (delimiter) => {
+    const text = ['price', 'id\n1,5', 'a\n'].join(delimiter);
+    expect(await read('csv', text, 'id')).toEqual([
+      { number: 2, key: 'a', value: '{"price":"1,5","id":"a"}' },
+    ]);
+  });
+
+  test('reads lines that end with a carriage return alone', async () => {
+    expect(await read('csv', 'id\r"a\n"\rb\r', 'id')).toMatchObject([
+      { key: 'a\n' },
+      { number: 3, key: 'b' },
+    ]);
+  });
+
+  test('names each bad row, and the lines that a misplaced quote swallows', async () => {
+    const text = 'id,note\na\nb,1,2\n,empty\nc,"open\nd,"closed"\n\xe9,latin\ne,fine\n';
+    expect(await read('csv', Buffer.from(text, 'latin1'), 'id')).toEqual([
+      problem(2, 'a', 'expected 2 fields, found 1'),
+      problem(3, 'b', 'found 3'),
+      problem(4, undefined, '"id" is empty'),
+      problem(5, 'c', 'lines 5 to 6 were skipped'),
+      problem(7, '\uFFFD', 'not UTF-8'),
+      expect.objectContaining({ number: 8, value: '{"id":"e","note":"fine"}' }),
+    ]);
+  });
+
+  test.each([
+    ['in a quoted field', 'a,"te', problem(2, 'a', 'not closed')],
+    ['between fields', 'a', problem(2, 'a', 'found 1')],
+    ['in the last field', 'a,te', expect.objectContaining({ value: '{"id":"a","note":"te"}' })],
+  ])('names a file that is cut off %s', async (_place, row, record) => {
+    expect(await read('csv', `id,note\n${row}`, 'id')).toEqual([
+      expect.stringContaining('may be cut off'),
+      record,
+    ]);
+  });
+
+  test.each([
+    ['name;age\n', 'no column "id"'],
+    ['id,a,a\n', 'two columns "a"'],
+    ['id,"a\n1,2\n', 'quote'],
+  ])('refuses the header %j', async (text, message) => {
+    await expect(read('csv', text, 'id')).rejects.toThrow(message);
+  });
+
+  test('keeps a byte order mark inside the file, and drops half a line break at its end', async () => {
+    expect(await read('csv', 'id\r\n\uFEFFa\r\nb\r', 'id')).toMatchObject([{ key: '\uFEFFa' }, { key: 'b' }]);
+  });
+
+  test('reads any cells back', async () => {
+    const cell = fc.oneof(
+      fc.string({ unit: anyCharacter, maxLength: 5 }),
+      fc.string({ unit: fc.constantFrom('"', ',', '\r', '\n', ' ') }),
+    );
+    const property = fc.asyncProperty(
+      fc.array(fc.tuple(cell, cell), { maxLength: 3 }),
+      fc.constantFrom('\n', '\r\n'),
+      async (pairs, newline) => {
+        const records = pairs.map(([a, b], i) => ({ id: `k${i}`, a: a.toWellFormed(), b: b.toWellFormed() }));
+        const text = Papa.unparse([['id', 'a', 'b'], ...records.map(Object.values)], { newline }) + newline;
+        expect(await read('csv', text, 'id')).toMatchObject(
+          records.map((record) => ({ value: JSON.stringify(record) })),
+        );
+      },
+    );
+    await fc.assert(property, { numRuns: 50 });
+  });
+});
+
+describe('JSON', () => {
+  test('an array gives records with their lines, and keeps every digit', async () => {
+    const text =
+      '\uFEFF[\n {"id": 12345678901234567890, "s": "],\\\\"},\n {"id": "é",\n  "n": [1.10]}, 7, {"id": null}\n]\n';
+    expect(await read('json', text, 'id')).toEqual([
+      { number: 2, key: '12345678901234567890', value: '{"id":12345678901234567890,"s":"],\\\\"}' },
+      { number: 3, key: 'é', value: '{"id":"é","n":[1.10]}' },
+      problem(4, undefined, 'field "id" of 7'),
+      problem(4, undefined, 'of {"id":null}'),
+    ]);
+  });
+
+  test('an object gives its members in order', async () => {
+    expect(await read('json', '{ "b": 1.10, "1": [ ],\n"": 2, "__proto__": "x" }')).toEqual([
+      { number: 1, key: 'b', value: '1.10' },
+      { number: 1, key: '1', value: '[]' },
+      problem(2, '', 'must not be empty'),
+      { number: 2, key: '__proto__', value: '"x"' },
+    ]);
+  });
+
+  test('an empty array has no records', async () => {
+    expect(await read('json', ' [ ] ', 'id')).toEqual([]);
+  });
+
+  test.each(['[]', '1', '{"a":1', '{"a":1,}', '{,}', '{"a":1]', '{"a":1} x', '{"a" 1}', '{"a":1 "b":2}'])(
+    '%j is not an object',
+    async (text) => {
+      await expect(read('json', text)).rejects.toThrow('is not a JSON object');
+    },
+  );
+
+  test('an array that is cut off names the line', async () => {
+    await expect(read('json', '[{"id":1},\n{"id":', 'id')).rejects.toThrow('cut off in line 2');
+  });
+});
+
+test('NDJSON can have plain records too', async () => {
+  expect(await read('ndjson', '{"id":1}\nnot JSON\n', 'id')).toEqual([
+    { number: 1, key: '1', value: '{"id":1}' },
+    problem(2, undefined, 'JSON'),
+  ]);
+});
+
+test('each duplicate key is found with the previous line that has it', () => {
+  const keys = new DuplicateKeys();
+  for (const [line, key] of [
+    [9, 'a'],
+    [10, 'a '],
+    [11, 'a'],
+    [100, 'a'],
+  ] as const)
+    keys.add(key, line);
+  expect([...keys.list()]).toEqual([
+    { key: 'a', line: 11, earlierLine: 9 },
+    { key: 'a', line: 100, earlierLine: 11 },
+  ]);
+  keys.close();
+});
