@@ -1,0 +1,56 @@
+// A store for rate-limiter-flexible. See README.md.
+import { RateLimiterRes } from 'rate-limiter-flexible';
+// @ts-expect-error The package has no types for the base class of its stores.
+import RateLimiterStoreAbstract from 'rate-limiter-flexible/lib/RateLimiterStoreAbstract.js';
+
+/** @typedef {{ value: number, expiresAt?: number }} Counter */
+
+export class RateLimiterRumeur extends RateLimiterStoreAbstract {
+  #bucket;
+  #points;
+
+  /**
+   * @param {import('rate-limiter-flexible').IRateLimiterOptions & { storeClient: import('rumeur').Bucket<number> }} options
+   *   `storeClient` is a bucket with the policy `counter` (approximate) or `leader` (exact)
+   */
+  constructor(options) {
+    super(options);
+    this.#bucket = options.storeClient;
+    this.#points = options.points;
+  }
+
+  /**
+   * Adds points. The first call of a key starts its window.
+   * @param {string} key
+   * @param {number} points
+   * @param {number} durationMs 0 if the key never expires
+   * @param {boolean} isReset whether to replace the counter, as `block` and `set` do
+   * @returns {Promise<Counter>}
+   */
+  async _upsert(key, points, durationMs, isReset = false) {
+    if (isReset) await this.#bucket.delete(key);
+    return this.#bucket.incr(key, points, durationMs > 0 ? { ttlMs: Math.ceil(durationMs) } : {});
+  }
+
+  /** @param {string} key */
+  _get(key) {
+    return this.#bucket.entry(key);
+  }
+
+  /** @param {string} key */
+  async _delete(key) {
+    const { found } = await this.#bucket.delete(key);
+    return found;
+  }
+
+  /**
+   * @param {string} _key
+   * @param {number} addedPoints
+   * @param {Counter} counter
+   */
+  _getRateLimiterRes(_key, addedPoints, { value, expiresAt }) {
+    const remainingPoints = Math.max(0, this.#points - value);
+    const msBeforeNext = expiresAt === undefined ? -1 : Math.max(0, expiresAt - Date.now());
+    return new RateLimiterRes(remainingPoints, msBeforeNext, value, value === addedPoints);
+  }
+}
