@@ -25,7 +25,7 @@ const GROUPS = {
 
 /** @type {import('jest').Config} */
 export default {
-  testEnvironment: 'node',
+  testEnvironment: '<rootDir>/test/tools/jest-environment.mjs',
   roots: ['<rootDir>/test'],
   // `npm run jest -- <path>` selects no group and runs any file except the long ones.
   testMatch: GROUPS[process.env.RUMEUR_TEST] ?? [...ALL, ...exclude(LONG)],

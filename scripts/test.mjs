@@ -13,10 +13,17 @@ const args = group === name ? words : words.filter((word) => word !== '--no-syst
 const HEAP_OPTIONS = name === 'e2e' ? ['--min-semi-space-size=64', '--max-semi-space-size=64'] : [];
 const JEST = [
   ...HEAP_OPTIONS,
+  // Each test file compiles the modules anew. V8 never reuses them, and searching its cache gets ever slower.
+  '--no-compilation-cache',
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',
   'node_modules/jest/bin/jest.js',
 ];
+
+const CORE_ANNOUNCEMENT = `npm test takes about 3 minutes on two cores, after the first install and build.
+It runs the unit tests, short simulations, and each system once on real peers (test/integration/mission.test.ts).
+It leaves out most integration tests, the long simulations, and every test that needs another program.
+\`npm run test:e2e\` runs those in about half an hour, and \`npm run torture -- cluster\` combines features with faults.`;
 
 function run(...argv) {
   const env = { ...process.env, NODE_ENV: 'test', RUMEUR_TEST: group };
@@ -24,6 +31,7 @@ function run(...argv) {
   if (status !== 0) process.exit(status ?? 1);
 }
 
+if (group === 'core' && args.length === 0) console.error(`${CORE_ANNOUNCEMENT}\n`);
 installAndBuild();
 run(...JEST, ...args);
 // The complete run before a release ends with the torture tests.

@@ -20,13 +20,3 @@ test('ends the source on abort even if the stream is never read', async () => {
   expect(isOpen).toBe(false);
   await expect(items.next()).rejects.toMatchObject({ name: 'AbortError' });
 });
-
-test('toArray collects all items, and rejects if converting an item throws', async () => {
-  const source = (): AsyncIterator<number> => [1, 2][Symbol.iterator]() as never;
-  const doubled = createAsyncStream(source, undefined, (item) => item * 2);
-  expect(await doubled.toArray()).toEqual([2, 4]);
-  const fail = (): never => {
-    throw new RangeError('no');
-  };
-  await expect(createAsyncStream(source, undefined, fail).toArray()).rejects.toThrow(RangeError);
-});

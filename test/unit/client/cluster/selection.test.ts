@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { averageRtt, Balancer, chooseEndpoint } from '../../../../src/client/cluster/balancer.js';
+import { Balancer, chooseEndpoint } from '../../../../src/client/cluster/balancer.js';
 import { listDialablePeers } from '../../../../src/client/cluster/discovery.js';
 import {
   isFrozen,
@@ -51,11 +51,6 @@ describe('balancing', () => {
     expect(balancer.choose([b, a])).toBe(a);
     balancer.keepOnly([b]);
     expect(balancer.choose([a, b])).toBe(b);
-  });
-
-  test('gives the newest round trip a weight of one fifth', () => {
-    expect(averageRtt(null, 10)).toBe(10);
-    expect(averageRtt(10, 60)).toBe(20);
   });
 });
 

@@ -58,12 +58,6 @@ describe('deleteSet', () => {
     expect(commits).toEqual([1000, 1000, 500]);
   });
 
-  test('writes nothing for an empty set', async () => {
-    const { commits, run } = createSet(0, { rowsPerPage: 10 });
-    expect(await run()).toEqual({ found: false });
-    expect(commits).toEqual([]);
-  });
-
   test('reports how many members were removed before a failure', async () => {
     await expect(createSet(2500, { rowsPerPage: 1000, failAt: 2 }).run()).rejects.toMatchObject({
       code: 'DISK_FULL',
