@@ -1,3 +1,4 @@
+# Each job runs steps of .ci/run. The slow jobs start only after the quick checks have passed.
 name: CI
 
 on:
@@ -13,21 +14,72 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  ci:
+  quick:
+    name: ${{ matrix.steps }}
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [checks site, lint, test]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    # .ci/run needs root on Debian. The system tests create namespaces and mount file systems.
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+          cache: npm
+      - run: .ci/run ${{ matrix.steps }}
+
+  platforms:
+    name: npm test on ${{ matrix.os }}
+    needs: quick
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20
+          cache: npm
+      - run: npm test
+
+  slow:
+    name: ${{ matrix.steps }}
+    needs: quick
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - steps: cluster package
+          - steps: programs stacks timing
+          # Only the system tests need privileges, because they create namespaces and mount file systems.
+          - steps: programs e2e
+            privileges: --privileged
+          - steps: programs nodes
+            privileges: --privileged
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    # The step `programs` installs Debian packages as root.
     container:
       image: node:20-bookworm
-      options: --init --privileged
+      options: --init ${{ matrix.privileges }}
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
           # The upgrade test builds the latest release tag.
           fetch-depth: 0
-      # .ci/install-packages needs micromamba for the programs that Debian lacks.
+      # The step `programs` needs micromamba for the programs that Debian lacks.
       - uses: mamba-org/setup-micromamba@v2
+        if: contains(matrix.steps, 'programs')
         with:
           init-shell: none
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}
