@@ -137,7 +137,7 @@ export function renderDocs(
   };
 }
 
-/** The docs are part of the npm package, which has a size limit. */
+/** Without padding, a new figure changes only its own line. */
 const removePadding = (tables: string): string =>
   tables.replaceAll(/ {2,}\|/g, ' |').replaceAll(/-{4,}/g, '---');
 
