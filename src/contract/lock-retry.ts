@@ -1,16 +1,12 @@
 /** Lock code shared by the peer and the client: the default TTL, the errors and the retry rule. */
 import { RumeurError } from '../model/base/errors.js';
-import { retry, shouldRetryIdempotent } from './retry.js';
+import { needsVoters, retry, shouldRetryIdempotent } from './retry.js';
 
 export const LOCK_TTL_MS = 10_000;
 
 const RETRY_DELAY_MS = 50;
 
-function shouldRetry(error: RumeurError): boolean {
-  // The bucket gets no leader until the user changes its config.
-  if (error.details?.['needsVoters'] === true) return false;
-  return shouldRetryIdempotent(error);
-}
+const shouldRetry = (error: RumeurError): boolean => !needsVoters(error) && shouldRetryIdempotent(error);
 
 /**
  * Retries a lock request for as long as `isWanted` returns true, even across leader elections and peer

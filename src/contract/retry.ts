@@ -34,6 +34,9 @@ export async function retry<T>(attempt: () => T | Promise<T>, options: RetryOpti
   }
 }
 
+/** Whether a `NOT_LEADER` lasts until the user sets `voters` in the config of the bucket. */
+export const needsVoters = ({ details }: RumeurError): boolean => details?.['needsVoters'] === true;
+
 /** The `shouldRetry` rule for a request that a peer can safely execute twice. */
 export function shouldRetryIdempotent({ code, retryable }: RumeurError): boolean {
   // A bug would only occur again.

@@ -1,5 +1,6 @@
 /** Decides what follows a failed attempt. This module has no I/O, timers or clock. */
 import { CONDITION_NOT_MET, NOT_STARTED } from '../../contract/cluster-handshake.js';
+import { needsVoters } from '../../contract/retry.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { isUnanswered } from '../connection.js';
 import { type CallRoute, isAdminCall } from './call-route.js';
@@ -49,7 +50,7 @@ export const isConditionNotMet = (error: RumeurError): boolean =>
 export function classifyError(error: RumeurError, route: CallRoute, isLeaderBucket: boolean): RetryVerdict {
   const { code, retryable } = error;
   if (isNotStarted(error)) return 'retry';
-  if (code === 'SESSION_BEHIND') return 'elsewhere';
+  if (code === 'SESSION_BEHIND' || needsVoters(error)) return 'elsewhere';
   // A closing peer rejects its pending requests with `PEER_UNREACHABLE`. In the reply to an admin call, that
   // code refers to some other peer.
   const isPeerClosing = code === 'PEER_UNREACHABLE' && !isAdminCall(route);

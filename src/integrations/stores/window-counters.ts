@@ -1,5 +1,6 @@
 /** The fixed-window counters behind all rate limits. The first request of a key starts its window. */
 import type { Bucket } from '../../contract/database.js';
+import { needsVoters } from '../../contract/retry.js';
 import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { explainNewBucket } from '../../model/placement/bucket-hints.js';
 import { encodeId } from './conversions.js';
@@ -92,7 +93,7 @@ function rethrowWithHint(cause: unknown): never {
     if (!hasCode(cause, code)) continue;
     const { message, details } = cause as RumeurError;
     // This error already has the right hint.
-    if (details?.['needsVoters'] === true) break;
+    if (needsVoters(cause as RumeurError)) break;
     throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
   }
   throw cause;

@@ -1,6 +1,12 @@
 /** A new user meets these errors first. Each test does exactly what the hint says, and then repeats the call. */
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import { type ConfigInput, type Database, type Peer, type RumeurError } from '../../../src/index.js';
+import {
+  type ConfigInput,
+  type Database,
+  openShared,
+  type Peer,
+  type RumeurError,
+} from '../../../src/index.js';
 import { RateLimiter } from '../../../src/integrations/rate-limit.js';
 import { EmbeddedPeers } from '../../tools/embedded-peers.js';
 import { eventually } from '../../tools/eventually.js';
@@ -14,7 +20,8 @@ function extract(text: string, pattern: RegExp): string {
 }
 
 describe('the config line in a hint', () => {
-  const { start } = new EmbeddedPeers();
+  const peers = new EmbeddedPeers();
+  const { start } = peers;
   const readSetting = (hint: string) =>
     JSON.parse(`{${extract(hint, /("buckets": .*? \} \})/)}}`) as Partial<ConfigInput>;
   const readBucket = (hint: string): string => /db\.bucket\('(\w+)'\)/.exec(hint)?.[1] ?? 'default';
@@ -45,6 +52,15 @@ describe('the config line in a hint', () => {
     await before.close();
     const after = await start('app', readSetting(hint));
     await expect(call(after, readBucket(hint))).resolves.toBeDefined();
+  });
+
+  test('makes a lock work under openShared', async () => {
+    const config = { port: 0, dataDir: peers.folder, log: { level: 'fatal' } } as const;
+    const before = await openShared({ ...config, ...LEADER_WITHOUT_VOTERS });
+    const { hint = '' } = (await lock(before).catch((error: unknown) => error)) as RumeurError;
+    await before.close();
+    const after = await openShared({ ...config, ...readSetting(hint) });
+    expect(await lock(after).finally(() => after.close())).toBe('done');
   });
 
   test('makes a lock work on two hosts', async () => {
