@@ -46,6 +46,15 @@ describe('a new link', () => {
     expect(sentVectors?.[0]).toBe('m:1-1');
   });
 
+  test('sends the local vector once if only the neighbour has seen a difference', () => {
+    const subject = new TestReplica();
+    const link = subject.connect('A', { hello: { buckets: [buildDigest('')] } });
+    // The neighbour has made a write between its own hello and the arrival of ours.
+    subject.receive(link, vectors('a:1-1'));
+    subject.receive(link, vectors('a:1-2'));
+    expect(subject.sent('vectors')).toHaveLength(1);
+  });
+
   test('requests missing writes immediately', () => {
     const subject = new TestReplica();
     const link = subject.connect('A');
