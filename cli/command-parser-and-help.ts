@@ -257,7 +257,7 @@ function buildHint(name: CommandName, code: string): string {
   const help = `run ${PROGRAM_NAME} help ${name} for usage`;
   if (WITHOUT_DATA_ARGUMENTS.has(name)) return help;
   if (code === 'commander.unknownOption') {
-    return `put -- before a key, value or id that starts with a dash; ${help}`;
+    return `${help}; put -- before a key, value or id that starts with a dash`;
   }
   if (code === 'commander.excessArguments') {
     return `quote a key or value that contains spaces; ${help}`;

@@ -3,7 +3,6 @@ import { Connection } from '../src/client/connection.js';
 import type { Hints } from '../src/client/connection-errors.js';
 import { NODE_PLATFORM } from '../src/client/platform/node-platform.js';
 import { io } from '../src/net/socket-io-client.cjs';
-import { PROGRAM_NAME } from './program-name.js';
 import type { SecureAccess } from './security/secure-access.js';
 
 /** The address of a peer. `access` is set if the connection uses TLS. */
@@ -12,9 +11,11 @@ export interface CliEndpoint {
   readonly access?: SecureAccess | undefined;
 }
 
+const CREATE_TOKEN = "rumeur <its config> token create app --grant 'read,write *:*' --out app.token";
+
 const HINTS: Hints = {
-  tls: `pass --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT). To get them, run \`${PROGRAM_NAME} <config> token create\` and \`${PROGRAM_NAME} <config> fingerprint --cluster\` on a peer's machine. Neither is needed with the peer's own config`,
-  token: `pass a valid token with --token-file (RUMEUR_TOKEN_FILE). To get one, run \`${PROGRAM_NAME} <config> token create\` on a peer's machine. No token is needed with the peer's own config`,
+  tls: `pass --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT). To get them, run \`${CREATE_TOKEN}\` and \`rumeur <its config> fingerprint --cluster\` on a peer's machine. Neither is needed with the peer's own config`,
+  token: `pass a valid token with --token-file (RUMEUR_TOKEN_FILE). To get one, run \`${CREATE_TOKEN}\` on a peer's machine. There, the peer's config needs no token. For an embedded peer without a config file, pass --token-file <dataDir>/keys/admin.token`,
   connectTimeout:
     'the peer may be suspended, overloaded or behind a firewall. To wait longer, increase --timeout',
   replyTimeout: 'the operation may still complete; retry, or increase --timeout',

@@ -8,7 +8,6 @@ import {
   type ServerVerifier,
   verificationError,
 } from '../../src/security/server-verification/pinning-agent.js';
-import { PROGRAM_NAME } from '../program-name.js';
 import { readOwnCertificate } from './credential-files.js';
 
 /**
@@ -42,7 +41,7 @@ export const createCaVerifier = (ca?: string): ServerVerifier => ({
   ...(ca !== undefined && { ca }),
   verify({ authorized, authorizationError }, url) {
     if (authorized) return;
-    const hint = `pass --fingerprint (RUMEUR_FINGERPRINT) with the output of \`${PROGRAM_NAME} <config> fingerprint --cluster\` on a peer's machine, or pass --ca-file and use a host name from the certificate`;
+    const hint = `pass --fingerprint (RUMEUR_FINGERPRINT) with the output of \`rumeur <its config> fingerprint --cluster\` on a peer's machine, or pass --ca-file and use a host name from the certificate`;
     throw verificationError(url, `has an untrusted certificate (${String(authorizationError)})`, hint);
   },
 });
