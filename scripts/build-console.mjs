@@ -33,6 +33,8 @@ async function bundle(options) {
     outdir: 'dist/console',
     bundle: true,
     minify: true,
+    // The page declares UTF-8, so other characters need no escapes.
+    charset: 'utf8',
     format: 'esm',
     target: 'es2023',
     write: false,

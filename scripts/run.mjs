@@ -18,6 +18,7 @@ const PROGRAMS = {
       'dist/bench/scenarios/large-store.js',
       'memory, restart, join, backup and compaction of a large store',
     ],
+    import: ['dist/bench/scenarios/import.js', 'the import of CSV, compared with NDJSON'],
     leader: ['dist/bench/scenarios/leader/main.js', 'a leader bucket, compared with etcd'],
     transactions: [
       'dist/bench/scenarios/transactions.js',

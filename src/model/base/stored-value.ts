@@ -52,7 +52,7 @@ export function bytesToJson(bytes: Uint8Array): string {
 export function bytesFromJson(json: string): Uint8Array {
   const base64 = json.slice(BINARY_PREFIX.length, -1);
   // `Buffer.from` takes small buffers from a shared pool, which `.buffer` would expose.
-  if (HAS_BUFFER) return Buffer.alloc(sizeOfBytes(json), base64, 'base64');
+  if (HAS_BUFFER) return Buffer.alloc(Buffer.byteLength(base64, 'base64'), base64, 'base64');
   return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
 }
 

@@ -121,7 +121,7 @@ describe.each([
     await expect(limiter.consume(undefined as never)).rejects.toMatchObject(invalid);
     await expect(limiter.consume('a')).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',
-      hint: expect.stringContaining('"leader" (exact)'),
+      hint: expect.stringContaining('bucket create limits --policy counter'),
     });
   });
 });

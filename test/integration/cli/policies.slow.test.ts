@@ -94,7 +94,7 @@ describe('commands in buckets of each policy', () => {
       expect(await run('incr', 'page', by, ...visits)).toMatchObject({ code: 2, stdout: '' });
     }
     expect(await run('incr', 'page')).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
-    expect((await run('incr', 'page')).stderr).toContain('use a bucket with the policy "counter" (visits)');
+    expect((await run('incr', 'page')).stderr).toContain('a bucket with the policy "counter" (visits)');
     expect(await run('set', 'page', '1', ...visits)).toMatchObject(refused('UNSUPPORTED_BY_POLICY'));
   });
 

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { eventually } from '../../tools/eventually.js';
-import { Cluster, type TestPeer } from '../../tools/test-peer.js';
+import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { kill } from '../../torture/kill/suite.js';
 import { runCases, listUnexpected } from '../../torture/jest-helpers.js';
@@ -122,7 +122,7 @@ describe('crashes and lost, restored and copied stores', () => {
     );
     await eventually('the data is recovered', async () => (await two.get('k')) === 'kept');
     await eventually('the peer is writable', async () => (await two.set('next', 1)).version !== '');
-    expect((await two.cli('doctor')).stdout).toContain('DATA_DIR_DELETED');
+    expect((await cli(['--url', two.url, 'doctor'])).stdout).toContain('DATA_DIR_DELETED');
     await two.kill('SIGKILL');
     await two.start();
     expect(await two.get('next')).toBe(1);

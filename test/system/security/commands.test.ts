@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { createServer as createTlsServer } from 'node:tls';
@@ -261,6 +261,16 @@ describe('join', () => {
     await expectSuccess(begin('join', await invite()).ended);
     expect(readFileSync(at('rumeur.json'), 'utf8')).toBe(`${text} `);
   }, 30_000);
+
+  test('listens on IPv6 if the invitation has an IPv6 address', async () => {
+    const inviter = await configure('ipv6', { host: '::1' });
+    await inviter.start();
+    const invitation = await expectSuccess(inviter.cli('invite'));
+    const cwd = mkdtempSync(at('ipv6-'));
+    await expectSuccess(cli(['join', invitation], { cwd }));
+    expect(JSON.parse(readFileSync(join(cwd, 'rumeur.json'), 'utf8'))).toMatchObject({ host: '::' });
+    await inviter.kill();
+  });
 
   test('hides the invitation from the process list', async () => {
     const silent = createServer((socket) => socket.resume());

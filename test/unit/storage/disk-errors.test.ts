@@ -1,0 +1,8 @@
+import { expect, test } from '@jest/globals';
+import { toDiskError } from '../../../src/storage/disk-errors.js';
+
+test.each(['EMFILE', 'ENFILE'])('%s blames the limit on open files, and not the disk', (code) => {
+  const { hint } = toDiskError(Object.assign(new Error('too many open files'), { code }), 'data');
+  expect(hint).toContain('ulimit -n');
+  expect(hint).not.toContain('disk');
+});
