@@ -23,6 +23,10 @@ const withoutDefaultTransports = {
     bundler.onLoad({ filter: /engine\.io-client.*polling-xhr\.js$/ }, () => ({
       contents: 'export const XHR = undefined;',
     }));
+    // So has this one, and only long-polling encodes binary packets as base64.
+    bundler.onLoad({ filter: /engine\.io-parser.*base64-arraybuffer\.js$/ }, () => ({
+      contents: 'export const decode = undefined;',
+    }));
   },
 };
 
