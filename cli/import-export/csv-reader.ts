@@ -76,8 +76,9 @@ export class CsvReader {
     // Complete a CR LF that is cut in half.
     if (this.#header?.newline === '\n' && this.#rest.endsWith('\r')) this.#rest += '\n';
     const records = this.#readRows(true);
-    if (lacksLineBreak)
+    if (lacksLineBreak) {
       this.#warn(`line ${this.#line}: the file ends without a line break, so it may be cut off`);
+    }
     return records;
   }
 

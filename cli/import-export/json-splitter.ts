@@ -68,9 +68,11 @@ export class JsonSplitter {
     if (WHITE_SPACE.includes(byte)) return false;
     if (this.#place === 'after') throw new SyntaxError(`line ${this.#line} has text after the end`);
     if (this.#place === 'before') {
-      if (byte === OPENING[this.#bracket]) this.#place = 'inside';
-      else if (!BYTE_ORDER_MARK.includes(byte))
+      if (byte === OPENING[this.#bracket]) {
+        this.#place = 'inside';
+      } else if (!BYTE_ORDER_MARK.includes(byte)) {
         throw new SyntaxError(`it does not start with ${this.#bracket}`);
+      }
       return false;
     }
     const isEmpty = !this.#hasItems && byte === CLOSING[this.#bracket];

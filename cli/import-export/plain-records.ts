@@ -42,8 +42,9 @@ function createCsvFormatter({ path, keyField, warn }: RecordFile): ValueFormatte
   function formatCell(key: string, json = ''): string {
     const text = json.trim();
     if (text.startsWith('"')) return JSON.parse(text) as string;
-    if (!hasWarned)
+    if (!hasWarned) {
       warn(`CSV has only strings, so it changes the other fields of keys such as ${JSON.stringify(key)}`);
+    }
     hasWarned = true;
     return text;
   }

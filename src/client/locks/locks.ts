@@ -1,5 +1,4 @@
-import type { Locks } from '../../contract/database.js';
-import type { AcquiredLock, Lock, LockOptions } from '../../contract/types/locks.js';
+import type { AcquiredLock, Lock, LockOptions, Locks } from '../../contract/types/locks.js';
 import { type CallGuard, READ, WRITE } from '../call-guard.js';
 import type { requestLock } from './request-lock.js';
 

@@ -75,3 +75,59 @@ export interface LockState {
   /** The waiters of each lock, in queue order. */
   readonly pending: readonly LockInfo[];
 }
+
+/**
+ * Cluster-wide locks, modelled on the Web Locks API. They are stored in a leader bucket, and you can request
+ * them at any peer.
+ */
+export interface Locks {
+  /**
+   * Waits for a lock, even while there is no leader, and holds it until the callback finishes. Resolves or
+   * rejects with the callback's result. Waiters get the lock in order of arrival. Losing the lock does not
+   * stop the callback: see {@link Lock}.
+   *
+   * ```ts
+   * await db.locks.request('backup', ({ fencingToken, signal }) => upload({ fencingToken, signal }));
+   * ```
+   * @param name 1 to 256 bytes
+   * @throws `LOCKED` after `timeoutMs`; `ARGUMENT_INVALID`; `UNSUPPORTED_BY_POLICY` without a leader bucket;
+   *   `LOCK_LOST` if `ttlMs` is too short for the grant to arrive; `NOT_LEADER` or `OUTCOME_UNKNOWN` if the
+   *   wait is limited and no leader responds in time; `NOT_LEADER` if the bucket's config needs `voters`
+   */
+  request<T>(name: string, callback: (lock: Lock) => T | PromiseLike<T>): Promise<T>;
+  /** Waits for a lock with these options, and holds it until the callback finishes. */
+  request<T>(
+    name: string,
+    options: LockOptions & { readonly ifAvailable?: false },
+    callback: (lock: Lock) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /** With `ifAvailable`, the callback receives `null` if the lock is taken. */
+  request<T>(
+    name: string,
+    options: LockOptions,
+    callback: (lock: Lock | null) => T | PromiseLike<T>,
+  ): Promise<T>;
+  /**
+   * Waits for a lock like `request`, and holds it until you call `release`. The lock is renewed in the meantime,
+   * so a missing `release` blocks the other callers. If you close the database first, it expires after `ttlMs`.
+   *
+   * ```ts
+   * await using lock = await db.locks.acquire('backup');
+   * ```
+   * @throws the errors of `request`
+   */
+  acquire(name: string, options?: LockOptions & { readonly ifAvailable?: false }): Promise<AcquiredLock>;
+  /** With `ifAvailable`, the result is `null` if the lock is taken. */
+  acquire(name: string, options: LockOptions): Promise<AcquiredLock | null>;
+  /**
+   * Releases a lock for all of its holders. The next waiter acquires the lock immediately, with a higher
+   * fencing token. A former holder notices the loss at its next renewal, within a third of its TTL. Until
+   * then, the old and the new holder may both be running.
+   * @returns the former holders; empty if the lock was not held
+   * @throws `ARGUMENT_INVALID`, `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`; after `OUTCOME_UNKNOWN`, call `query`
+   *   before trying again
+   */
+  forceUnlock(name: string, options?: LeaderOption): Promise<readonly LockInfo[]>;
+  /** Lists the holders and waiters of all locks. @throws `UNSUPPORTED_BY_POLICY`, `NOT_LEADER`, `TIMEOUT` */
+  query(options?: LeaderOption): Promise<LockState>;
+}

@@ -137,8 +137,9 @@ export class OwnerElection {
         // As in `Peer.open`, loading a large store has no time limit.
         if (state.kind === 'busy') deadline = performance.now() + timeoutMs;
       }
-      if (performance.now() >= deadline)
+      if (performance.now() >= deadline) {
         throw canOwn ? this.#createSilenceError(record) : this.#createNoOwnerError();
+      }
       await sleep(POLL_MS);
     }
   }

@@ -1,5 +1,6 @@
 /** Drives the coordinator of a transaction. See docs/internals/transactions.md. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { OpResultRow } from '../../model/consensus/op-result-row.js';
 import { nanoid } from 'nanoid';
 import type { Reply } from '../../contract/operation.js';
 import { resolveExpiry } from '../../contract/shared-arguments.js';
@@ -120,10 +121,7 @@ function toResult(
   options: Options,
 ): TransactionResult {
   if ('rows' in outcome) {
-    // A commit in several buckets does not record the expiry of a counter, so no result has it.
-    const results = outcome.rows.map(({ sum, expiresAt: _expiresAt, ...row }) =>
-      sum === undefined ? row : { ...row, value: sum },
-    );
+    const results = outcome.rows.map(toItemResult);
     return { ok: true, results };
   }
   const indexes = new Set(outcome.failed);
@@ -229,4 +227,14 @@ class CoordinatorRun {
       );
     }
   }
+}
+
+/** A commit in several buckets does not record the expiry of a counter, so no result has it. */
+function toItemResult({
+  sum,
+  ...row
+}: OpResultRow): Omit<OpResultRow, 'sum' | 'expiresAt'> & { value?: number } {
+  const result = sum === undefined ? row : { ...row, value: sum };
+  delete result.expiresAt;
+  return result;
 }

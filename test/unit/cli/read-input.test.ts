@@ -163,8 +163,9 @@ test('each duplicate key is found with the previous line that has it', () => {
     [10, 'a '],
     [11, 'a'],
     [100, 'a'],
-  ] as const)
+  ] as const) {
     keys.add(key, line);
+  }
   expect([...keys.list()]).toEqual([
     { key: 'a', line: 11, earlierLine: 9 },
     { key: 'a', line: 100, earlierLine: 11 },

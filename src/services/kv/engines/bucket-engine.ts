@@ -96,7 +96,8 @@ function explainSuitableBucket(feature: PolicyFeature, names: readonly string[])
   // A new bucket is named after the feature.
   const name = names[0] ?? feature;
   const selection = `use db.bucket('${name}'), or the option --bucket ${name}`;
-  if (names.length > 0)
+  if (names.length > 0) {
     return `it needs a bucket with the policy "${policy}" (${names.join(', ')}): ${selection}`;
+  }
   return `it needs a bucket with the policy "${policy}": ${explainNewBucket(feature, policy)}. Then ${selection}`;
 }
