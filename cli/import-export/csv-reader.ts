@@ -184,7 +184,7 @@ function splitRows(text: string, { delimiter, newline }: Pick<Header, 'delimiter
     step({ data: fields, errors, meta: { cursor } }) {
       const rowText = text.slice(start, cursor);
       start = cursor;
-      removeCarriageReturn(fields, rowText);
+      removeCarriageReturn(fields, rowText, delimiter);
       rows.push({ fields, text: rowText, errors });
     },
   });
@@ -192,9 +192,11 @@ function splitRows(text: string, { delimiter, newline }: Pick<Header, 'delimiter
 }
 
 /** The CR of a CR LF is part of the last field, unless that field is quoted. */
-function removeCarriageReturn(fields: string[], rowText: string): void {
+function removeCarriageReturn(fields: string[], rowText: string, delimiter: string): void {
   const last = fields.at(-1) ?? '';
-  if (last.endsWith('\r') && rowText.endsWith(`${last}\n`)) fields[fields.length - 1] = last.slice(0, -1);
+  if (!last.endsWith('\r')) return;
+  const isUnquoted = (delimiter + rowText).endsWith(`${delimiter}${last}\n`);
+  if (isUnquoted) fields[fields.length - 1] = last.slice(0, -1);
 }
 
 function countOccurrences(text: string, character: string): number {

@@ -108,7 +108,7 @@ describe('CSV', () => {
         );
       },
     );
-    await fc.assert(property, { numRuns: 50 });
+    await fc.assert(property, { numRuns: 50, examples: [[[['', '\r']], '\r\n']] });
   });
 });
 

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { nanoid } from 'nanoid';
+import { tmpdir } from 'node:os';
 import { type ErrorCode, RumeurError } from '../../../src/model/base/errors.js';
 import { DEFAULT_BUCKET } from '../../../src/model/base/ids.js';
 import { parseConfig } from '../../../src/config/config.js';
@@ -82,7 +83,7 @@ async function start(disk: FakeDisk) {
   const http = new StandaloneHttpServer({ host: '127.0.0.1', allowedHosts: [], allowedOrigins: [] });
   const initial = await openInitialStore(disk, () => Promise.resolve());
   const supervisor = new ReplicaSupervisor(initial, {
-    config: { ...parseConfig({ port: 0 }), dataDir: '/' },
+    config: { ...parseConfig({ port: 0 }), dataDir: tmpdir() },
     ownAddress: { advertisedUrl: null },
     server: http,
     wallClock: Date.now,
