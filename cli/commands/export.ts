@@ -121,7 +121,7 @@ async function selectBuckets(
   const others = userBuckets.filter(([other, { keys }]) => other !== name && keys !== 0);
   if (requestedBucket === undefined && others.length > 0) {
     const omitted = others.map(([other]) => other).join(', ');
-    printDiagnostic(formatLossWarning(`this format leaves out the buckets ${omitted}`));
+    printDiagnostic(formatLossWarning(`this format leaves out these buckets: ${omitted}`));
   }
   if (!hasMetadata && bucket.policy !== 'lww') {
     printDiagnostic(

@@ -176,7 +176,7 @@ test('a JSON export reports the data that it omits', async () => {
   const { code, stderr } = await run(source, ['export', path('data.json')]);
   expect(code).toBe(0);
   // The report names five buckets, and then the key that loses its expiry time and its tags.
-  expect(stderr).toMatch(/leaves out the buckets (\w+, ){4}\w+;[^]*expiry times.*"page"[^]*tags.*"page"/);
+  expect(stderr).toMatch(/leaves out these buckets: (\w+, ){4}\w+;[^]*expiry times.*"page"[^]*tags.*"page"/);
   const carts = await run(source, ['export', '-', '--format', 'json', '--bucket', 'carts']);
   expect(carts.stderr).toMatch(/policy "siblings"[^]*concurrent values/);
 });
