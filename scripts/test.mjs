@@ -20,7 +20,7 @@ const JEST = [
   'node_modules/jest/bin/jest.js',
 ];
 
-const CORE_ANNOUNCEMENT = `npm test takes about 3 minutes on two cores, after the first install and build.
+const CORE_ANNOUNCEMENT = `npm test takes 3 to 4 minutes on two cores, after the first install and build.
 It runs the unit tests, short simulations, and each system once on real peers (test/integration/mission.test.ts).
 It leaves out most integration tests, the long simulations, and every test that needs another program.
 \`npm run test:e2e\` runs those in about half an hour, and \`npm run torture -- cluster\` combines features with faults.`;
