@@ -45,16 +45,16 @@ export const command: CommandModule = {
       ['--strict', 'validate the whole input first, and write nothing if a record is invalid'],
       ['--from-bucket <name>', 'import only this bucket of the file'],
     ],
-    details: `With --key, the file is CSV with a header line, a JSON array of records, or one record per line. A
-      CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |. Without
-      --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys to values.
-      Each record goes to the bucket that it was exported from, unless --bucket names another. Nothing is
-      written if an export is truncated, or if one of its buckets is missing at the peer or has a different
-      policy. Invalid records are reported with their line and key, and skipped. If a key occurs twice, the last
-      record wins. The command reports such duplicates in CSV, in JSON, and with --key. After any such report, the exit code is 4.
-      Numbers keep
-      their full precision. You can safely interrupt an import and run it again. Counters are set to the value
-      in the file. Set members are added to the existing members.`,
+    details: `With --key, the file is CSV with a header line, a JSON array of records, or one record per line.
+      A CSV row becomes an object of strings, and the delimiter can be a comma, a semicolon, a tab or |.
+      Without --key, NDJSON has one {"key": ..., "value": ...} per line, and JSON is one object that maps keys
+      to values. Each record goes to the bucket that it was exported from, unless --bucket names another.
+      Nothing is written if an export is truncated, or if one of its buckets is missing at the peer or has a
+      different policy. Invalid records are reported with their line and key, and skipped. If a key occurs
+      twice, the last record wins. The command reports such duplicates in CSV, in JSON, and with --key. After
+      any such report, the exit code is 4. Numbers keep their full precision. You can safely interrupt an
+      import and run it again. Counters are set to the value in the file. Set members are added to the
+      existing members.`,
     examples: [
       'config1 import cities.csv --key id --prefix city:',
       'config1 import users.json --key email',
