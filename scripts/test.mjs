@@ -13,7 +13,7 @@ const args = group === name ? words : words.filter((word) => word !== '--no-syst
 const HEAP_OPTIONS = name === 'e2e' ? ['--min-semi-space-size=64', '--max-semi-space-size=64'] : [];
 const JEST = [
   ...HEAP_OPTIONS,
-  // Each test file compiles the modules anew. V8 never reuses them, and searching its cache gets ever slower.
+  // Each test file compiles the modules again. V8 cannot reuse the cached ones, and each one slows its lookups.
   '--no-compilation-cache',
   '--experimental-vm-modules',
   '--disable-warning=ExperimentalWarning',

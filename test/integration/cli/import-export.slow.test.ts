@@ -198,7 +198,7 @@ describe('import and export', () => {
     '%s fails if its output file cannot hold everything',
     async (command) => {
       await run('set', 'page', 'x'.repeat(1500), '--bucket', 'full');
-      // The limit of one block stands in for a full disk.
+      // A file size limit of one block simulates a full disk.
       const script = `ulimit -f 1; exec "$0" "$1" "$2" ${command} --bucket full > "$3"`;
       const result = spawnSync('sh', ['-c', script, process.execPath, CLI, peer.config, path('short.txt')]);
       expect(result.status).toBe(4);
