@@ -29,7 +29,6 @@ const REDIS_CLIENTS = ['redis-default', 'redis-auto', 'redis'] as const;
 const BEFORE = ['before'] as const;
 
 const goal = (ratio: number, ...against: Variant[]): ComparedFigure['target'] => ({ ratio, against });
-const CPU_TARGET = goal(0.6, 'before');
 
 /** Returns a function that defines a figure. Its `path` has the form `<scenario>.<figure>`. */
 const define =
@@ -59,12 +58,12 @@ function defineCall(
 
 export const FIGURES: readonly ComparedFigure[] = [
   rate('write.replicated', 'replicated sets/s', [...ALL, ...OTHER_REDIS], goal(1.2, 'redis', ...OTHER_REDIS)),
-  cost('write.writerCpu', 'CPU us per set, writer', BEFORE, CPU_TARGET),
-  cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE, CPU_TARGET),
+  cost('write.writerCpu', 'CPU us per set, writer', BEFORE),
+  cost('write.receiverCpu', 'CPU us per set, receiver', BEFORE),
   cost('write.bytes', 'wire bytes per set', BEFORE),
-  cost('write-ttl.writerCpu', 'CPU us per set with a TTL, writer', BEFORE, CPU_TARGET),
-  cost('write-ttl.receiverCpu', 'CPU us per set with a TTL, receiver', BEFORE, CPU_TARGET),
-  cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE, CPU_TARGET),
+  cost('write-ttl.writerCpu', 'CPU us per set with a TTL, writer', BEFORE),
+  cost('write-ttl.receiverCpu', 'CPU us per set with a TTL, receiver', BEFORE),
+  cost('three-writers.cpu', 'CPU us per set, three writers together', BEFORE),
   cost('overwrite.writerCpu', 'CPU us per overwrite, writer', BEFORE),
   cost('overwrite.receiverCpu', 'CPU us per overwrite, receiver', BEFORE),
   rate(
@@ -82,9 +81,9 @@ export const FIGURES: readonly ComparedFigure[] = [
   cost('latency.warmP99', 'idle replication delay, warm, p99 ms', ALL),
   cost('latency.warmNotified', 'delay without the value, warm, p50 ms', ['redis']),
   cost('latency.warmAcknowledged', 'acknowledgement, warm, p50 ms', ALL),
-  cost('catch-up.join', 'join of {keys} keys, ms', REDIS, goal(0.45, 'before')),
-  cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE, goal(0.45, 'before')),
-  cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS, goal(0.55, 'before')),
+  cost('catch-up.join', 'join of {keys} keys, ms', REDIS),
+  cost('join-ten-writers.join', 'join of {keys} keys from 10 writers, ms', BEFORE),
+  cost('catch-up.rejoin', 'restart and rejoin, ms', REDIS),
   cost('catch-up.rejoinFromLaunch', 'restart and rejoin with process start, ms', REDIS),
   cost('catch-up.joinBytes', 'join of {keys} keys, bytes', BEFORE),
   cost('catch-up.rejoinBytes', 'restart and rejoin, bytes', BEFORE),

@@ -20,8 +20,7 @@ test('runs a scenario only if one of its other systems is available', () => {
 
 test('--targets and --check run only the systems that their rows need', () => {
   expect(plan('--targets', '--before', 'old')).toEqual([
-    'write: before,fsync,redis,redis-auto,redis-everysec',
-    'write-ttl: before,fsync',
+    'write: fsync,redis,redis-auto,redis-everysec',
     'leader: fsync,etcd',
   ]);
   expect(plan('--check')).toEqual(['write: before,fsync', 'write-ttl: before,fsync', 'leader: before,fsync']);

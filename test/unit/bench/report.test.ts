@@ -28,7 +28,7 @@ const results: BenchResults = {
     'catch-up': {
       seconds: 1,
       foreign: 0.2,
-      rounds: [{ fsync: { join: 400 }, before: { join: 1000 }, redis: { join: 200 } }],
+      rounds: [{ fsync: { join: 400, memory: 100 }, redis: { join: 200, memory: 200 } }],
     },
     scale: { seconds: 1, rounds: [{ fsync: { large: 70, small: 100 } }] },
   },
@@ -53,7 +53,7 @@ describe('the benchmark report', () => {
 
   test.each([
     ['replicated sets/s, to Redis', '1.00 (0.500-3.00)', 'at least 1.2', '**missed**'],
-    ['join of 100,000 keys, ms, to before', '0.400', 'at most 0.45', 'met'],
+    ['resident bytes per key, 100,000 keys, to Redis', '0.500', 'at most 1.1', 'met'],
     ['sets/s at 10,000,000 keys, to those at 100,000', '0.700', 'at least 0.6', 'met'],
     ['leader writes/s, 16 clients, to etcd', '', 'at least 1', 'not measured'],
   ])('judges the target for %s by the median ratio', (label, ...cells) => {
