@@ -7,7 +7,7 @@ import { MINUTE_MS } from '../../model/base/time-units.js';
 const MIN_SERVER_ERROR_STATUS = 500;
 
 /** Whether an error counts as a failure in the success rate. The errors of a caller do not. */
-export function isPeerFault(code: ErrorCode): boolean {
+function isPeerFault(code: ErrorCode): boolean {
   // A healthy follower redirects the caller with this code.
   if (code === 'NOT_LEADER') return false;
   return ERROR_STATUSES[code].httpStatus >= MIN_SERVER_ERROR_STATUS;

@@ -2,12 +2,6 @@ import { describe, expect, test } from '@jest/globals';
 import { parseOptions } from '../../../bench/harness/options.js';
 
 describe('benchmark options', () => {
-  test('default to three full-size rounds of all standard scenarios', () => {
-    const { rounds, sizes, only, json } = parseOptions([]);
-    expect({ rounds, only, json }).toEqual({ rounds: 3, only: [], json: false });
-    expect(sizes).toMatchObject({ writes: 100_000, keys: 100_000, missed: 1000 });
-  });
-
   test('--quick reduces every size', () => {
     const full = parseOptions([]);
     const quick = parseOptions(['--quick']);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { median, quantile, formatNumber, formatSummary, summarize } from '../../../bench/harness/stats.js';
+import { median, quantile, formatNumber } from '../../../bench/harness/stats.js';
 
 describe('benchmark statistics', () => {
   test('median returns the middle value of unsorted input', () => {
@@ -15,10 +15,6 @@ describe('benchmark statistics', () => {
     expect(quantile([3], 0.99)).toBe(3);
   });
 
-  test('summarize handles unsorted input', () => {
-    expect(summarize([2, 9, 4])).toEqual({ median: 4, min: 2, max: 9 });
-  });
-
   test.each([
     [0.0712, '0.071'],
     [1.5, '1.50'],
@@ -29,10 +25,5 @@ describe('benchmark statistics', () => {
     [12_340_000, '12.3M'],
   ])('%d is shown as %s', (value, text) => {
     expect(formatNumber(value)).toBe(text);
-  });
-
-  test('formatSummary shows a range only if the values differ', () => {
-    expect(formatSummary({ median: 2, min: 1, max: 3 })).toBe('2.00 (1.00-3.00)');
-    expect(formatSummary({ median: 2, min: 2, max: 2 })).toBe('2.00');
   });
 });

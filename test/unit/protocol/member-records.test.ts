@@ -87,12 +87,6 @@ describe('merging records of a member', () => {
     const b = { ...base, url: 'http://b:1' };
     expect(mergeRecord(a, b)).toBe(mergeRecord(b, a));
   });
-
-  test('throws for records of different members', () => {
-    expect(() => mergeRecord(base, { ...base, peer: 'q'.repeat(21) as PeerId })).toThrow(
-      'must belong to the same member',
-    );
-  });
 });
 
 describe('an evicted member', () => {

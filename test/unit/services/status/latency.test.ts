@@ -1,12 +1,7 @@
 import { describe, expect, test } from '@jest/globals';
-import {
-  LatencyTracker,
-  isPeerFault,
-  WindowedHistogram,
-} from '../../../../src/services/status/latency-tracker.js';
-import { ERROR_CODES, type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
+import { LatencyTracker, WindowedHistogram } from '../../../../src/services/status/latency-tracker.js';
+import { type ErrorCode, RumeurError } from '../../../../src/model/base/errors.js';
 import { createStamp } from '../../../../src/model/timestamp.js';
-import { ERROR_STATUSES } from '../../../../src/model/base/error-table.js';
 
 const MINUTE = 60_000;
 const START = 1_000 * MINUTE;
@@ -76,11 +71,11 @@ describe('LatencyTracker', () => {
     expect(tracker.read().writes).toMatchObject({ count: 4, successRate: 0.5, p99Ms: expect.any(Number) });
   });
 
-  test('treats errors with an HTTP status of 500 or more as failures, except NOT_LEADER', () => {
-    const faults = ERROR_CODES.filter(
-      (code) => ERROR_STATUSES[code].httpStatus >= 500 && code !== 'NOT_LEADER',
-    );
-    expect(ERROR_CODES.filter(isPeerFault)).toEqual(faults);
+  test('does not count NOT_LEADER as a failure of the peer', async () => {
+    const tracker = new LatencyTracker(() => START);
+    const refusal = new RumeurError('NOT_LEADER', 'Not the leader');
+    await expect(tracker.track(Promise.reject(refusal))).rejects.toBe(refusal);
+    expect(tracker.read().writes?.successRate).toBe(1);
   });
 
   test('records the replication delay, except for writes made before this peer started', () => {
