@@ -1,9 +1,9 @@
-/** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.slow.test.ts follows them. */
+/** Hints that a user can copy to get a missing bucket. test/integration/cli/hints.slow.test.ts applies them. */
 import type { PolicyName } from '../policies/policy.js';
 
 /** Two peers that each start alone would both become the only voter, so they must know each other. */
 export const VOTERS_ADVICE =
-  '"voters": 1 suits a single peer, or two that list each other in "peers". With more peers, set it to 3';
+  'Use "voters": 1 for one peer, or for two peers that list each other in "peers". Use 3 for three or more peers';
 
 export function formatBucketSetting(name: string, policy: PolicyName, voters?: number): string {
   const votersField = voters === undefined ? '' : `, "voters": ${voters}`;

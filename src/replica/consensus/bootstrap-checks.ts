@@ -49,7 +49,7 @@ export function explainUnknownSeed(core: ReplicaCore): string | undefined {
     // The record of a member shows whether it is a holder.
     if (peer && core.members.get(peer)) continue;
     if (isAwaited(core, seed)) {
-      return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <config> removePeer\``;
+      return `${name} has not reached its seed ${url}: start that seed, or remove it there with \`rumeur <its config> removePeer\``;
     }
   }
   return undefined;

@@ -23,6 +23,9 @@ import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/st
  * the voters.
  */
 const DEFAULT_GROUP_SIZES = [3, 5];
+/** The smallest group that survives the loss of a voter. */
+const USUAL_VOTERS = 3;
+const VOTERS_MISSING = 'the config must set "voters"';
 
 /**
  * Creates the bootstrap config of a consensus group, or adopts the config of another peer. Peers send their
@@ -276,7 +279,9 @@ export class Bootstrapper {
     if (initialVoters !== undefined) return selectVoters(this.#context, turn, initialVoters);
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
-    if (!options.hasExplicitVoters && core.options.usesDns) return this.#explainMissingVoters();
+    if (!options.hasExplicitVoters && core.options.usesDns) {
+      return this.#explainMissingVoters('because the peers are found through DNS', USUAL_VOTERS);
+    }
     return this.#resolveVoterUrls();
   }
 
@@ -314,18 +319,22 @@ export class Bootstrapper {
       voters.set(voter.peer, voter);
     }
     if (options.hasExplicitVoters || DEFAULT_GROUP_SIZES.includes(voters.size)) return [...voters.values()];
-    return this.#explainMissingVoters();
+    const suggested = voters.size < USUAL_VOTERS ? 1 : USUAL_VOTERS;
+    return this.#explainMissingVoters(
+      'unless this peer and its "peers" are 3 or 5 addresses in total',
+      suggested,
+    );
   }
 
   /** Whether the config lacks `voters`, and no neighbour has sent an existing group. */
   get needsVoters(): boolean {
     if (this.#context.log.hardState.bootstrapConfig) return false;
-    return this.blockedReason === this.#explainMissingVoters();
+    return this.blockedReason.startsWith(VOTERS_MISSING);
   }
 
-  #explainMissingVoters(): string {
-    const setting = formatBucketSetting(toUserName(this.#context.log.bucket.name), 'leader', 1);
-    return `the config must set "voters", unless this peer and its "peers" are 3 or 5 addresses in total: write ${setting}. ${VOTERS_ADVICE}`;
+  #explainMissingVoters(condition: string, suggestedVoters: number): string {
+    const setting = formatBucketSetting(toUserName(this.#context.log.bucket.name), 'leader', suggestedVoters);
+    return `${VOTERS_MISSING}, ${condition}: write ${setting}. ${VOTERS_ADVICE}`;
   }
 }
 

@@ -160,7 +160,7 @@ export class QuorumRecovery {
     if (this.#newerVoter !== undefined) {
       return createStateError(
         `${this.#newerVoter} has more recent writes to '${bucket.name}' than this peer`,
-        `run \`rumeur <config> voters ${bucket.name} --recover-quorum\` at that peer`,
+        `run \`rumeur <its config> voters ${bucket.name} --recover-quorum\` at that peer`,
       );
     }
     if (hardState.bootstrapConfig?.recoveries.length === MAX_RECOVERIES) {

@@ -116,10 +116,8 @@ export function explainMissingLeader(
   bucket: string,
   { voters, failureTolerance, warning }: Leadership,
 ): string {
-  const inspect = `run \`rumeur <config> voters ${bucket}\``;
-  if (voters.length === 0) return `the bucket has no leader because ${warning}; ${inspect} at each voter`;
+  const inspect = `at each voter, run \`rumeur <its config> voters ${bucket}\``;
+  if (voters.length === 0) return `the bucket has no leader because ${warning}; ${inspect}`;
   const missing = failureTolerance < 0 ? describeMissingVoters(bucket, voters) : undefined;
-  return (
-    missing ?? `an election is in progress: try again in a moment. If this persists, ${inspect} at each voter`
-  );
+  return missing ?? `an election is in progress: try again in a moment. If this persists, ${inspect}`;
 }

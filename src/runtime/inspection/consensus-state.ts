@@ -71,7 +71,7 @@ export class ConsensusState {
     const { term, commitIndex, uncommitted } = leadership;
     const voters = leadership.voters.map((voter) => ({ ...voter, linked: false, state: 'down' as const }));
     const failureTolerance = countFailureTolerance([voters]);
-    const warning = 'the store of this peer has failed: run `rumeur <config> voters` at another peer';
+    const warning = 'the store of this peer has failed: at another peer, run `rumeur <its config> voters`';
     return {
       role: 'follower',
       term,

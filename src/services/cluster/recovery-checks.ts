@@ -83,7 +83,7 @@ export function checkQuorumIsLost(survey: Survey, self: PeerId, stored: BucketNa
     }
     if (report.commitIndex > ownIndex) {
       throw new RumeurError('INVALID_STATE', `${name} has more recent writes to '${bucket}' than this peer`, {
-        hint: `run \`rumeur <config> voters ${bucket} --recover-quorum\` at that peer`,
+        hint: `run \`rumeur <its config> voters ${bucket} --recover-quorum\` at that peer`,
       });
     }
   }

@@ -65,6 +65,6 @@ function createWriteRefusal(stage: DecommissionStage): RumeurError {
     });
   }
   return new RumeurError('READ_ONLY', 'this peer is being decommissioned', {
-    hint: 'use another peer. If the decommission was interrupted, run `rumeur <config> decommission` again',
+    hint: 'use another peer. If the decommission was interrupted, run `rumeur <its config> decommission` at the retiring peer again',
   });
 }

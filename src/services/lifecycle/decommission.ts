@@ -150,7 +150,7 @@ async function planRemoval(
   const isRunning = survey.hasResponded(id) || isLinked || row?.state === 'alive';
   if (isRunning) {
     throw new RumeurError('INVALID_STATE', `${name} is running, so it must hand over its own writes`, {
-      hint: `run \`rumeur <config> decommission\` with the config of ${name}`,
+      hint: `run \`rumeur <its config> decommission\` at ${name}`,
       details: {
         url: row?.url ?? null,
         authenticatedUrl: (row && engine.inspector.findAuthenticatedUrl(row)) ?? null,
@@ -198,7 +198,7 @@ async function evictSelf(dependencies: DecommissionDependencies): Promise<void> 
   });
   if (state.stage !== 'done') {
     throw new RumeurError('TIMEOUT', 'no other peer has confirmed the eviction', {
-      hint: 'the writes were handed over: stop this peer, and run `rumeur <config> decommission <name>` at another peer',
+      hint: 'the writes were handed over: stop this peer, and at another peer run `rumeur <its config> decommission <name>`',
     });
   }
 }

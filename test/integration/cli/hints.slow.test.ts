@@ -63,15 +63,20 @@ describe('the config line in a hint', () => {
     expect(await lock(after).finally(() => after.close())).toBe('done');
   });
 
-  test('makes a lock work on two hosts', async () => {
-    const ports = await findFreePorts(2);
-    const startBoth = (config: Partial<ConfigInput>): Promise<Peer[]> =>
+  test.each([
+    [2, 1],
+    [4, 3],
+  ])('makes a lock work on %d hosts, of which %d vote', async (hosts, voters) => {
+    const ports = await findFreePorts(hosts);
+    const startAll = (config: Partial<ConfigInput>): Promise<Peer[]> =>
       Promise.all(ports.map((port) => start(`host${port}`, { port, peers: ports, ...config })));
-    const before = await startBoth(LEADER_WITHOUT_VOTERS);
+    const before = await startAll(LEADER_WITHOUT_VOTERS);
     const errors = await Promise.all(before.map((peer) => lock(peer).catch((error: unknown) => error)));
     await Promise.all(before.map((peer) => peer.close()));
-    const after = await startBoth(readSetting((errors[1] as RumeurError).hint ?? ''));
-    expect(await Promise.all(after.map(lock))).toEqual(['done', 'done']);
+    const setting = readSetting((errors[1] as RumeurError).hint ?? '');
+    expect(setting).toMatchObject({ buckets: { locks: { voters } } });
+    const after = await startAll(setting);
+    expect(await Promise.all(after.map(lock))).toEqual(ports.map(() => 'done'));
   });
 });
 
@@ -102,6 +107,18 @@ describe('the command in a hint', () => {
     expect(await peer.cli(...readCommand(stderr))).toMatchObject({ code: 0 });
     const option = /--bucket \w+/.exec(stderr)?.[0].split(' ') ?? [];
     expect(await cli([peer.config, ...args, ...option], { cwd: cluster.folder })).toMatchObject({ code: 0 });
+  });
+
+  test('does not name this config if the command is meant for another peer', async () => {
+    await peer.start();
+    const [port = 0] = await findFreePorts(1);
+    // The advertised port is closed, so the command cannot ask that peer itself.
+    const other = cluster.configure('two', { port, peers: [peer.url], advertise: 'http://127.0.0.1:1' });
+    await other.start();
+    await peer.connected(1);
+    const { stderr } = await peer.cli('decommission', 'two');
+    expect(stderr).toContain('<its config> decommission`');
+    expect(stderr).not.toContain(peer.config);
   });
 
   test('starts the peer that a command needs', async () => {
