@@ -15,7 +15,7 @@ const CREATE_TOKEN = "rumeur <its config> token create app --grant 'read,write *
 
 const HINTS: Hints = {
   tls: `pass --token-file (RUMEUR_TOKEN_FILE) and --fingerprint (RUMEUR_FINGERPRINT). To get them, run \`${CREATE_TOKEN}\` and \`rumeur <its config> fingerprint --cluster\` on a peer's machine. Neither is needed with the peer's own config`,
-  token: `pass a valid token with --token-file (RUMEUR_TOKEN_FILE). To get one, run \`${CREATE_TOKEN}\` on a peer's machine. There, the peer's config needs no token. For an embedded peer without a config file, pass --token-file <dataDir>/keys/admin.token`,
+  token: `pass a valid token with --token-file (RUMEUR_TOKEN_FILE). To get one, run \`${CREATE_TOKEN}\` on a peer's machine. On that machine, you can pass the peer's config instead of a token. For an embedded peer without a config file, pass --token-file <dataDir>/keys/admin.token`,
   connectTimeout:
     'the peer may be suspended, overloaded or behind a firewall. To wait longer, increase --timeout',
   replyTimeout: 'the operation may still complete; retry, or increase --timeout',

@@ -12,7 +12,7 @@ export function writeOutput(text: string | Uint8Array): boolean {
   isStdoutFile ??= fstatSync(fd).isFile();
   if (!isStdoutFile) return process.stdout.write(text);
   try {
-    // `process.stdout` ignores a short write to a file, which is how a full disk first shows itself.
+    // A full disk causes a short write, which `process.stdout` ignores.
     writeFileSync(fd, text);
     return true;
   } catch (error) {

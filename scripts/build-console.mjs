@@ -23,7 +23,7 @@ const withoutDefaultTransports = {
     bundler.onLoad({ filter: /engine\.io-client.*polling-xhr\.js$/ }, () => ({
       contents: 'export const XHR = undefined;',
     }));
-    // So has this one, and only long-polling encodes binary packets as base64.
+    // This module also has side effects. Only long-polling needs it, to decode base64.
     bundler.onLoad({ filter: /engine\.io-parser.*base64-arraybuffer\.js$/ }, () => ({
       contents: 'export const decode = undefined;',
     }));

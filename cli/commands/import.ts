@@ -51,10 +51,10 @@ export const command: CommandModule = {
       to values. Each record goes to the bucket that it was exported from, unless --bucket names another.
       Nothing is written if an export is truncated, or if one of its buckets is missing at the peer or has a
       different policy. Invalid records are reported with their line and key, and skipped. If a key occurs
-      twice, the last record wins. The command reports such duplicates in CSV, in JSON, and with --key. After
-      any such report, the exit code is 4. Numbers keep their full precision. You can safely interrupt an
-      import and run it again. Counters are set to the value in the file. Set members are added to the
-      existing members.`,
+      twice, the last record wins. The command reports such duplicates in CSV, in JSON, and with --key. The
+      exit code is 4 if a record was invalid or a duplicate was reported. Numbers keep their full precision.
+      You can safely interrupt an import and run it again. Counters are set to the value in the file. Set
+      members are added to the existing members.`,
     examples: [
       'config1 import cities.csv --key id --prefix city:',
       'config1 import users.json --key email',
@@ -81,7 +81,7 @@ export const command: CommandModule = {
     }
     const isStrict = context.options['strict'] === true;
     const isExport = format === 'ndjson' && startsWithHeader(head);
-    // An export or a JSON file that is cut off or malformed changes nothing.
+    // Check an export or a JSON file first, so that a truncated or malformed one writes nothing.
     const needsCheck = isStrict || isExport || format === 'json';
     if (!needsCheck) {
       const job = await Import.open(context, { file: path, format, keyField, isStrict, size });
@@ -138,7 +138,7 @@ class Import {
   readonly #pipeline: CallPipeline;
   readonly #loaders = new Map<string, BulkLoader<ImportRecord>>();
   /** The keys that `#route` has accepted in the current pass, if each may occur only once. */
-  #keys: DuplicateKeys | undefined;
+  #duplicateKeys: DuplicateKeys | undefined;
   #invalidCount = 0;
   #expiredCount = 0;
   #duplicateCount = 0;
@@ -165,7 +165,7 @@ class Import {
 
   /**
    * Validates the whole input without writing anything.
-   * @returns false if `isStrict` is set and a line is invalid
+   * @returns false if `isStrict` is set, and a record is invalid or a key is repeated
    * @throws RumeurError if the export is incomplete, if its buckets do not match the peer's, or if the token
    *   may not write to them
    */
@@ -242,15 +242,17 @@ class Import {
     };
     // An export repeats a key for its siblings, and for the pages of a set.
     const mayRepeatKeys = format === 'ndjson' && !keyField;
-    if (findsDuplicates && !mayRepeatKeys) this.#keys = new DuplicateKeys();
+    if (findsDuplicates && !mayRepeatKeys) this.#duplicateKeys = new DuplicateKeys();
     try {
       yield* readInput({ file, format, keyField, limits, warn }, chunks);
-      for (const { key, line, earlierLine } of this.#keys?.list() ?? []) {
+      for (const { key, line, earlierLine } of this.#duplicateKeys?.list() ?? []) {
         this.#duplicateCount++;
-        progress.log(`${formatPlace({ number: line, key })}: repeats the key of line ${earlierLine}`);
+        const problem =
+          line === earlierLine ? 'occurs twice in this line' : `repeats the key of line ${earlierLine}`;
+        progress.log(`${formatPlace({ number: line, key })}: ${problem}`);
       }
     } finally {
-      this.#keys?.close();
+      this.#duplicateKeys?.close();
     }
   }
 
@@ -295,7 +297,7 @@ class Import {
       this.#report(progress, line, routed.problem);
       return undefined;
     }
-    this.#keys?.add(line.key, line.number);
+    this.#duplicateKeys?.add(line.key, line.number);
     return routed;
   }
 

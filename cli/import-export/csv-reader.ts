@@ -41,8 +41,8 @@ export class CsvReader {
   readonly #decoder = new StringDecoder();
   readonly #validator = new TextDecoder('utf-8', { fatal: true });
   #hasInvalidBytes = false;
-  /** Whether a row without an end has made the rest of the input unreadable. */
-  #isSkipping = false;
+  /** An unclosed quote makes the rest of the input unreadable. */
+  #hasUnclosedQuote = false;
   #header: Header | undefined;
   /** The text of the unfinished row. */
   #rest = '';
@@ -57,9 +57,9 @@ export class CsvReader {
 
   /** Adds a chunk of input and returns the records that it completes. */
   push(chunk: Uint8Array): ParsedRecord[] {
-    if (this.#isSkipping) return [];
+    if (this.#hasUnclosedQuote) return [];
     if (this.#rest.length > MAX_ROW_LENGTH) {
-      this.#isSkipping = true;
+      this.#hasUnclosedQuote = true;
       return [{ number: this.#line, problem: 'a quote is not closed, so the rest of the file was skipped' }];
     }
     this.#validate(chunk);
@@ -69,7 +69,7 @@ export class CsvReader {
 
   /** Call it after the last chunk. */
   end(): ParsedRecord[] {
-    if (this.#isSkipping) return [];
+    if (this.#hasUnclosedQuote) return [];
     this.#validate(undefined);
     this.#rest += this.#decoder.end();
     const lacksLineBreak = /[^\r\n]$/.test(this.#rest);
@@ -77,7 +77,9 @@ export class CsvReader {
     if (this.#header?.newline === '\n' && this.#rest.endsWith('\r')) this.#rest += '\n';
     const records = this.#readRows(true);
     if (lacksLineBreak) {
-      this.#warn(`line ${this.#line}: the file ends without a line break, so it may be cut off`);
+      this.#warn(
+        `line ${this.#line}: the file ends without a line break, so it may be cut off. If it is complete, add a line break`,
+      );
     }
     return records;
   }
@@ -154,7 +156,7 @@ function parseHeader(text: string, keyColumn: string): Header {
     const [widest] = candidates.toSorted((a, b) => b.columns.length - a.columns.length);
     const names = widest?.columns.map((column) => JSON.stringify(shorten(column)));
     throw new RumeurError('ARGUMENT_INVALID', `the file has no column ${JSON.stringify(keyColumn)}`, {
-      hint: `its first line must name the columns in UTF-8, and has ${names?.join(', ')}`,
+      hint: `the first line must name the columns, in UTF-8. Found: ${names?.join(', ')}`,
     });
   }
   const { delimiter, columns, errors } = found;
@@ -177,7 +179,7 @@ function parseHeader(text: string, keyColumn: string): Header {
 function splitRows(text: string, { delimiter, newline }: Pick<Header, 'delimiter' | 'newline'>): Row[] {
   const rows: Row[] = [];
   let start = 0;
-  // Papa Parse removes one byte order mark. Without this one, it could remove a character of the text.
+  // Papa Parse strips a leading U+FEFF. Add a second one, so that the row keeps its own.
   Papa.parse<string[]>(text.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK + text : text, {
     delimiter,
     newline,

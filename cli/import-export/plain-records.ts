@@ -43,7 +43,9 @@ function createCsvFormatter({ path, keyField, warn }: RecordFile): ValueFormatte
     const text = json.trim();
     if (text.startsWith('"')) return JSON.parse(text) as string;
     if (!hasWarned) {
-      warn(`CSV has only strings, so it changes the other fields of keys such as ${JSON.stringify(key)}`);
+      warn(
+        `CSV stores only strings, so numbers, objects and missing fields become text, for example in the key ${JSON.stringify(key)}`,
+      );
     }
     hasWarned = true;
     return text;

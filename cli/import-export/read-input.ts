@@ -76,7 +76,7 @@ function createSplittingReader(
 }
 
 /** A syntax error ends the input, because the start of the next item is then unknown. */
-function createJsonReader({ file, keyField, limits }: InputOptions): RecordReader {
+function createJsonReader({ keyField, limits }: InputOptions): RecordReader {
   const reader = createSplittingReader(new JsonSplitter(keyField ? '[' : '{'), (number, text) => {
     try {
       return keyField ? parsePlainRecord(number, text, keyField, limits) : parseMember(number, text, limits);
@@ -89,9 +89,9 @@ function createJsonReader({ file, keyField, limits }: InputOptions): RecordReade
     try {
       return [...step()];
     } catch (cause) {
-      throw new RumeurError('ARGUMENT_INVALID', `${file} is not ${expected}: ${(cause as Error).message}`, {
+      throw new RumeurError('ARGUMENT_INVALID', `the input is not ${expected}: ${(cause as Error).message}`, {
         cause,
-        hint: 'an array needs --key <field>, an object needs no option, and one record per line needs --format ndjson',
+        hint: 'for an array, add --key <field>; for an object, omit --key; for one record per line, add --format ndjson',
       });
     }
   };

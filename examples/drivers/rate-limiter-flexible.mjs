@@ -7,7 +7,6 @@ import RateLimiterStoreAbstract from 'rate-limiter-flexible/lib/RateLimiterStore
 
 export class RateLimiterRumeur extends RateLimiterStoreAbstract {
   #bucket;
-  #points;
 
   /**
    * @param {import('rate-limiter-flexible').IRateLimiterOptions & { storeClient: import('rumeur').Bucket<number> }} options
@@ -16,7 +15,6 @@ export class RateLimiterRumeur extends RateLimiterStoreAbstract {
   constructor(options) {
     super(options);
     this.#bucket = options.storeClient;
-    this.#points = options.points;
   }
 
   /**
@@ -49,7 +47,8 @@ export class RateLimiterRumeur extends RateLimiterStoreAbstract {
    * @param {Counter} counter
    */
   _getRateLimiterRes(_key, addedPoints, { value, expiresAt }) {
-    const remainingPoints = Math.max(0, this.#points - value);
+    // @ts-expect-error The base class defines `points`, which an application can change.
+    const remainingPoints = Math.max(0, this.points - value);
     const msBeforeNext = expiresAt === undefined ? -1 : Math.max(0, expiresAt - Date.now());
     return new RateLimiterRes(remainingPoints, msBeforeNext, value, value === addedPoints);
   }

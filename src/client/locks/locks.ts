@@ -13,17 +13,17 @@ function acquire(
   options: unknown,
 ): Promise<AcquiredLock | null> {
   return new Promise((resolve, reject) => {
-    const finished = request(guard, name, options, hold).catch(reject);
+    const requestEnded = request(guard, name, options, hold).catch(reject);
 
     async function hold(lock: Lock | null): Promise<void> {
       if (!lock) {
         resolve(null);
         return;
       }
-      await new Promise<void>((endHold) => {
+      await new Promise<void>((endCallback) => {
         const release = async (): Promise<void> => {
-          endHold();
-          await finished;
+          endCallback();
+          await requestEnded;
         };
         resolve(Object.assign(lock, { release, [Symbol.asyncDispose]: release }));
       });

@@ -58,8 +58,8 @@ export interface Lock {
 /** A lock from `locks.acquire`, which the caller must release. */
 export interface AcquiredLock extends Lock {
   /**
-   * Releases the lock. It never rejects, and a second call does nothing. Without a leader, it resolves after one
-   * second, and the lock expires unless the release succeeds later.
+   * Releases the lock. It never rejects, and a second call does nothing. If there is no leader, it resolves after
+   * one second and retries in the background. If that fails, the lock expires.
    */
   release(): Promise<void>;
   /** Releases the lock at the end of an `await using` block. */
@@ -109,7 +109,8 @@ export interface Locks {
   ): Promise<T>;
   /**
    * Waits for a lock like `request`, and holds it until you call `release`. The lock is renewed in the meantime,
-   * so a missing `release` blocks the other callers. If you close the database first, it expires after `ttlMs`.
+   * so a missing `release` blocks the other callers. If you close the database first, the lock expires
+   * after `ttlMs`.
    *
    * ```ts
    * await using lock = await db.locks.acquire('backup');

@@ -93,7 +93,7 @@ function rethrowWithHint(cause: unknown): never {
     if (!hasCode(cause, code)) continue;
     const { message, details } = cause as RumeurError;
     // This error already has the right hint.
-    if (needsVoters(cause as RumeurError)) break;
+    if (needsVoters(cause as RumeurError)) throw cause;
     throw new RumeurError(code, `cannot count the request: ${message}`, { hint, details, cause });
   }
   throw cause;

@@ -111,7 +111,8 @@ export class OwnerElection {
   }
 
   #reportFailure(cause: RumeurError): void {
-    const message = `cannot take over the shared peer: ${cause.message}`;
+    const action = this.#options.canOwn ? 'take over' : 'reach';
+    const message = `cannot ${action} the shared peer: ${cause.message}`;
     if (message === this.#failure?.message) return;
     this.#failure = new RumeurError(cause.code, message, { ...cause.toBody(), cause });
     this.#options.onChange();
@@ -160,7 +161,9 @@ export class OwnerElection {
     return new RumeurError(
       'PEER_UNREACHABLE',
       `no process has served the peer in ${this.#config.dataDir} for ${this.#options.timeoutMs} ms, and this one has "canOwn: false"`,
-      { hint: 'start a process that calls openShared with the same config, and without "canOwn"' },
+      {
+        hint: 'start a process that calls openShared with the same config, and without "canOwn". If one is running, check whether it is frozen',
+      },
     );
   }
 

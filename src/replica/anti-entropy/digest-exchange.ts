@@ -45,7 +45,7 @@ export class DigestExchange {
   readonly #rounds: DigestRounds;
   readonly #comparisonBudgets = new WeakMap<Link, TokenBucket>();
   /** The buckets that matched the neighbour's `hello`, and whose vector has not been sent on the link since. */
-  readonly #unsent = new WeakMap<Link, Set<BucketName>>();
+  readonly #unsentVectors = new WeakMap<Link, Set<BucketName>>();
   #nextRoundAt = 0;
   #intervalMs: number;
 
@@ -63,7 +63,7 @@ export class DigestExchange {
    */
   linkUp(turn: Turn, link: Link, digests: readonly BucketDigest[]): void {
     const different = this.#compare(turn, link, digests);
-    this.#unsent.set(link, new Set(link.shared.keys()));
+    this.#unsentVectors.set(link, new Set(link.shared.keys()));
     if (different.length > 0) this.#sendVectors(turn, link, different, 'unprompted');
     this.#speedUp(turn.now);
   }
@@ -177,7 +177,7 @@ export class DigestExchange {
       if (reply) this.#sendVectors(turn, link, [], kind);
       return;
     }
-    for (const { name } of buckets) this.#unsent.get(link)?.delete(name);
+    for (const { name } of buckets) this.#unsentVectors.get(link)?.delete(name);
     const vectors = buckets.map(({ name, vector }) => [name, vector] as const);
     turn.send(link, { type: 'vectors', reply, buckets: vectors });
   }
@@ -204,9 +204,9 @@ export class DigestExchange {
       const needed = common.filter((bucket) => !isOnlyCatchingUp(link, bucket));
       if (needed.length > 0) this.#sendVectors(turn, link, needed, 'unprompted');
     } else {
-      // After a write during the handshake, only one end sees a difference. That end needs the vector of the
-      // other, and a link outside the partial view has no periodic digest that would deliver it.
-      const unsent = common.filter(({ name }) => this.#unsent.get(link)?.has(name));
+      // After a write during the handshake, only the neighbour may have seen a difference. Send it the local
+      // vector now, because a link outside the partial view gets no periodic digest.
+      const unsent = common.filter(({ name }) => this.#unsentVectors.get(link)?.has(name));
       if (unsent.length > 0) this.#sendVectors(turn, link, unsent, 'unprompted');
     }
     // Under write load the vectors always differ, so a difference alone is no reason to compare more often.

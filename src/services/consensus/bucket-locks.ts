@@ -65,7 +65,8 @@ export class BucketLocks {
     };
     const removeListener = disconnected && whenAborted(disconnected, cancel);
     const attempt = async (): Promise<Grant> => {
-      // A lock request would wait for its whole `waitMs`. A read fails sooner, with the reason why there is no leader.
+      // Before the bootstrap, a lock request would fail only after `waitMs`. A read fails sooner, and gives the
+      // reason.
       if (!this.#proposer.isBootstrapped) await this.#proposer.propose({ do: 'read' });
       if (disconnected?.aborted) throw lockedError(request.name);
       const waitMs = Math.max(0, request.waitMs - elapsedMs());

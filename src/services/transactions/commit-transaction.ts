@@ -229,7 +229,7 @@ class CoordinatorRun {
   }
 }
 
-/** A commit in several buckets does not record the expiry of a counter, so no result has it. */
+/** Omits `expiresAt`. A commit across buckets cannot report it, and all transactions return the same fields. */
 function toItemResult({
   sum,
   ...row
