@@ -56,13 +56,22 @@ export class ClientPool {
         this.#http.push({ ...describe('http'), db: new HttpDataClient(peer.url, this.#token) });
       }
     }
+    if (interfaces.includes('cluster-client')) await this.#connectClusterClient(permanentPeers, choose);
+  }
+
+  /** Replaces a client that has lost all its endpoints. It stays until now, so that the pool is never empty. */
+  async #connectClusterClient(permanentPeers: readonly OperatedPeer[], choose: Choices): Promise<void> {
     const kind = 'cluster-client';
-    if (!interfaces.includes(kind) || this.library.some((client) => client.kind === kind)) return;
+    const former = this.library.find((client) => client.kind === kind);
+    // A client with a token dials discovered peers only over TLS, and this one trusts no certificate.
+    const needsNewEndpoints = this.#plan.isSecure && this.#listed.length === 0;
+    if (former && !needsNewEndpoints) return;
     const endpoints = permanentPeers.map((peer) => peer.url);
     const balance = choose.chance(0.5) ? 'round-robin' : undefined;
     const db = await connect({ endpoints, balance, token: this.#token, onWarning: this.#onWarning });
     this.#listed = permanentPeers;
     this.library.push({ name: kind, kind, db });
+    await this.#close((client) => client === former);
   }
 
   /** Call it when the test process has opened the shared peer again. */
@@ -88,9 +97,7 @@ export class ClientPool {
   async disconnectFrom(peer: OperatedPeer): Promise<void> {
     this.peers = this.peers.filter((other) => other !== peer);
     this.#listed = this.#listed.filter((other) => other !== peer);
-    // A client with a token dials discovered peers only over TLS, and this one trusts no certificate.
-    const needsNewEndpoints = this.#plan.isSecure && this.#listed.length === 0;
-    await this.#close((client) => (client.peer ? client.peer === peer : needsNewEndpoints));
+    await this.#close((client) => client.peer === peer);
   }
 
   async disconnectAll(): Promise<void> {
