@@ -139,7 +139,7 @@ const gossip = section(
     lazyPushIntervalMs: integerField(
       1,
       60_000,
-      'The longest time until a peer announces new writes to the neighbours that may lack them, in milliseconds. After a link has closed or a write was missed, it takes a tenth of that time.',
+      'The longest time until a peer announces new writes to the neighbours that may lack them, in milliseconds. After a link has closed, a write was missed or the broadcast tree has changed, it takes a tenth of that time.',
     ).default(1000),
     fullMeshMaxPeers: integerField(
       1,

@@ -1,7 +1,9 @@
 import { describe, expect, test } from '@jest/globals';
+import { encodeMessage } from '../../src/protocol/codec.js';
 import { activeLinks } from '../../src/replica/core/replica-core.js';
+import { MAX_SESSION_WAIT_MS } from '../../src/services/sessions/session-waiters.js';
 import type { SimPeer } from '../../simulator/sim-peer.js';
-import { World } from '../../simulator/world.js';
+import { BUCKET, World } from '../../simulator/world.js';
 
 /**
  * For each peer, the indexes of its seed peers. Discovery is off, so peers connect only to their seed peers.
@@ -71,4 +73,20 @@ test('new peers with one seed join the full mesh within seconds', () => {
   expect(world.run(5_000, isMesh)).toBe(true);
   world.addPeer({ peers: [(world.peers[3] as SimPeer).url] });
   expect(world.run(world.now + 5_000, isMesh)).toBe(true);
+});
+
+test('a peer that a prune has cut off gets the next write before its sessions time out', () => {
+  const world = build([[], [0], [1]], 1);
+  const [writer, relay, last] = world.peers as [SimPeer, SimPeer, SimPeer];
+  writer.set('first', '1');
+  world.run(world.now + 20_000);
+  // Concurrent prunes of two links have the same effect.
+  const prune = encodeMessage({ type: 'prune', writerIds: [writer.replica.core.writerId] });
+  for (const { id } of activeLinks(last.replica.core)) world.network.send(last, id, prune);
+  world.run(world.now + 100);
+  expect(relay.replica.core.counters.prunesReceived).toBe(1);
+
+  writer.set('second', '1');
+  const hasArrived = (): boolean => last.view.get(BUCKET, 'second').length > 0;
+  expect(world.run(world.now + 0.6 * MAX_SESSION_WAIT_MS, hasArrived)).toBe(true);
 });

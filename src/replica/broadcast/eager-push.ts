@@ -314,7 +314,9 @@ export class EagerPush {
       }
     }
     this.#lazyPush.announce(turn, bucket, writerId, seqs);
-    if (wasMissed) this.#lazyPush.hurry(turn);
+    // Concurrent prunes can cut a peer off from the tree. Its sessions cannot wait for a regular round.
+    const wasPruned = this.#broadcast.consumePrune?.(tree);
+    if (wasMissed || wasPruned) this.#lazyPush.hurry(turn);
   }
 }
 

@@ -21,7 +21,7 @@ const INTERVAL_JITTER = 0.25;
  * that are not known to have them.
  *
  * An open link loses no push, so the regular rounds are rare. They only cover a peer that has failed without
- * closing its links. A closed link or a missed write makes the next round urgent.
+ * closing its links. A closed link, a missed write or a prune makes the next round urgent.
  */
 export class LazyPush {
   readonly #core: ReplicaCore;
@@ -48,7 +48,7 @@ export class LazyPush {
     getOrCreateVector(this.#unannounced, bucket).addAll(writerId, seqs);
   }
 
-  /** Makes the pending round urgent, because the neighbours have probably missed its writes. */
+  /** Makes the pending round urgent, because the neighbours may have missed its writes. */
   hurry({ now }: Turn): void {
     if (this.#announceAt === Infinity) return;
     this.#isUrgent = true;

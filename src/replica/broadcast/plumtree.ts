@@ -32,6 +32,8 @@ export interface BroadcastStrategy {
   duplicate(id: TreeId, link: LinkId): boolean;
   /** Called when the remote peer asks the local peer to stop pushing one writer's writes on this link. */
   prune(id: TreeId, link: LinkId): void;
+  /** Returns whether a link of the tree has been pruned since the last call. */
+  consumePrune?(id: TreeId): boolean;
   /** Makes the link eager again for this writer id. Called when the peer at either end has missed a write. */
   graft(id: TreeId, link: LinkId): void;
   /** Makes the link eager again in every tree. Called when the peer at either end has lost another link. */
@@ -67,6 +69,8 @@ interface Tree {
   readonly directLink: LinkId | undefined;
   /** The number of consecutive new frames that arrived on lazy links. */
   lazyDeliveries: number;
+  /** Whether a link has been pruned since the last `consumePrune`. */
+  wasPruned: boolean;
 }
 
 const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tree => ({
@@ -74,6 +78,7 @@ const createTree = (lazy: Iterable<LinkId>, directLink: LinkId | undefined): Tre
   duplicates: new Map(),
   directLink,
   lazyDeliveries: 0,
+  wasPruned: false,
 });
 
 /**
@@ -157,7 +162,7 @@ export class Plumtree implements BroadcastStrategy {
   }
 
   duplicate(id: TreeId, link: LinkId): boolean {
-    const { duplicates, lazy, lazyDeliveries } = this.#getTree(id);
+    const { duplicates, lazyDeliveries } = this.#getTree(id);
     const count = (duplicates.get(link) ?? 0) + 1;
     // Do not prune `link` if the last new frame arrived on a lazy link. In that case, `link` may be the only
     // eager link left.
@@ -167,12 +172,22 @@ export class Plumtree implements BroadcastStrategy {
     }
     // Reset the count. If the `prune` message is lost, further duplicates will trigger another `prune`.
     duplicates.delete(link);
-    lazy.add(link);
+    this.prune(id, link);
     return true;
   }
 
   prune(id: TreeId, link: LinkId): void {
-    if (this.#links.has(link)) this.#getTree(id).lazy.add(link);
+    if (!this.#links.has(link)) return;
+    const tree = this.#getTree(id);
+    tree.lazy.add(link);
+    tree.wasPruned = true;
+  }
+
+  consumePrune(id: TreeId): boolean {
+    const tree = this.#trees.get(id);
+    if (!tree?.wasPruned) return false;
+    tree.wasPruned = false;
+    return true;
   }
 
   reset(id: TreeId): void {

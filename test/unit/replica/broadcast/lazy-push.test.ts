@@ -15,9 +15,15 @@ function createPruned(): { subject: TestReplica; a: LinkId; b: LinkId; c: LinkId
   const c = subject.connect('C');
   introduceWriter(subject, 'a');
   for (const link of [b, c]) subject.receive(link, { type: 'prune', writerIds: [writerId('a')] });
-  subject.advance(60);
-  subject.clear();
+  passUrgentRound(subject, a, 'a');
   return { subject, a, b, c };
+}
+
+/** Receives the first write after a prune, which is announced early. Later writes wait for a regular round. */
+function passUrgentRound(subject: TestReplica, from: LinkId, letter: string): void {
+  subject.receive(from, push(op(letter, 98, 98, 'first')));
+  subject.advance(100);
+  subject.clear();
 }
 
 /** Records an unrelated write of a writer, because the replica ignores a prune for an unknown writer. */
@@ -47,7 +53,8 @@ describe('announcing writes on lazy links', () => {
   });
 
   test('does not wake up for a write that it has pushed to every neighbour', () => {
-    const { subject } = createPruned();
+    const subject = new TestReplica({ lazyPushIntervalMs: 1_000 });
+    for (const letter of ['A', 'B', 'C']) subject.connect(letter);
     subject.write(['key', 'value']);
     subject.advance(1_000);
     expect(subject.replica.wakeUpCounts.get('broadcast')).toBeUndefined();
@@ -74,8 +81,7 @@ describe('announcing writes on lazy links', () => {
     const links = new Map(letters.map((letter) => [letter, subject.connect(letter)]));
     introduceWriter(subject, 'x');
     for (const link of links.values()) subject.receive(link, { type: 'prune', writerIds: [writerId('x')] });
-    subject.advance(60);
-    subject.clear();
+    passUrgentRound(subject, links.get('D') as LinkId, 'x');
     subject.receive(links.get('D') as LinkId, push(op('x', 1, 1, 'k')));
     subject.advance(2000);
     const notified = [...links].filter(([, link]) => subject.sent('have', link).length > 0);
