@@ -227,15 +227,7 @@ export class ReplicaSupervisor {
     if (!this.#store || !failure) return;
     const store = this.#store;
     this.#store = undefined;
-    let storage: Store;
-    try {
-      storage = await store.begin();
-    } catch (thrown) {
-      const error = toRumeurError(thrown);
-      // The store was already unwritable, and now it cannot be read either.
-      this.#markUnreadable(error);
-      throw error;
-    }
+    const storage = await store.begin((error) => this.#markUnreadable(error));
     // If the reopened store was empty, `handle` still belongs to the failed store, so create a new handle.
     const openHandle = handle.closeReason ? { closeReason: undefined } : handle;
     this.#running = this.#begin(storage, openHandle);

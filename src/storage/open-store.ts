@@ -163,7 +163,7 @@ class ReadableLog implements ReadableStore {
     return computeSizes(bytes, this.#found.index.liveBytes);
   }
 
-  async begin(): Promise<Store> {
+  async begin(onFailure?: (error: RumeurError) => void): Promise<Store> {
     const { directory = 'memory', isReadOnly, release } = this.#setup;
     try {
       if (isReadOnly) throw readOnlyDiskError(directory);
@@ -180,10 +180,12 @@ class ReadableLog implements ReadableStore {
       const reusable = isUnreliable ? undefined : this.stored;
       const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
       return await this.#begin(ids, { ...stored, peerId: ids.peer, writerId: ids.writerId });
-    } catch (error) {
+    } catch (thrown) {
+      const error = toDiskError(thrown, directory);
+      onFailure?.(error);
       await release();
       this.#found.index.clear();
-      throw toDiskError(error, directory);
+      throw error;
     }
   }
 

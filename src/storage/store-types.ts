@@ -37,9 +37,10 @@ export interface ReadableStore {
   /**
    * Makes the store writable, and saves the peer id and writer id to disk. Call it at most once. If it
    * rejects, the store is closed.
+   * @param onFailure runs before the store starts to close. Stop reading `view` then, not at the rejection.
    * @throws RumeurError `DISK_FULL`, `DISK_FAILED`
    */
-  begin(): Promise<Store>;
+  begin(onFailure?: (error: RumeurError) => void): Promise<Store>;
   /** Closes the store. Call it only if `begin` was not called. */
   close(): Promise<void>;
 }

@@ -47,7 +47,10 @@ class FakeDisk implements StoreOpener {
       view: store.view,
       stored: store.stored,
       sizes: () => undefined,
-      begin: () => this.#begin(store, files),
+      begin: (onFailure) => {
+        if (this.beginError) onFailure?.(this.beginError);
+        return this.#begin(store, files);
+      },
       close: () => {
         this.calls.push('close');
         return Promise.resolve();
