@@ -45,8 +45,8 @@ describeKnownIssue('the first key that changes beyond a thin link with a large v
     const change = reader.watch().next();
     proxy.bytesPerSecond = BYTES_PER_SECOND;
     await host.set('photo', PHOTO);
-    const { value } = await change;
-    return value?.key;
+    const first = await change;
+    return first.done ? undefined : first.value.key;
   } finally {
     await proxy.close();
   }
