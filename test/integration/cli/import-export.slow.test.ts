@@ -262,7 +262,7 @@ describe('import and export', () => {
     const siblings = await call(socket, 'get', 'k', { siblings: true, bucket: 'siblings2' });
     expect(siblings.value).toEqual(['a', 'b']);
     socket.disconnect();
-  }, 90_000);
+  });
 
   test('an export follows symlinks, and can write to a FIFO', async () => {
     await run('set', 'a', '1', '--bucket', 'pipe');
