@@ -37,7 +37,8 @@ export interface ReadableStore {
   /**
    * Makes the store writable, and saves the peer id and writer id to disk. Call it at most once. If it
    * rejects, the store is closed.
-   * @param onFailure runs before the store starts to close. Stop reading `view` then, not at the rejection.
+   * @param onFailure runs before the store starts to close, which is earlier than the rejection. The caller
+   *   must not read `view` after it has run.
    * @throws RumeurError `DISK_FULL`, `DISK_FAILED`
    */
   begin(onFailure?: (error: RumeurError) => void): Promise<Store>;

@@ -314,7 +314,8 @@ export class EagerPush {
       }
     }
     this.#lazyPush.announce(turn, bucket, writerId, seqs);
-    // Concurrent prunes can cut a peer off from the tree. Its sessions cannot wait for a regular round.
+    // Concurrent prunes can cut a peer off from the tree. A session at that peer would time out before
+    // the next regular round.
     const wasPruned = this.#broadcast.consumePrune?.(tree);
     if (wasMissed || wasPruned) this.#lazyPush.hurry(turn);
   }

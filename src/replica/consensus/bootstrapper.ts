@@ -24,7 +24,7 @@ import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/st
  */
 const DEFAULT_GROUP_SIZES = [3, 5];
 /** The smallest group that survives the loss of a voter. */
-const USUAL_VOTERS = 3;
+const MIN_FAULT_TOLERANT_VOTERS = 3;
 const VOTERS_MISSING = 'the config must set "voters"';
 
 /**
@@ -280,7 +280,7 @@ export class Bootstrapper {
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns) {
-      return this.#explainMissingVoters('because the peers are found through DNS', USUAL_VOTERS);
+      return this.#explainMissingVoters('because the peers are found through DNS', MIN_FAULT_TOLERANT_VOTERS);
     }
     return this.#resolveVoterUrls();
   }
@@ -319,7 +319,7 @@ export class Bootstrapper {
       voters.set(voter.peer, voter);
     }
     if (options.hasExplicitVoters || DEFAULT_GROUP_SIZES.includes(voters.size)) return [...voters.values()];
-    const suggested = voters.size < USUAL_VOTERS ? 1 : USUAL_VOTERS;
+    const suggested = voters.size < MIN_FAULT_TOLERANT_VOTERS ? 1 : MIN_FAULT_TOLERANT_VOTERS;
     return this.#explainMissingVoters(
       'unless this peer and its "peers" are 3 or 5 addresses in total',
       suggested,

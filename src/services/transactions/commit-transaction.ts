@@ -229,7 +229,7 @@ class CoordinatorRun {
   }
 }
 
-/** Omits `expiresAt`. A commit across buckets cannot report it, and all transactions return the same fields. */
+/** Omits `expiresAt` from every transaction, because a commit across buckets cannot report it. */
 function toItemResult({
   sum,
   ...row

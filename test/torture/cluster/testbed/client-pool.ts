@@ -59,7 +59,7 @@ export class ClientPool {
     if (interfaces.includes('cluster-client')) await this.#connectClusterClient(permanentPeers, choose);
   }
 
-  /** Replaces a client that has lost all its endpoints. It stays until now, so that the pool is never empty. */
+  /** Replaces a client that has lost all its endpoints. The old one closes last, so the pool is never empty. */
   async #connectClusterClient(permanentPeers: readonly OperatedPeer[], choose: Choices): Promise<void> {
     const kind = 'cluster-client';
     const former = this.library.find((client) => client.kind === kind);
