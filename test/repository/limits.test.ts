@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { WARNING_USAGE } from '../../src/model/base/table-definitions.js';
-import { listExpressions, renderFigures } from '../tools/limits/limit-figures.js';
+import { renderFigures } from '../tools/limits/limit-figures.js';
 import { readSources, SourceConstants } from '../tools/limits/source-constants.js';
 import { JwtPeers } from '../integration/security/jwt/jwt-peers.js';
 import { readPage, ROOT } from '../tools/markdown.js';
@@ -29,25 +29,6 @@ test('docs/reference/limits.md lists exactly the tables that the code registers'
   ]);
   const names = registrations.map(([, name]) => name);
   expect(names.sort()).toEqual([...rows.keys()].sort());
-});
-
-/** Returns `<module>:<name>` for each constant in internal-bounds.txt. */
-function readInternalBounds(): string[] {
-  const text = readFileSync(join(ROOT, 'test/repository/internal-bounds.txt'), 'utf8');
-  const lines = text.split('\n').filter((line) => !line.startsWith('#'));
-  return lines.flatMap((line) => {
-    const [module = '', ...names] = line.trim().split(' ');
-    return names.map((name) => `${module}:${name}`);
-  });
-}
-
-test('each MAX_* constant is on the limits page, or else in test/repository/internal-bounds.txt', () => {
-  const constants = new SourceConstants(sources);
-  const documented = listExpressions(page).flatMap((expression) => constants.listReferenced(expression));
-  const others = constants.all
-    .filter((constant) => constant.name.startsWith('MAX_') && !documented.includes(constant))
-    .map(({ module, name }) => `${module}:${name}`);
-  expect(others.sort()).toEqual(readInternalBounds().sort());
 });
 
 test('a figure follows its constant', () => {

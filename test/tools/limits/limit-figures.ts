@@ -24,9 +24,6 @@ function formatFigure(expression: string, value: number): string {
   return value.toLocaleString('en-US');
 }
 
-export const listExpressions = (page: string): string[] =>
-  [...page.matchAll(FIGURE)].map(([, expression = '']) => expression);
-
 /** Returns the page with the current value of each figure. */
 export function renderFigures(page: string, constants: SourceConstants): string {
   return page.replace(FIGURE, (_figure, expression: string) => {

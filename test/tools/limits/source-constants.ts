@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { ROOT } from '../markdown.js';
 
-export interface SourceConstant {
+interface SourceConstant {
   /** The path below src, without the extension. */
   readonly module: string;
   readonly name: string;
@@ -33,19 +33,14 @@ export function readSources(): Map<string, string> {
 }
 
 export class SourceConstants {
-  readonly all: SourceConstant[] = [];
+  readonly #all: SourceConstant[] = [];
 
   constructor(sources: ReadonlyMap<string, string>) {
     for (const [module, text] of sources) {
       for (const [, exported, name = '', expression = ''] of text.matchAll(DECLARATION)) {
-        this.all.push({ module, name, isExported: exported !== undefined, expression });
+        this.#all.push({ module, name, isExported: exported !== undefined, expression });
       }
     }
-  }
-
-  /** Returns the constants that an expression names. */
-  listReferenced(expression: string): SourceConstant[] {
-    return [...expression.matchAll(REFERENCE)].map(([reference]) => this.#find(reference));
   }
 
   /** Computes an expression such as `2 * MAX_LIST`. @throws if a name is unknown or ambiguous */
@@ -61,7 +56,7 @@ export class SourceConstants {
   }
 
   #find(reference: string, fromModule?: string): SourceConstant {
-    const matches = this.all.filter(
+    const matches = this.#all.filter(
       ({ module, name }) => name === reference || `/${module}:${name}`.endsWith(`/${reference}`),
     );
     const local = matches.find(({ module }) => module === fromModule);
