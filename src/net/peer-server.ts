@@ -12,7 +12,6 @@ import {
 import { peerParser, MESSAGE } from './peer-parser.js';
 import { DIAL_FAILURES } from '../model/links/dial-failures.js';
 import { CLOSE_REASONS, describeDisconnect } from './disconnect-reasons.js';
-import { failOnStalledPackets } from './fake-timers.js';
 import { PEERS_PATH } from './url-paths.js';
 import { createWebSocketEngine } from './websocket-engine.js';
 import type { Duplex } from 'node:stream';
@@ -84,6 +83,5 @@ export function createPeerServer(inner: HttpServer, options: PeerServerOptions):
     reportEnd(raw, sink);
   });
   io.attach(inner);
-  io.engine.on('connection', failOnStalledPackets);
   return io;
 }

@@ -27,7 +27,6 @@ import { BucketRouter } from '../services/placement/bucket-router.js';
 import { Dispatcher } from '../services/dispatcher.js';
 import type { BackupScheduler } from '../services/backup/schedule/backup-scheduler.js';
 import { type DecommissionStage, readDecommissionStage } from '../services/lifecycle/decommission-state.js';
-import { requireRealTimers } from '../net/fake-timers.js';
 import { registerInstance } from './register-instance.js';
 import type { FaultInjector } from '../services/diagnostics/fault-injector.js';
 import type { ConnectorHost } from './connector-host.js';
@@ -185,7 +184,6 @@ export class PeerNode {
 
   /** @throws RumeurError `IN_USE` for a taken port or data directory, `CONFIG_INVALID`, `DISK_FAILED` */
   static async open(config: Config, clock: () => number, environment: NodeEnvironment): Promise<PeerNode> {
-    requireRealTimers();
     const unregister = registerInstance(config);
     try {
       const node = await PeerNode.#open(config, clock, environment);

@@ -4,7 +4,6 @@ import { Server, type Socket } from 'socket.io';
 import { type RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
 import { createWebSocketEngine } from '../../net/websocket-engine.js';
-import { failOnStalledPackets } from '../../net/fake-timers.js';
 import type { Dispatcher, AuthContext } from '../../services/dispatcher.js';
 import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { ClusterClients } from './cluster-clients.js';
@@ -136,7 +135,6 @@ function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMi
     connectionLimiter.onConnection(connection);
     socketAuth?.onConnection(connection);
     coalesceWrites(connection);
-    failOnStalledPackets(connection);
   });
   const admit = async (socket: Socket): Promise<AuthContext> => {
     if (socketAuth) return socketAuth.admit(socket, () => connectionLimiter.enter(socket.conn));

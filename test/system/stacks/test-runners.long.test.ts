@@ -43,20 +43,3 @@ test.each([
   },
   RUN_TIMEOUT_MS,
 );
-
-test.each(['a client', 'a second peer'])(
-  'with a fake nextTick, %s fails with the remedy',
-  (name) => {
-    const { stderr } = run([...JEST, '--forceExit', 'fake-next-tick.spec.cjs', '-t', name]);
-    expect(stderr).toContain('RumeurError: a fake process.nextTick blocks the connections of Rumeur');
-  },
-  RUN_TIMEOUT_MS,
-);
-
-test('a peer that has only the fake timers of node:test does not open', () => {
-  const program = `
-    require('node:test').mock.timers.enable();
-    require('rumeur').Peer.open({ port: 0, storage: 'memory' });`;
-  const { stderr } = run(['--input-type=commonjs', '--eval', program]);
-  expect(stderr).toContain('RumeurError: Rumeur was imported while timers were fake');
-});
