@@ -134,12 +134,6 @@ function describeError(thrown: unknown): DialFailure {
   return error.hint === undefined ? failure : { ...failure, reason: `${failure.reason} (${error.hint})` };
 }
 
-/**
- * With a mask of zeros, `ws` neither copies nor transforms a message, at either end. A random mask keeps the
- * script of a web page from imitating HTTP to a proxy (RFC 6455, section 10.3), and a peer is no such script.
- */
-const generateZeroMask = (mask: Uint8Array): unknown => mask.fill(0);
-
 type Base = InstanceType<typeof NodeWebSocket>;
 
 /**
@@ -166,7 +160,6 @@ function createBoundedWebSocket(
         ...connectionOptions,
         maxPayload: maxMessageBytes,
         perMessageDeflate: false,
-        generateMask: generateZeroMask,
       }) as RawSocket;
       onCreated(ws);
       return ws;
