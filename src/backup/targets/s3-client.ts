@@ -19,8 +19,6 @@ const MAX_RESPONSE_BYTES = 16 * 2 ** 20;
  */
 export async function createS3Client(timeoutMs = DEFAULT_TIMEOUT_MS): Promise<S3> {
   const sdk = await import('@aws-sdk/client-s3').catch(rejectMissingDriver('@aws-sdk/client-s3'));
-  // On Node.js 20, a notice about future SDK releases would put plain text into the JSON log.
-  process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   const defaults = new sdk.S3({}).config;
   const endpoint = readEndpoint();
   const client = new sdk.S3({
