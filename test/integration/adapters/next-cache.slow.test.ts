@@ -10,7 +10,7 @@ import { DAY_MS } from '../../../src/integrations/next/revalidations.js';
 import type { UseCacheEntry, UseCacheHandler } from '../../../src/integrations/next/use-cache-handler.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 let peer: Peer;
 let handlerA: UseCacheHandler;
@@ -248,7 +248,7 @@ test.each([
 });
 
 test('a token for the prefix is enough', async () => {
-  const peers = new SecurePeers();
+  const peers = new PeerFixture(SECURE);
   try {
     const secure = await peers.open('secure');
     const { token } = await secure.createToken('web', { grants: ['read,write default:next:*'] });

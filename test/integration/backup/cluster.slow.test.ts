@@ -4,7 +4,7 @@ import { Peer } from '../../../src/index.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { isLinked, waitUntilLinked } from '../../tools/secure-peers.js';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { getOutcomeCode, openVoters } from '../../tools/voters.js';
 import { readCells } from './sample-data.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';

@@ -15,14 +15,14 @@ import type { WriterId } from '../../../src/model/base/ids.js';
 import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { type Ack, call, connect, disconnected, nextEvent } from '../../tools/socket-client.js';
 
 jest.setTimeout(60_000);
 const track = closeAfterEach();
 
 async function start(config: Partial<ConfigInput> = {}) {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const peer = await peers.open('a', config);
   const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
   const auth = { ...LIBRARY_HANDSHAKE, timeoutMs: 10_000, token };

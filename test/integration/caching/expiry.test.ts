@@ -1,16 +1,17 @@
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import type { Peer, PeerChange } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const LONG_MS = 3_600_000;
 
 describe('a value with a TTL', () => {
-  const { start } = new EmbeddedPeers();
+  const fixture = new PeerFixture({ log: { level: 'fatal' } });
+  afterEach(() => fixture.close());
 
   async function startPair(): Promise<[Peer, Peer]> {
-    const one = await start('one');
-    const two = await start('two', { peers: [one.url] });
+    const one = await fixture.open('one');
+    const two = await fixture.open('two', { peers: [one.url] });
     await eventually('the peers are linked', async () =>
       (await two.status()).peers.some(({ state }) => state === 'connected'),
     );
@@ -58,14 +59,14 @@ describe('a value with a TTL', () => {
   });
 
   test('is counted as a key by the first status call', async () => {
-    const peer = await start('one');
+    const peer = await fixture.open('one');
     await peer.set('session', 1, { ttlMs: LONG_MS });
     expect((await peer.status()).buckets['default']).toMatchObject({ keys: 1, tombstones: 0 });
   });
 
   test('stops expiring when overwritten or touched without a TTL, and can be renewed or deleted early', async () => {
     let now = Date.now();
-    const peer = await start('one', { storage: 'memory' }, { clock: () => now });
+    const peer = await fixture.open('one', { storage: 'memory' }, { clock: () => now });
     for (const key of ['plain', 'renewed', 'kept', 'deleted', 'gone']) {
       await peer.set(key, key, { ttlMs: 250 });
     }
@@ -93,11 +94,11 @@ describe('a value with a TTL', () => {
   test('survives a restart and still expires afterwards', async () => {
     let now = Date.now();
     const options = { clock: () => now };
-    const peer = await start('one', {}, options);
+    const peer = await fixture.open('one', {}, options);
     await peer.set('long', 1, { ttlMs: LONG_MS });
     await peer.set('short', 2, { ttlMs: 500 });
     await peer.close();
-    const again = await start('one', {}, options);
+    const again = await fixture.open('one', {}, options);
     const changes = again.watch();
     expect(await again.getMany(['long', 'short'])).toEqual([1, 2]);
     // The peer scans the store for values with a TTL in the background, and emits an expiry only for those.
@@ -111,7 +112,7 @@ describe('a value with a TTL', () => {
     let ahead = 0;
     const [one] = await startPair();
     await one.set('k', 'v', { ttlMs: LONG_MS / 2 });
-    const wrong = await start('wrong', {}, { clock: () => Date.now() + ahead });
+    const wrong = await fixture.open('wrong', {}, { clock: () => Date.now() + ahead });
     await wrong.set('own', 'v', { ttlMs: LONG_MS / 2 });
     ahead = LONG_MS;
     expect(await wrong.get('own')).toBeUndefined();
@@ -122,7 +123,11 @@ describe('a value with a TTL', () => {
 
   test('does not expire early on a peer with a slightly wrong clock, because neighbours correct the time', async () => {
     const [one, two] = await startPair();
-    const ahead = await start('ahead', { peers: [one.url, two.url] }, { clock: () => Date.now() + 50_000 });
+    const ahead = await fixture.open(
+      'ahead',
+      { peers: [one.url, two.url] },
+      { clock: () => Date.now() + 50_000 },
+    );
     await eventually('the peer is linked to both others', async () => {
       const status = await ahead.status();
       const linked = status.peers.filter(({ state }) => state === 'connected');
@@ -137,7 +142,7 @@ describe('a value with a TTL', () => {
   });
 
   test('is rejected in a siblings bucket, and when the TTL is invalid', async () => {
-    const peer = await start('one', { storage: 'memory', buckets: { carts: { policy: 'siblings' } } });
+    const peer = await fixture.open('one', { storage: 'memory', buckets: { carts: { policy: 'siblings' } } });
     await expect(peer.set('k', 1, { bucket: 'carts', ttlMs: 10 })).rejects.toMatchObject({
       code: 'UNSUPPORTED_BY_POLICY',
     });

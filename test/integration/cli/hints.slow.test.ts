@@ -8,7 +8,7 @@ import {
   type RumeurError,
 } from '../../../src/index.js';
 import { RateLimiter } from '../../../src/integrations/rate-limit.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { cli, Cluster, type TestPeer } from '../../tools/test-peer.js';
@@ -20,8 +20,8 @@ function extract(text: string, pattern: RegExp): string {
 }
 
 describe('the config line in a hint', () => {
-  const peers = new EmbeddedPeers();
-  const { start } = peers;
+  const peers = new PeerFixture({ log: { level: 'fatal' } });
+  afterEach(() => peers.close());
   const readSetting = (hint: string) =>
     JSON.parse(`{${extract(hint, /("buckets": .*? \} \})/)}}`) as Partial<ConfigInput>;
   const readBucket = (hint: string): string => /db\.bucket\('(\w+)'\)/.exec(hint)?.[1] ?? 'default';
@@ -47,10 +47,10 @@ describe('the config line in a hint', () => {
       (db, bucket) => new RateLimiter(db.bucket(bucket), { limit: 1, windowMs: 1000 }).consume('ada'),
     ],
   ])('makes %s work on one host', async (_name, config, call) => {
-    const before = await start('app', config);
+    const before = await peers.open('app', config);
     const { hint = '' } = (await call(before, 'default').catch((error: unknown) => error)) as RumeurError;
     await before.close();
-    const after = await start('app', readSetting(hint));
+    const after = await peers.open('app', readSetting(hint));
     await expect(call(after, readBucket(hint))).resolves.toBeDefined();
   });
 
@@ -69,7 +69,7 @@ describe('the config line in a hint', () => {
   ])('makes a lock work on %d hosts, of which %d vote', async (hosts, voters) => {
     const ports = await findFreePorts(hosts);
     const startAll = (config: Partial<ConfigInput>): Promise<Peer[]> =>
-      Promise.all(ports.map((port) => start(`host${port}`, { port, peers: ports, ...config })));
+      Promise.all(ports.map((port) => peers.open(`host${port}`, { port, peers: ports, ...config })));
     const before = await startAll(LEADER_WITHOUT_VOTERS);
     const errors = await Promise.all(before.map((peer) => lock(peer).catch((error: unknown) => error)));
     await Promise.all(before.map((peer) => peer.close()));

@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { listConnectors } from '../../../src/connectors/index.js';
 import type { Peer } from '../../../src/index.js';
 import { ReplicaInspector } from '../../../src/runtime/inspection/replica-inspector.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 
-const peers = new EmbeddedPeers();
+const peers = new PeerFixture({ log: { level: 'fatal' } });
+afterEach(() => peers.close());
 afterEach(() => {
   jest.restoreAllMocks();
 });
@@ -23,14 +24,14 @@ test('a peer that cannot store hands its connector over, and takes it back when 
   const connectors = { copy: { from: { bucket: 'default' }, to: { type: 'module', module } } } as const;
   // The peers of this test share a heap, so only a spy can fill that of one.
   const canStore = jest.spyOn(ReplicaInspector.prototype, 'canStore', 'get');
-  const a = await peers.start('a', { connectors });
+  const a = await peers.open('a', { connectors });
   const waitForRunner = (name: string): Promise<unknown> =>
     eventually(`${name} runs the connector`, async () => (await findRunner(a)) === name, {
       withinMs: 30_000,
     });
   await waitForRunner('a');
   const [inspectorOfA] = canStore.mock.contexts;
-  const b = await peers.start('b', { connectors, peers: [a.url], temporary: true });
+  const b = await peers.open('b', { connectors, peers: [a.url], temporary: true });
   await b.whenSynced();
   expect(await findRunner(a)).toBe('a');
   canStore.mockImplementation(function (this: unknown) {

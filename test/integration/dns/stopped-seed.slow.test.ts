@@ -1,15 +1,15 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { TestCluster } from '../placement/router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 
-const peers = new TestCluster();
+const peers = new PeerFixture(buildFastDefaults());
 afterEach(() => peers.close());
 
 test('getPeers names a stopped in-memory seed that had dialled in', async () => {
   // Nothing listens on this port, so only `b` can open the link.
   const advertise = 'http://127.0.0.1:1';
-  const a = await peers.open('a', [], { peers: [advertise] });
-  const b = await peers.open('b', [a], { advertise, storage: 'memory' });
+  const a = await peers.open('a', { peers: [advertise] });
+  const b = await peers.open('b', { peers: [a.url], advertise, storage: 'memory' });
   const isLinked = async (): Promise<boolean> =>
     (await a.getPeers()).some(({ direction }) => direction === 'in');
   await eventually('the link opens', isLinked);

@@ -2,7 +2,7 @@
 import { expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { callForError, callForValue, connect as connectSocket } from '../../tools/socket-client.js';
 import { EPHEMERAL, Mirror, readTableSize, waitForValue, withFixture } from './fixture.js';
 
@@ -150,7 +150,7 @@ test(
 test(
   'a token that may only write one prefix keeps its keys across a restart of the peer',
   withFixture(async (fixture) => {
-    const peers = fixture.track(new SecurePeers());
+    const peers = fixture.track(new PeerFixture(SECURE));
     const peer = await peers.open('a');
     const { token } = await peer.createToken('app', { grants: ['write default:online/*'] });
     const db = fixture.track(await connect(`127.0.0.1:${peer.port}`, { token }));

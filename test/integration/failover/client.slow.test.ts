@@ -11,7 +11,8 @@ import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
 import { ROOT } from '../../tools/markdown.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
 import { collect, countRequests, waitForStates } from './helpers.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
@@ -134,7 +135,7 @@ longTest(
 );
 
 test('a narrow token discovers a secure cluster over TLS, and refusals have their own codes', async () => {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const a = await peers.open('a');
   const b = await peers.openInvited('b', a);
   const { token } = await a.createToken('web', { grants: ['read,write default:web/*'] });
@@ -256,7 +257,7 @@ test('the client writes its ephemeral keys again when the pinned connection move
 
 test('the failover code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
   const peers = (await openVoters()).map(track);
-  const { folder } = track(new SecurePeers());
+  const { folder } = track(new PeerFixture(SECURE));
   const guide = readFileSync(`${ROOT}/docs/guides/client.md`, 'utf8');
   const section = guide.slice(guide.indexOf('## Survive the failure of a peer'));
   const codeBlocks = section.matchAll(/^```js\n(.*?)^```/gms);

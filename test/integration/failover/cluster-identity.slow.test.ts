@@ -3,16 +3,16 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { openConnection } from '../../../cli/connection.js';
 import { PooledConnection } from '../../../cli/pooled-connection.js';
 import { connect, type Database } from '../../../src/client/connect.js';
-import { TestCluster } from '../placement/router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 
 jest.setTimeout(60_000);
-let peers: TestCluster;
+let peers: PeerFixture;
 beforeEach(() => {
-  peers = new TestCluster();
+  peers = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => peers.close());
 
@@ -26,7 +26,7 @@ const waitForCode = (code: string, call: () => Promise<unknown>): Promise<unknow
 
 test('connect refuses two clusters, although one of them misses a peer', async () => {
   const a = await peers.open('a');
-  const b = await peers.open('b', [a]);
+  const b = await peers.open('b', { peers: [a.url] });
   const stranger = await peers.open('stranger');
   await waitUntilLinked(a, b);
   await b.close();
@@ -40,10 +40,10 @@ test.each(CLIENTS)(
   'a client with %s refuses a stranger at its address until it is reset',
   async (_, open) => {
     const [port = 0] = await findFreePorts(1);
-    const own = await peers.open('own', [], { port });
+    const own = await peers.open('own', { port });
     await using db = await open(own.url);
     await own.close();
-    const stranger = await peers.open('stranger', [], { port });
+    const stranger = await peers.open('stranger', { port });
     await waitForCode('CLUSTER_MISMATCH', () => db.set('k', 1));
     expect(await stranger.has('k')).toBe(false);
     db.resetSession();
@@ -55,12 +55,12 @@ test.each(CLIENTS)('a client with %s accepts a temporary peer that has restarted
   const hub = await peers.open('hub');
   const [port = 0] = await findFreePorts(1);
   const config = { port, storage: 'memory', temporary: true } as const;
-  const web = await peers.open('web', [hub], config);
+  const web = await peers.open('web', { peers: [hub.url], ...config });
   await hub.set('k', 1);
   await web.whenSynced();
   await using db = await open(web.url);
   await web.close();
-  await peers.open('web', [hub], config);
+  await peers.open('web', { peers: [hub.url], ...config });
   await eventually('the client works again', () => db.get('k'));
 });
 
@@ -82,7 +82,7 @@ test('peers that were started apart refuse the tokens of each other, until addPe
 
 test('a command fails over within its cluster, and stops if only another cluster answers', async () => {
   const a = await peers.open('a');
-  const b = await peers.open('b', [a]);
+  const b = await peers.open('b', { peers: [a.url] });
   const stranger = await peers.open('stranger');
   await waitUntilLinked(a, b);
   const connection = await openConnection(a.url, 20_000);

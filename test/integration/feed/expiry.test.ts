@@ -1,6 +1,6 @@
-import { beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 
 const TTL_MS = 10;
@@ -8,14 +8,15 @@ const HOUR_MS = 3_600_000;
 /** More writes than a feed reads in one page. */
 const MANY_WRITES = 3000;
 
-const { start } = new EmbeddedPeers();
+const fixture = new PeerFixture({ log: { level: 'fatal' } });
+afterEach(() => fixture.close());
 const config = { storage: 'memory', buckets: { default: {}, hits: { policy: 'counter' } } } as const;
 let now: number;
 let peer: Peer;
 
 beforeEach(async () => {
   now = Date.now();
-  peer = await start('one', config, { clock: () => now });
+  peer = await fixture.open('one', config, { clock: () => now });
 });
 
 test.each([1, HOUR_MS])('a feed receives every expiry after the time steps back by %d ms', async (stepMs) => {
@@ -59,7 +60,7 @@ test.each(['lww', 'leader'] as const)(
 test('a new feed receives the expiry of a counter whose writes are in different pages', async () => {
   const hits = { bucket: 'hits' };
   const expiring = { ...hits, ttlMs: TTL_MS };
-  const other = await start('two', { ...config, peers: [peer.url] }, { clock: () => now });
+  const other = await fixture.open('two', { ...config, peers: [peer.url] }, { clock: () => now });
   await other.incr('key', 1, expiring);
   await eventually('the increment is replicated', () => peer.has('key', hits));
   await Promise.all(Array.from({ length: MANY_WRITES }, (_, i) => peer.incr(`filler/${i}`, 1, hits)));

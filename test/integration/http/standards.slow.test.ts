@@ -4,12 +4,12 @@ import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 import { gzipSync } from 'node:zlib';
 import { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { exchange, open } from '../../unit/net/raw-http.js';
 
 let peer: Peer;
 let secure: Peer;
-const securePeers = new SecurePeers();
+const securePeers = new PeerFixture(SECURE);
 beforeAll(async () => {
   const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
   peer = await Peer.open({ ...config, allowedOrigins: ['http://app.example'] });

@@ -1,9 +1,9 @@
 import { connect } from '../../../src/client/connect.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { describeKnownIssue } from './known-issue.js';
 
 describeKnownIssue('whether the byte quota stops touches that follow a large set', true, async () => {
-  const peers = new SecurePeers();
+  const peers = new PeerFixture(SECURE);
   try {
     const peer = await peers.open('a', { limits: { token: { bytesPerSecond: 20_000 } } });
     const { token } = await peer.createToken('site', { grants: ['read,write default:*'] });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { RECORD_PREFIX } from '../../../src/model/idempotency-record-keys.js';
 import { Peer } from '../../../src/index.js';
 import { compactStore } from '../../../src/storage/offline-maintenance.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { getOutcomeCode, waitForLeader, openVoters } from '../../tools/voters.js';
@@ -272,7 +272,7 @@ describe('in a leader bucket', () => {
 });
 
 describe.each(['counter', 'leader'] as const)('the idempotency memory limit in a %s bucket', (policy) => {
-  const secure = new SecurePeers();
+  const secure = new PeerFixture(SECURE);
   afterAll(() => secure.close());
 
   test('rejects new idempotency keys from a token that exceeds its share of memory, and evicts no records', async () => {

@@ -1,8 +1,8 @@
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import type { Peer, ConfigInput, PeerChange } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { toArray } from '../../tools/to-array.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const BUCKETS = {
   orders: { policy: 'fww' },
@@ -16,7 +16,8 @@ const BUCKETS = {
  * afterwards.
  */
 describe('peers that write concurrently', () => {
-  const embedded = new EmbeddedPeers();
+  const embedded = new PeerFixture({ log: { level: 'fatal' } });
+  afterEach(() => embedded.close());
 
   /**
    * Starts a peer whose clock offset depends on its name: 0 ms for "a", 50 ms ahead for "b", 100 ms ahead for
@@ -26,7 +27,7 @@ describe('peers that write concurrently', () => {
     const gossip = { durableWatermarkIntervalMs: 50, antiEntropyMs: [50, 200] } as const;
     const ahead = 50 * (name.charCodeAt(0) - 'a'.charCodeAt(0));
     const clock = (): number => now() + ahead;
-    return embedded.start(name, { buckets: BUCKETS, gossip, ...config }, { clock });
+    return embedded.open(name, { buckets: BUCKETS, gossip, ...config }, { clock });
   }
 
   async function synced(...peers: Peer[]): Promise<void> {

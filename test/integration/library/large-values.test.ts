@@ -9,7 +9,7 @@ import { type ConfigInput, Peer } from '../../../src/index.js';
 import { ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { type Ack, connect as connectSocket, nextEvent } from '../../tools/socket-client.js';
 
 jest.setTimeout(30_000);
@@ -26,7 +26,7 @@ const VALUES = {
 };
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
-  const dataDir = join(track(new SecurePeers()).folder, 'data');
+  const dataDir = join(track(new PeerFixture(SECURE)).folder, 'data');
   return track(await Peer.open({ port: 0, log: { level: 'silent' }, dataDir, ...config }));
 }
 

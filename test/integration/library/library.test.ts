@@ -1,4 +1,4 @@
-import { describe, expect, jest, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { Peer, RumeurError, type Json, type PeerChange } from '../../../src/index.js';
@@ -7,7 +7,7 @@ import { Replica } from '../../../src/replica/replica.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { toArray } from '../../tools/to-array.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const MIB = 2 ** 20;
 /** With its two quotes, a string of this length reaches the size limit of a value. */
@@ -15,11 +15,11 @@ const MAX_STRING_LENGTH = MIB - 2;
 
 /** Tests the library API the way an application that embeds a peer would use it. */
 describe('Peer', () => {
-  const embedded = new EmbeddedPeers();
-  const { start } = embedded;
+  const embedded = new PeerFixture({ log: { level: 'fatal' } });
+  afterEach(() => embedded.close());
 
   test('sets, gets and deletes values, and keeps them across a restart', async () => {
-    const peer = await start('one');
+    const peer = await embedded.open('one');
     const value: Json = { list: [1, 'two', null, { deep: true }], __proto__: 3 };
     const { version, timestamp } = await peer.set('city', value);
     // A version is a writer id and a sequence number.
@@ -36,7 +36,7 @@ describe('Peer', () => {
     expect(await peer.delete('gone')).toMatchObject({ found: true });
     await peer.close();
 
-    const again = await start('one');
+    const again = await embedded.open('one');
     expect(again.id).toBe(peer.id);
     expect(await again.get('city')).toEqual(value);
     expect(await again.get('gone')).toBeUndefined();
@@ -46,7 +46,7 @@ describe('Peer', () => {
   });
 
   test('iterates over any number of keys and entries in byte order', async () => {
-    const peer = await start('one', { storage: 'memory' });
+    const peer = await embedded.open('one', { storage: 'memory' });
     const keys = Array.from({ length: 2500 }, (_, i) => `k${String(i).padStart(4, '0')}`);
     const rows = [...keys].reverse().map((key, i) => [key, i] as const);
     for (let i = 0; i < rows.length; i += 1000) await peer.setMany(rows.slice(i, i + 1000));
@@ -64,7 +64,7 @@ describe('Peer', () => {
   });
 
   test('limits a page of large values by its size in bytes, long before the limit of 1,000 rows', async () => {
-    const peer = await start('one', { storage: 'memory' });
+    const peer = await embedded.open('one', { storage: 'memory' });
     const value = 'x'.repeat(MIB / 4);
     for (let i = 0; i < 20; i++) await peer.set(`k${i}`, value);
     await peer.set('l', 'y'.repeat(MAX_STRING_LENGTH));
@@ -81,7 +81,7 @@ describe('Peer', () => {
   });
 
   test('setMany is atomic', async () => {
-    const peer = await start('one');
+    const peer = await embedded.open('one');
     const rows: [string, Json][] = [
       ['a', 1],
       ['a', 2],
@@ -96,8 +96,8 @@ describe('Peer', () => {
   });
 
   test('watch reports local and remote changes until the loop exits', async () => {
-    const one = await start('one');
-    const two = await start('two', { peers: [one.url] });
+    const one = await embedded.open('one');
+    const two = await embedded.open('two', { peers: [one.url] });
     const changes: PeerChange[] = [];
     const watching = (async () => {
       for await (const change of two.watch({ prefix: 'c' })) {
@@ -122,7 +122,7 @@ describe('Peer', () => {
   });
 
   test('an unread watch ends with WATCH_OVERFLOW instead of buffering without limit', async () => {
-    const peer = await start('one', { storage: 'memory' });
+    const peer = await embedded.open('one', { storage: 'memory' });
     const changes = peer.watch();
     for (let i = 0; i < 70; i++) await peer.set('k', 'x'.repeat(MAX_STRING_LENGTH));
     await expect(drain(changes)).rejects.toMatchObject({ code: 'WATCH_OVERFLOW' });
@@ -130,7 +130,7 @@ describe('Peer', () => {
   });
 
   test('rejects invalid input asynchronously, with an error code', async () => {
-    const peer = await start('one');
+    const peer = await embedded.open('one');
     await expect(peer.set('k', Number.NaN)).rejects.toMatchObject({ code: 'VALUE_INVALID' });
     await expect(peer.set(7 as unknown as string, 1)).rejects.toMatchObject({ code: 'ARGUMENT_INVALID' });
     await expect(peer.get('k', { bucket: 'no such' })).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
@@ -165,7 +165,7 @@ describe('Peer', () => {
     ['options of entries, null', (peer) => toArray(peer.entries(null as never)), 'ARGUMENT_INVALID'],
     ['options of watch, null', (peer) => peer.watch(null as never).next(), 'ARGUMENT_INVALID'],
   ])('throws a RumeurError for an invalid argument: %s', async (_what, act, code) => {
-    const peer = await start('one', { storage: 'memory' });
+    const peer = await embedded.open('one', { storage: 'memory' });
     const thrown = await Promise.resolve()
       .then(() => act(peer))
       .catch((error: unknown) => error);
@@ -174,51 +174,51 @@ describe('Peer', () => {
   });
 
   test('a port or data directory in use fails with IN_USE and leaves nothing behind', async () => {
-    const peer = await start('one');
-    await expect(start('two', { port: peer.port })).rejects.toMatchObject({ code: 'IN_USE' });
+    const peer = await embedded.open('one');
+    await expect(embedded.open('two', { port: peer.port })).rejects.toMatchObject({ code: 'IN_USE' });
     const logFiles = readdirSync(join(embedded.folder, 'two')).filter((name) => name.endsWith('.log'));
     expect(logFiles).toEqual([]);
-    await expect(start('three', { dataDir: join(embedded.folder, 'one') })).rejects.toMatchObject({
+    await expect(embedded.open('three', { dataDir: join(embedded.folder, 'one') })).rejects.toMatchObject({
       code: 'IN_USE',
     });
-    await start('two');
+    await embedded.open('two');
   });
 
   test('reports that a peer is already open in this process', async () => {
-    const peer = await start('one');
+    const peer = await embedded.open('one');
     const twice = {
       code: 'IN_USE',
       message: expect.stringContaining('this peer is already open in this process'),
     };
-    await expect(start('one')).rejects.toMatchObject(twice);
+    await expect(embedded.open('one')).rejects.toMatchObject(twice);
     await peer.close();
-    await start('one');
+    await embedded.open('one');
   });
 
   test('a peer on port 0 without a name or dataDir uses memory storage', async () => {
     const peer = await Peer.open({ port: 0, log: { level: 'fatal' } });
-    embedded.peers.push(peer);
+    embedded.track(peer);
     expect(await peer.status()).toMatchObject({ storage: 'memory', durability: 'memory' });
   });
 
   test('close ends watches, keeps acknowledged writes, and can be called twice', async () => {
-    const peer = await start('one');
+    const peer = await embedded.open('one');
     const changes = peer.watch();
     const writes = Array.from({ length: 500 }, (_, i) => peer.set(`k${i}`, i).then(() => i));
     const [outcomes] = await Promise.all([Promise.allSettled(writes), peer.close(), peer.close()]);
     await drain(changes);
     await expect(peer.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
     await expect(peer.watch().next()).rejects.toThrow(/closed/);
-    const again = await start('one');
+    const again = await embedded.open('one');
     for (const outcome of outcomes) {
       if (outcome.status === 'fulfilled') expect(await again.get(`k${outcome.value}`)).toBe(outcome.value);
     }
   });
 
   test('a peer reports that it is out of sync when it loses its last link', async () => {
-    const one = await start('one');
+    const one = await embedded.open('one');
     expect((await one.status()).inSync).toBe(true);
-    const two = await start('two', { peers: [one.url] });
+    const two = await embedded.open('two', { peers: [one.url] });
     await eventually(
       'the peers are in sync',
       async () => (await one.status()).inSync && (await two.status()).inSync,
@@ -228,9 +228,9 @@ describe('Peer', () => {
   });
 
   test('after an internal error, a peer stays readable, reports that it is unlinked and out of sync, and recovers', async () => {
-    const one = await start('one');
-    const two = await start('two', { peers: [one.url], log: { level: 'silent' } });
-    await start('three', { peers: [two.url] });
+    const one = await embedded.open('one');
+    const two = await embedded.open('two', { peers: [one.url], log: { level: 'silent' } });
+    await embedded.open('three', { peers: [two.url] });
     await two.set('k', 1);
     const states = async (): Promise<string[]> => (await two.getPeers()).map(({ state }) => state);
     await eventually(
@@ -263,7 +263,7 @@ describe('Peer', () => {
   test('a leader whose replica has failed reports that there is no leader, in its status and the cluster status', async () => {
     const [port = 0] = await findFreePorts(1);
     const buckets = { default: { policy: 'leader', voters: [port] } } as const;
-    const peer = await start('one', { port, buckets, log: { level: 'silent' } });
+    const peer = await embedded.open('one', { port, buckets, log: { level: 'silent' } });
     await eventually('the peer is the leader', () => peer.set('k', 1));
     const repairReplica = breakReplica(peer.id);
     await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
@@ -280,7 +280,7 @@ describe('Peer', () => {
   });
 
   test('a standalone in-memory peer also recovers from an internal error', async () => {
-    const peer = await start('one', { storage: 'memory', log: { level: 'silent' } });
+    const peer = await embedded.open('one', { storage: 'memory', log: { level: 'silent' } });
     await peer.set('k', 1);
     const repairReplica = breakReplica(peer.id);
     await expect(peer.set('k', 2)).rejects.toMatchObject({ code: 'INTERNAL' });
@@ -292,8 +292,8 @@ describe('Peer', () => {
 
   test('buckets have separate key spaces, which stay separate after replication', async () => {
     const buckets = { notes: { policy: 'lww' as const } };
-    const one = await start('one', { buckets });
-    const two = await start('two', { buckets, peers: [one.url] });
+    const one = await embedded.open('one', { buckets });
+    const two = await embedded.open('two', { buckets, peers: [one.url] });
     await one.set('k', 'in default');
     await one.set('k', 'in notes', { bucket: 'notes' });
     await eventually('both have arrived', async () => {

@@ -16,12 +16,13 @@ import {
 import { openShared, Peer } from '../../../src/index.js';
 import { ConnectionSession } from '../../../src/services/dispatcher.js';
 import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { buildFastDefaults, PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { capturePackets } from '../../tools/capture-packets.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 
 jest.setTimeout(60_000);
@@ -40,7 +41,7 @@ const listContents = <T>(packets: unknown[][], event: string): T[] =>
 describe.each<[string, () => Promise<Database>]>([
   ['one URL', async () => connect((await openPeer()).url)],
   ['a cluster client', async () => connect({ endpoints: [(await openPeer()).url] })],
-  ['openShared', () => openShared({ ...CONFIG, dataDir: track(new SecurePeers()).folder })],
+  ['openShared', () => openShared({ ...CONFIG, dataDir: track(new PeerFixture(SECURE)).folder })],
 ])('%s', (_, open) => {
   test('combines the calls of one tick and their replies, and each call keeps its own outcome', async () => {
     await using db = await open();
@@ -144,9 +145,12 @@ test('when the connection drops, every call settles, and none is sent again', as
 });
 
 test('forwarded calls share one message to the holder, and so do their replies', async () => {
-  const cluster = track(new TestCluster());
+  const cluster = track(new PeerFixture(buildFastDefaults()));
   const front = await cluster.open('front');
-  await waitUntilLinked(front, await cluster.open('holder', [front], { labels: { tier: 'data' } }));
+  await waitUntilLinked(
+    front,
+    await cluster.open('holder', { peers: [front.url], labels: { tier: 'data' } }),
+  );
   await front.createBucket('orders', { on: ['tier=data'] });
   await waitForHolders(front, 'orders', ['holder']);
   await using db = await connect(front.url);

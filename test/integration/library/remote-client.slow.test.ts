@@ -16,7 +16,7 @@ import { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
@@ -128,7 +128,7 @@ test('connect rejects bad options, an absent peer, and a token without TLS', asy
 });
 
 test('connecting to a secure peer requires a trusted certificate and a token, whose grants are enforced', async () => {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const peer = await peers.open('a');
   const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
   const url = `127.0.0.1:${peer.port}`;
@@ -190,7 +190,7 @@ test('the browser bundle contains no engine code, loads the cluster client on de
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
   const peer = await openPeer();
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const secure = await peers.open('a');
   const { token } = await secure.createToken('web', { grants: ['read default:*'] });
   const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');

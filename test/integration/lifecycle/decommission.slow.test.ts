@@ -7,15 +7,15 @@ import { eventually } from '../../tools/eventually.js';
 import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { http, waitForLeader } from '../../tools/voters.js';
 import { withTestCluster } from '../../tools/cluster-name.js';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let ports: number[];
 
 beforeEach(async () => {
-  peers = new SecurePeers();
   ports = await findFreePorts(4);
 });
 afterEach(() => peers.close());

@@ -1,18 +1,19 @@
 import { afterAll, expect, test } from '@jest/globals';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { eventually } from '../../tools/eventually.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
 
-const cluster = new TestCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterAll(() => cluster.close());
 
 test('a forwarded write moves to another holder when its holder drains', async () => {
   const holder = { labels: { role: 'store' } };
-  const draining = await cluster.open('draining', [], holder);
-  const front = await cluster.open('front', [draining]);
+  const draining = await cluster.open('draining', holder);
+  const front = await cluster.open('front', { peers: [draining.url] });
   await draining.createBucket('orders', { on: ['role=store'] });
   await eventually('the front has a route', () => front.bucket('orders').set('first', 1));
-  const other = await cluster.open('other', [draining, front], holder);
+  const other = await cluster.open('other', { peers: [draining.url, front.url], ...holder });
   await waitUntilLinked(draining, front, other);
   for (const peer of [draining, front]) await waitForHolders(peer, 'orders', 2);
 

@@ -4,7 +4,7 @@ import { connect } from '../../../src/client/connect.js';
 import type { Database, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { collect } from '../failover/helpers.js';
-import { waitForHolders } from '../placement/router/cluster.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { RemovalCluster } from './removal-cluster.js';
 
 jest.setTimeout(90_000);

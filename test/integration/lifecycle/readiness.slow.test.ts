@@ -3,15 +3,14 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 /** Longer than the wait for unreachable peers. */
 const LONG_MS = 11_000;
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let skippedMs: number;
 
 beforeEach(() => {
-  peers = new SecurePeers();
   skippedMs = 0;
 });
 afterEach(() => peers.close());

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
@@ -44,10 +45,10 @@ test('a bucket is not started empty while an assigned peer is silent', async () 
 });
 
 test('a bucket is not started again while an in-memory peer serves it', async () => {
-  const peers = new TestCluster();
+  const peers = new PeerFixture(buildFastDefaults());
   try {
-    const holder = await peers.open('holder', [], { storage: 'memory' });
-    const other = await peers.open('other', [holder], { storage: 'memory' });
+    const holder = await peers.open('holder', { storage: 'memory' });
+    const other = await peers.open('other', { peers: [holder.url], storage: 'memory' });
     await holder.createBucket('locks', { policy: 'leader', on: ['name=absent'] });
     await eventually('the other peer knows the bucket', () => other.showBucket('locks'));
     await expect(other.updateBucket('locks', { recover: true })).rejects.toThrow(
@@ -59,17 +60,18 @@ test('a bucket is not started again while an in-memory peer serves it', async ()
 });
 
 test('a leader bucket is not started again while its in-memory holder is partitioned away', async () => {
-  const peers = new TestCluster();
-  const config = { storage: 'memory', ...NO_DISCOVERY } as const;
+  const peers = new PeerFixture(buildFastDefaults());
+  const gossip = { ...FAST_GOSSIP, discovery: false };
+  const config = { storage: 'memory', gossip } as const;
   try {
-    const holder = await peers.open('holder', [], config);
-    const other = await peers.open('other', [], config);
+    const holder = await peers.open('holder', config);
+    const other = await peers.open('other', config);
     const proxy = await Proxy.to(holder.port);
     await other.addPeer(`127.0.0.1:${proxy.port}`);
     await holder.createBucket('locks', { policy: 'leader', on: ['name=absent'] });
     await eventually('the other peer knows the bucket', () => other.showBucket('locks'));
     await proxy.close();
-    const newcomer = await peers.open('newcomer', [other], NO_DISCOVERY);
+    const newcomer = await peers.open('newcomer', { peers: [other.url], gossip });
     await eventually('the newcomer knows the bucket', () => newcomer.showBucket('locks'));
     for (const peer of [other, newcomer]) {
       await expect(peer.updateBucket('locks', { recover: true })).rejects.toThrow('may still lead');

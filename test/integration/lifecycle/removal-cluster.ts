@@ -1,18 +1,19 @@
 import { join } from 'node:path';
 import type { ConfigInput, Peer } from '../../../src/index.js';
-import { waitForHolders } from '../placement/router/cluster.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { withTestCluster } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli, type CliResult } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
 
 /** A tuple with one peer for each name, so that a test can destructure it. */
 type PeerPerName<Names extends readonly string[]> = { [Index in keyof Names]: Peer };
 
 /** Secure peers that keep their port and their config when they restart. */
 export class RemovalCluster {
-  readonly #peers = new SecurePeers();
+  readonly #peers = new PeerFixture(SECURE);
   readonly #configs = new Map<string, Partial<ConfigInput>>();
 
   async open(name: string, more: Partial<ConfigInput> = {}): Promise<Peer> {

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
-import { waitForHolders } from '../placement/router/cluster.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { eventually } from '../../tools/eventually.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
 import { RemovalCluster, stop, waitForVoters } from './removal-cluster.js';
 
 jest.setTimeout(90_000);

@@ -4,16 +4,16 @@ import { connect } from '../../../src/client/connect.js';
 import { eventually } from '../../tools/eventually.js';
 import { Cluster } from '../../tools/test-peer.js';
 import { Proxy } from '../../tools/proxy.js';
-import { isLinked, SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
 
 const gossip = { dialBackoffMs: [20, 200] as [number, number], durableWatermarkIntervalMs: 100 };
 const insecure = { security: { mode: 'off' }, gossip } as const;
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let processes: Cluster;
 let proxy: Proxy | undefined;
 
 beforeEach(() => {
-  peers = new SecurePeers();
   processes = new Cluster();
   proxy = undefined;
 });

@@ -4,20 +4,19 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { parseDotWriterId } from '../../../src/model/vector/dot.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { getOutcomeCode } from '../../tools/voters.js';
-import { waitForHolders } from '../placement/router/cluster.js';
 import { declare, nameBuckets, readAll, writeToAll } from '../sessions/many-buckets.js';
 import { retryWhileBehind } from '../sessions/peer-pair.js';
 import { RemovalCluster } from './removal-cluster.js';
 
 jest.setTimeout(60_000);
 const PLAIN = { security: { mode: 'off' } } as const;
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let cluster: RemovalCluster;
 
 beforeEach(() => {
-  peers = new SecurePeers();
   cluster = new RemovalCluster();
 });
 afterEach(async () => {

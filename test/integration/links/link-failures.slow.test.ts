@@ -1,15 +1,13 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
-import { isLinked, SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { isLinked } from '../../tools/wait-until-linked.js';
 
 const OFF = { security: { mode: 'off' } } as const;
 const WAIT = { wait: true };
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 test('the library and HTTP report the same failure, from addPeer and from getPeers', async () => {

@@ -7,13 +7,13 @@ import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 import { NODE } from '../../tools/test-peer.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 /** Generous for a loaded machine, but shorter than the timeouts of Engine.IO, ws and the TLS handshake. */
 const MAX_EXIT_MS = 8_000;
 const SECRET = '0f8b1c6e5d2a49738c1e7b90a4d35f62c8e1b7a09d4f3526';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 const cluster = { name: TEST_CLUSTER, secretFile: peers.write('secret', SECRET) };
 const cleanups: (() => unknown)[] = [];
 let peer: Peer;

@@ -1,24 +1,24 @@
-import { expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../../src/client/connect.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
-import { waitForHolders } from '../placement/router/cluster.js';
 
 const track = closeAfterEach();
-const peers = new EmbeddedPeers();
+const peers = new PeerFixture({ log: { level: 'fatal' } });
+afterEach(() => peers.close());
 
 async function startPair() {
   const gossip = { discovery: false, pingMs: 1_000, pingTimeoutMs: 3_000 };
   const labels = { role: 'data' };
-  const listener = await peers.start('listener', { gossip, labels });
+  const listener = await peers.open('listener', { gossip, labels });
   const proxy = track(await Proxy.to(listener.port, { noDelay: true }));
-  const dialler = await peers.start('dialler', { gossip, labels, peers: [proxy.port] });
+  const dialler = await peers.open('dialler', { gossip, labels, peers: [proxy.port] });
   await dialler.whenSynced();
   return { listener, dialler, proxy };
 }
@@ -48,7 +48,7 @@ test('an ephemeral key stays while the heartbeats of its host wait behind a larg
 
 test('an ephemeral key stays while its relayed heartbeats wait behind a large value', async () => {
   const { listener, dialler, proxy } = await startPair();
-  const host = await peers.start('host', { gossip: { discovery: false }, peers: [listener.url] });
+  const host = await peers.open('host', { gossip: { discovery: false }, peers: [listener.url] });
   await host.whenSynced();
   await host.set('online', true, { ephemeral: true });
   await eventually('the key has spread', () => dialler.has('online'));
@@ -59,7 +59,7 @@ test('an ephemeral key stays while its relayed heartbeats wait behind a large va
 });
 
 test('a cluster client uploads a slow write once', async () => {
-  const peer = await peers.start('peer');
+  const peer = await peers.open('peer');
   const proxy = track(await Proxy.to(peer.port));
   const db = track(await connect({ endpoints: [`127.0.0.1:${proxy.port}`], discover: false }));
   const value = 'x'.repeat(400_000);
@@ -79,7 +79,7 @@ test('a slow message from a restarted host does not keep the keys of its former 
   const change = listener.watch().next();
   proxy.bytesPerSecond = 40_000;
   proxy.heal();
-  await peers.start('dialler', { gossip: { discovery: false }, peers: [proxy.port] });
+  await peers.open('dialler', { gossip: { discovery: false }, peers: [proxy.port] });
   await change;
   expect(await listener.has('photo')).toBe(false);
 });
@@ -87,7 +87,7 @@ test('a slow message from a restarted host does not keep the keys of its former 
 test.each(['listener', 'dialler'] as const)(
   'TLS does not hide the progress of a value from the %s at 64 kbit/s',
   async (sender) => {
-    const secure = track(new SecurePeers());
+    const secure = track(new PeerFixture(SECURE));
     // A full TLS record takes 2 s.
     const gossip = { discovery: false, pingMs: 500, pingTimeoutMs: 1_800 };
     const [port = 0] = await findFreePorts(1);
@@ -123,7 +123,7 @@ test.each(['listener', 'dialler'] as const)(
 test('a backup waits for a large value that is still arriving', async () => {
   const { listener, dialler, proxy } = await startPair();
   // The status query of the backup gets through this peer, which holds no copy of the value.
-  const relay = await peers.start('relay', {
+  const relay = await peers.open('relay', {
     gossip: { discovery: false },
     peers: [listener.url, dialler.url],
     labels: { role: 'relay' },
@@ -143,10 +143,10 @@ test('a backup waits for a large value that is still arriving', async () => {
 
 test('a peer that has just synced receives the messages of its neighbour', async () => {
   const gossip = { discovery: false };
-  const listener = await peers.start('listener', { gossip });
+  const listener = await peers.open('listener', { gossip });
   const proxy = track(await Proxy.to(listener.port));
   proxy.delayMs = 200;
-  const dialler = await peers.start('dialler', { gossip, peers: [proxy.port], storage: 'memory' });
+  const dialler = await peers.open('dialler', { gossip, peers: [proxy.port], storage: 'memory' });
   const next = dialler.subscribe('news').next();
   await dialler.whenSynced();
   await listener.publish('news', 'first');
@@ -178,7 +178,7 @@ test('a subscriber learns of the messages that its peer has missed in a partitio
 
 test('the streams of a cluster client outlast an outage, and report it', async () => {
   const timeoutMs = 2_000;
-  const peer = await peers.start('a');
+  const peer = await peers.open('a');
   const proxy = track(await Proxy.to(peer.port));
   const db = track(await connect({ endpoints: [`localhost:${proxy.port}`], discover: false, timeoutMs }));
   const statuses: string[] = [];

@@ -7,7 +7,7 @@ import { Peer } from '../../../src/index.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 /** Longer than the time limit of a test. */
 const FOR_EVER_MS = 600_000;
@@ -73,7 +73,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_name, open) => {
   });
 
   test('reports an untrusted certificate at once, with its fix', async () => {
-    const peers = new SecurePeers();
+    const peers = new PeerFixture(SECURE);
     opened.push(peers);
     const { port } = await peers.open('a');
     await expect(open(`https://127.0.0.1:${port}`, { timeoutMs: FOR_EVER_MS })).rejects.toMatchObject({

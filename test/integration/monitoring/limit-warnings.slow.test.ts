@@ -2,17 +2,16 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import type { Database } from '../../../src/index.js';
 import { runHealthChecks } from '../../../src/reporting/health/health-checks.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { cli, Cluster } from '../../tools/test-peer.js';
 import { configurePair, getFinding, startAll, waitForCodes } from '../doctor/helpers.js';
 
 let cluster: Cluster;
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const clients: Database[] = [];
 
 beforeEach(() => {
   cluster = new Cluster();
-  peers = new SecurePeers();
 });
 afterEach(async () => {
   await Promise.all(clients.splice(0).map((client) => client.close()));

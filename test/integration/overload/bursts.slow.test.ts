@@ -1,22 +1,23 @@
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { connect } from '../../../src/client/connect.js';
 import { type Database, openShared } from '../../../src/index.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { isLong } from '../../tools/long.js';
 import { Proxy } from '../../tools/proxy.js';
-import { waitForHolders } from '../placement/router/cluster.js';
 
 /** More than `limits.pendingWrites`. */
 const CALLS = isLong ? 100_000 : 12_000;
 const timeoutMs = 120_000;
 
 const track = closeAfterEach();
-const peers = new EmbeddedPeers();
-const startPeer = () => peers.start('a');
+const peers = new PeerFixture({ log: { level: 'fatal' } });
+afterEach(() => peers.close());
+const startPeer = () => peers.open('a');
 
 const INTERFACES: Record<string, () => Promise<Database>> = {
   embedded: startPeer,
@@ -51,7 +52,7 @@ test.each([
 ])(
   'a %s client keeps its connection when many large reads end their wait together',
   async (_name, open) => {
-    const peer = await peers.start('a', { buckets: { pages: { policy: 'leader', voters: 1 } } });
+    const peer = await peers.open('a', { buckets: { pages: { policy: 'leader', voters: 1 } } });
     const proxy = track(await Proxy.to(peer.port));
     const pages = track(await open(`127.0.0.1:${proxy.port}`)).bucket<string>('pages');
     await pages.set('page', 'x'.repeat(200_000));
@@ -63,7 +64,7 @@ test.each([
 );
 
 test('an embedded peer stores the calls that still wait when it closes', async () => {
-  const peer = await peers.start('a', { limits: { pendingWrites: 40 } });
+  const peer = await peers.open('a', { limits: { pendingWrites: 40 } });
   const writes = repeatAtOnce(100, (index) => peer.set(`key${index}`, index));
   await Promise.all([writes, peer.close()]);
   const reopened = await startPeer();
@@ -82,9 +83,9 @@ test('a process of openShared is not held to the watches of one client', async (
 async function openForwardedBucket(policy: 'lww' | 'leader') {
   // A burst blocks this process, which must not cause an election.
   const config = { labels: { site: 'a' }, leader: { electionTimeoutMs: 5_000 } };
-  const holder = await peers.start('holder', config);
-  await peers.start('holder2', { ...config, peers: [holder.url] });
-  const other = await peers.start('other', { peers: [holder.url] });
+  const holder = await peers.open('holder', config);
+  await peers.open('holder2', { ...config, peers: [holder.url] });
+  const other = await peers.open('other', { peers: [holder.url] });
   await other.whenSynced();
   await other.createBucket('pages', { policy, on: ['site=a'] });
   await waitForHolders(other, 'pages', ['holder', 'holder2']);

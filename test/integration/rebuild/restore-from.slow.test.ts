@@ -15,12 +15,12 @@ import { trustFingerprint } from '../../../src/tls.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let backups: string;
 beforeEach(() => {
-  peers = new SecurePeers();
   backups = join(peers.folder, 'backups');
   mkdirSync(backups);
 });

@@ -1,9 +1,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { saveBackup } from '../restore/fixture.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 test('the 16-digit versions of a rebuilt leader bucket are valid in statuses and traces', async () => {

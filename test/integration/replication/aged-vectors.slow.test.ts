@@ -3,16 +3,16 @@ import { afterEach, expect, test } from '@jest/globals';
 import { BLOCK_KINDS, decodeBlocks } from '../../../src/backup/format/blocks.js';
 import { decodeHeader } from '../../../src/backup/format/header.js';
 import { addPastWrites } from '../../tools/add-past-writes.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
-import { BackupCluster } from '../placement/store/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());
 
 test('a peer with 36,000 rows answers status queries, and sends whole vectors on request', async () => {
   const buckets = Object.fromEntries(Array.from({ length: 12 }, (_, i) => [`b${i}`, {}]));
   await cluster.open('aged', { buckets });
-  await cluster.stopAll();
+  await cluster.closePeers();
   await addPastWrites(join(cluster.folder, 'aged'), 3000, (name) =>
     name in buckets ? 'superseded' : undefined,
   );

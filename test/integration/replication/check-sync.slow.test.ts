@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Peer } from '../../../src/index.js';
-import { isLinked } from '../../tools/secure-peers.js';
+import { isLinked } from '../../tools/wait-until-linked.js';
 
 const ROWS = Array.from({ length: 1_000 }, (_, i) => [`k${i}`, 'x'.repeat(1_000)] as const);
 const open = (): Promise<Peer> => Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });

@@ -1,17 +1,18 @@
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const HOUR = 3_600_000;
 
 /** Peers with real sockets and disks, each with a clock that the test can skew. */
 describe('clock skew', () => {
-  const embedded = new EmbeddedPeers();
+  const embedded = new PeerFixture({ log: { level: 'fatal' } });
+  afterEach(() => embedded.close());
 
   function open(name: string, others: readonly Peer[], clock: () => number = Date.now): Promise<Peer> {
     const peers = others.map((peer) => peer.url);
-    return embedded.start(name, { peers, gossip: { antiEntropyMs: [50, 200], pingMs: 100 } }, { clock });
+    return embedded.open(name, { peers, gossip: { antiEntropyMs: [50, 200], pingMs: 100 } }, { clock });
   }
 
   const waitForLinks = (peer: Peer, count: number): Promise<boolean> =>
@@ -111,6 +112,5 @@ describe('clock skew', () => {
     await waitForLinks(one, 1);
     await expect(one.set('k', 1)).resolves.toBeDefined();
     await two.close();
-    embedded.peers.splice(embedded.peers.indexOf(two), 1);
   });
 });

@@ -1,9 +1,9 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { BackupCluster } from '../placement/store/cluster.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
-import { restore } from './fixture.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { restore, saveBackup } from './fixture.js';
 
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());
 
 test('peers that restore a backup before they meet each other and the original hold each value once', async () => {
@@ -23,7 +23,7 @@ test('peers that restore a backup before they meet each other and the original h
   for (const value of ['x', 'y', 'x']) {
     await origin.set('several', value, { ...carts, context: first.context as string });
   }
-  const file = await cluster.backUp(origin);
+  const file = await saveBackup(origin, cluster.folder);
   const others = await Promise.all(['a', 'b'].map((name) => cluster.open(name, { buckets })));
   for (const peer of others) {
     expect(await restore(peer, file)).toMatchObject({ created: 6 });
@@ -37,7 +37,7 @@ test('peers that restore a backup before they meet each other and the original h
   const { values, context } = await origin.siblings('several', carts);
   expect(values.map(({ value }) => value)).toEqual(['x', 'y', 'x']);
   expect(await restore(origin, file, '--mode', 'replace')).toMatchObject({ unchanged: 6 });
-  const laterFile = await cluster.backUp(origin);
+  const laterFile = await saveBackup(origin, cluster.folder);
   expect(await restore(origin, laterFile)).toMatchObject({ unchanged: 6 });
   await origin.set('several', 'merged', { ...carts, context: context as string });
   expect((await origin.siblings('several', carts)).values).toHaveLength(1);

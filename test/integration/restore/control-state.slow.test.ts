@@ -1,10 +1,10 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { toRequestKey } from '../../../src/connectors/state-bucket.js';
-import { BackupCluster } from '../placement/store/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
 import { cli } from '../../tools/test-peer.js';
-import { PATIENT, restore, runRestore } from './fixture.js';
+import { PATIENT, restore, runRestore, saveBackup } from './fixture.js';
 
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());
 
 test('neither a restore nor an export carries the state of connectors', async () => {
@@ -13,7 +13,7 @@ test('neither a restore nor an export carries the state of connectors', async ()
   const state = peer.bucket('connectors');
   await state.set(toRequestKey('old', 'pause'), true);
   await peer.set('user:1', 'Ada');
-  const file = await cluster.backUp(peer);
+  const file = await saveBackup(peer, cluster.folder);
   await state.delete(toRequestKey('old', 'pause'));
   await state.set(toRequestKey('new', 'pause'), true);
   await peer.delete('user:1');

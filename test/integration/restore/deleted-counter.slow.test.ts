@@ -1,12 +1,12 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { eventually } from '../../tools/eventually.js';
-import { BackupCluster } from '../placement/store/cluster.js';
-import { restore } from './fixture.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { restore, saveBackup } from './fixture.js';
 
 const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;
 const HITS = { bucket: 'hits' };
 
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());
 
 test('every reader subtracts a delete that arrives after a concurrent increment', async () => {
@@ -30,13 +30,13 @@ test('every reader subtracts a delete that arrives after a concurrent increment'
   snapshot.close();
   await changes.return();
 
-  const file = await cluster.backUp(writer);
-  await cluster.stopAll();
+  const file = await saveBackup(writer, cluster.folder);
+  await cluster.closePeers();
   const restarted = await cluster.open('writer', CONFIG);
   expect(await restarted.get('k', HITS)).toBe(1);
-  await cluster.stopAll();
+  await cluster.closePeers();
 
-  const rebuilt = await cluster.open('rebuilt', CONFIG, file);
+  const rebuilt = await cluster.open('rebuilt', CONFIG, { restoreFrom: file });
   expect(await rebuilt.get('k', HITS)).toBe(1);
   const restored = await cluster.open('restored', CONFIG);
   await restore(restored, file);

@@ -1,27 +1,27 @@
 import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
 import { addPastWrites } from '../../tools/add-past-writes.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
-import { BackupCluster } from '../placement/store/cluster.js';
-import { restore, runRestore } from './fixture.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { restore, runRestore, saveBackup } from './fixture.js';
 import { eventually } from '../../tools/eventually.js';
 
 const WRITERS = 3000;
 const CONFIG = { buckets: { hits: { policy: 'counter' } } } as const;
 const HITS = { bucket: 'hits' };
 
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 afterEach(() => cluster.close());
 
 test('a peer that lacks more totals than it can offset refuses the counter, unless they are lost', async () => {
   await cluster.open('origin', CONFIG);
-  await cluster.stopAll();
+  await cluster.closePeers();
   const total = { key: 'k', value: '[1,0]' };
   await addPastWrites(join(cluster.folder, 'origin'), WRITERS, (bucket) =>
     bucket === 'hits' ? total : undefined,
   );
   const origin = await cluster.open('origin', CONFIG);
-  const file = await cluster.backUp(origin);
+  const file = await saveBackup(origin, cluster.folder);
 
   const unsynced = await cluster.open('unsynced', CONFIG);
   const { stderr } = await runRestore(unsynced, file);

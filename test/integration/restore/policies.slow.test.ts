@@ -2,12 +2,13 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { callForValue, connect } from '../../tools/socket-client.js';
 import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
 
 jest.setTimeout(60_000);
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 const REPLACE = ['--mode', 'replace'];
 const LATER = Date.now() + 3_600_000;
 /** `a` is the only voter, and `b` is a follower that does not forward writes. */

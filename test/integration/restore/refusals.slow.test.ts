@@ -10,11 +10,11 @@ import type { ConfigInput, Peer } from '../../../src/index.js';
 import { compareUtf8 } from '../../../src/model/base/bytes.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { createKeys, readVectors, restore, runRestore, saveBackup } from './fixture.js';
 
 jest.setTimeout(60_000);
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 const buckets = { once: { policy: 'fww' } } as const;
 let file = '';
 let opened = 0;

@@ -1,9 +1,9 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 const RETENTION_MS = 2000;
 const CONFIG: Partial<ConfigInput> = {
@@ -11,10 +11,7 @@ const CONFIG: Partial<ConfigInput> = {
 };
 const grants = ['read default:*'];
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 const readLines = (peer: Peer): string[] => peers.read(peer, 'trustStore').split('\n');

@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { io } from 'socket.io-client';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { call } from '../../tools/socket-client.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let peer: Peer;
 
 beforeAll(async () => {

@@ -1,20 +1,18 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import type { Socket } from 'node:net';
 import { TrustStore } from '../../../src/model/security/trust-store.js';
 import type { Peer } from '../../../src/index.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
-import { SecurePeers, isLinked, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { isLinked, waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, createUnknownIdentity, buildRequest, requestStatus } from '../../tools/intruder.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();
-beforeEach(() => {
-  peers = new SecurePeers();
-});
 afterEach(() => {
   intruder.close();
   return peers.close();

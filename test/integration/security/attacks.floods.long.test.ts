@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, createUnknownIdentity } from '../../tools/intruder.js';
 import { Cluster } from '../../tools/test-peer.js';
@@ -11,11 +11,10 @@ import type { Flood } from './flooder.js';
 const FLOODER = new URL('../../../dist/test/integration/security/flooder.js', import.meta.url);
 
 let cluster: Cluster;
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();
 beforeEach(() => {
   cluster = new Cluster();
-  peers = new SecurePeers();
 });
 afterEach(() => {
   intruder.close();

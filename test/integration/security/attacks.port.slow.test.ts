@@ -1,10 +1,10 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { Socket } from 'node:net';
 import { explainHttpFailure } from '../../../src/client/platform/http-failure.js';
 import { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import {
   Intruder,
@@ -16,11 +16,8 @@ import {
 } from '../../tools/intruder.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();
-beforeEach(() => {
-  peers = new SecurePeers();
-});
 afterEach(() => {
   intruder.close();
   return peers.close();

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openDestination } from '../../../src/backup/targets/locations.js';
@@ -11,17 +11,15 @@ import { KeyPair } from '../../../src/security/key-pair.js';
 import { createFingerprintVerifier } from '../../../src/security/server-verification/fingerprint-verifier.js';
 import { connectVerified } from '../../../src/security/server-verification/pinning-agent.js';
 import { eventually } from '../../tools/eventually.js';
-import { isLinked, SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { isLinked } from '../../tools/wait-until-linked.js';
 
 /** The longest name makes the largest records. */
 const name = 'n'.repeat(64);
 const SLOWLY = { withinMs: 60_000, everyMs: 250 };
 const TIMEOUT_MS = 180_000;
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 const readKey = (peer: Peer): TrustStore => new TrustStore(new KeyPair(peers.read(peer, 'key')));

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { connect as dial } from 'node:net';
@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Socket } from 'socket.io-client';
 import { WebSocket } from 'ws';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import {
   call,
@@ -17,10 +17,7 @@ import {
   callForValue,
 } from '../../tools/socket-client.js';
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 /** Engine.IO packet types. A packet starts with its type. */

@@ -2,12 +2,13 @@ import { expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
-import { isLinked, SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { isLinked } from '../../tools/wait-until-linked.js';
 
 const track = closeAfterEach();
 
 test('a client with a token discovers the members of a permissive cluster, but no stranger', async () => {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const peer = await peers.open('a', { security: { mode: 'permissive' } });
   const member = await peers.openInvited('b', peer, { security: { mode: 'permissive' } });
   const stranger = await peers.open('stranger', { security: { mode: 'off' }, peers: [peer.port] });

@@ -1,17 +1,14 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import type { Socket } from 'socket.io-client';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { open } from '../../unit/net/raw-http.js';
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 const createToken = async (peer: Peer, name: string): Promise<string> =>

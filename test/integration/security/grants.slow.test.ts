@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
 import { buildOpenApi } from '../../../src/server/spec/openapi.js';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { call, connect } from '../../tools/socket-client.js';
@@ -149,7 +149,7 @@ const OPEN = ['/', '/docs', '/openapi.json', '/asyncapi.json', '/livez?verbose',
 /** Keys outside `me/`. No call may change them, and only a token that may read all keys may see them. */
 const CANARIES = ['b-canary', 'you/canary'];
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let peer: Peer;
 beforeAll(async () => {
   const [port = 0] = await findFreePorts(1);

@@ -1,5 +1,5 @@
 /** An unreleased version had restricted peers. Nothing that it has made may turn one into a member. */
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { join } from 'node:path';
 import {
   BLOCK_KINDS,
@@ -13,18 +13,15 @@ import { TrustStore } from '../../../src/model/security/trust-store.js';
 import { KeyPair } from '../../../src/security/key-pair.js';
 import { trustFingerprint } from '../../../src/tls.js';
 import { createUnknownIdentity, Intruder } from '../../tools/intruder.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 
 /** A genuine admission of a restricted peer, and an invitation for one. */
 const ADMISSION = String.raw`{"says":"{\"kind\":\"admit\",\"subject\":\"Z_VTN-K8ZaMEYETB5mOudCxLBkxBpjX1yh8bNxghEPw\",\"name\":\"m\",\"at\":1798621745563,\"role\":\"member\",\"labels\":{\"shop\":\"lyon\"},\"root\":{\"key\":\"5N6Cq82E6yjUTfFSlJjOAtnuL4Gqp_HFoPszuEz31To\",\"at\":1798621745563}}","key":"MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE1qIb5s-3gxmnEEr01Wg8nyu2jhvzLkldMRPvteh6fV-Z5rKJJjzgFr4aeJKNctz3uVYz5GSlfuKN4mquKFHpOQ","signature":"qLVjxj_eH8cQaC_JoeFlF0ON-wJGcMr8MWXuT49Ue0K3KMdmvlcjZua_VI4J5PfHcvvMEWKQx78Garoi56WSsg"}`;
 const INVITATION =
   'rumeur://127.0.0.1:34289/#N7WG6bipjO0VA88wF43-6-TegqvNhOso1E3xUpSYzgLZ7i-BqqfxxaD7M7hM99U6JXei';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();
-beforeEach(() => {
-  peers = new SecurePeers();
-});
 afterEach(() => {
   intruder.close();
   return peers.close();

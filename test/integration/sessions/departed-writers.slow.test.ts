@@ -4,25 +4,26 @@ import { parseDotWriterId } from '../../../src/model/vector/dot.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { declare, nameBuckets, readAll, waitForWrites, writeToAll } from './many-buckets.js';
 import { record, retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(90_000);
 const names = nameBuckets(50);
 const ones = names.map(() => 1);
-const config = { gossip: { discovery: false }, buckets: declare(names) };
+const config = { gossip: { ...FAST_GOSSIP, discovery: false }, buckets: declare(names) };
 const inMemory = { ...config, storage: 'memory' } as const;
-let peers: TestCluster;
+let peers: PeerFixture;
 
 beforeEach(() => {
-  peers = new TestCluster();
+  peers = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => peers.close());
 
 test('a token outlives a lost writer whose writes have replicated', async () => {
-  const member = await peers.open('member', [], config);
-  const writer = await peers.open('writer', [], inMemory);
+  const member = await peers.open('member', config);
+  const writer = await peers.open('writer', inMemory);
   const token = await writeToAll(writer, names);
   expect(await getOutcomeCode(readAll(member, token, names))).toBe('SESSION_BEHIND');
   const proxy = await Proxy.to(member.port);
@@ -34,8 +35,8 @@ test('a token outlives a lost writer whose writes have replicated', async () => 
 });
 
 test('a token outlives an evicted member whose writes have replicated', async () => {
-  const member = await peers.open('member', [], config);
-  const evicted = await peers.open('evicted', [member], config);
+  const member = await peers.open('member', config);
+  const evicted = await peers.open('evicted', { peers: [member.url], ...config });
   await eventually('both are members', () => member.set('ready', true, { acks: 2 }));
   const token = await writeToAll(evicted, names);
   await waitForWrites(member, names);
@@ -47,22 +48,22 @@ test('a token outlives an evicted member whose writes have replicated', async ()
 });
 
 test('a token outlives a rolling restart of in-memory peers', async () => {
-  const old = await peers.open('old', [], inMemory);
+  const old = await peers.open('old', inMemory);
   const token = await writeToAll(old, names);
-  const replacement = await peers.open('replacement', [old], inMemory);
+  const replacement = await peers.open('replacement', { peers: [old.url], ...inMemory });
   await waitForWrites(replacement, names);
   await old.close();
   expect(await readAll(replacement, token, names)).toEqual(ones);
 });
 
 test('a lost write of a reused writer id blocks only the sessions that have seen it', async () => {
-  const member = await peers.open('member', [], config);
-  const writer = await peers.open('writer', [member], { ...config, temporary: true });
+  const member = await peers.open('member', config);
+  const writer = await peers.open('writer', { peers: [member.url], ...config, temporary: true });
   const { version: first } = await writer.set('first', 1);
   const ofFirstHolder = await writeToAll(writer, names);
   await writer.close();
   const proxy = await Proxy.to(member.port);
-  const borrower = await peers.open('borrower', [], { ...inMemory, peers: [proxy.port] });
+  const borrower = await peers.open('borrower', { ...inMemory, peers: [proxy.port] });
   await waitForWrites(borrower, names);
   const { version: second } = await borrower.set('second', 1);
   expect(parseDotWriterId(second)).toBe(parseDotWriterId(first));
@@ -81,7 +82,7 @@ test('a session reads its latest writes at every peer while the shards move', as
   const first = await peers.open('first');
   await first.createBucket('events', { shards: 8, replicas: 1 });
   await waitForHolders(first, 'events', 1);
-  const second = await peers.open('second', [first]);
+  const second = await peers.open('second', { peers: [first.url] });
   let token = 'new';
   let round = 0;
   const stale: string[] = [];

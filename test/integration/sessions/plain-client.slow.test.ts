@@ -3,19 +3,20 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
 import { LocalEngine } from '../../../src/runtime/local-engine.js';
 import { countRequests, waitForStates } from '../failover/helpers.js';
-import { TestCluster, waitForHolders } from '../placement/router/cluster.js';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { capturePackets } from '../../tools/capture-packets.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
-import { waitUntilLinked } from '../../tools/secure-peers.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(90_000);
-let cluster: TestCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(async () => {
   jest.restoreAllMocks();
@@ -41,13 +42,13 @@ test.each<[string, (url: string, options: ConnectOptions) => Promise<Database>]>
 ])('a client with %s continues without lost writes, but an explicit session does not', async (_, open) => {
   const [port = 0] = await findFreePorts(1);
   const config = { port, storage: 'memory', buckets: { other: {} } } as const;
-  const peer = await cluster.open('cache', [], config);
+  const peer = await cluster.open('cache', config);
   const onWarning = jest.fn();
   await using db = await open(peer.url, { timeoutMs: 3_000, onWarning });
   const session = db.session();
   await Promise.all([db.set('k', 1), db.bucket('other').set('k', 1), session.set('mine', 1)]);
   await peer.close();
-  await cluster.open('cache', [], config);
+  await cluster.open('cache', config);
 
   await eventually('a call fails', async () => (await getOutcomeCode(db.get('k'))) === 'SESSION_BEHIND');
   expect(onWarning).not.toHaveBeenCalled();
@@ -62,7 +63,7 @@ test.each<[string, (url: string, options: ConnectOptions) => Promise<Database>]>
 });
 
 test('the delete of a set waits for the flush of later writes, on which its client depends', async () => {
-  const peer = await cluster.open('a', [], { buckets: { tags: { policy: 'set' } } });
+  const peer = await cluster.open('a', { buckets: { tags: { policy: 'set' } } });
   const write = jest.spyOn(LocalEngine.prototype, 'write');
   await peer.bucket('tags').sadd('k', ['old']);
   await using db = await connect(peer.url);
@@ -82,7 +83,7 @@ test('the delete of a set waits for the flush of later writes, on which its clie
 
 test('a client stays with one endpoint', async () => {
   const a = await cluster.open('a');
-  const b = await cluster.open('b', [a]);
+  const b = await cluster.open('b', { peers: [a.url] });
   await waitUntilLinked(a, b);
   await using db = await connect({ endpoints: [a.url, b.url] });
   await waitForStates(db, 'healthy', 'healthy');
@@ -97,7 +98,7 @@ test('a client stays with one endpoint', async () => {
 
 test('with many shards, a client sends rows only after a reconnect, and tokens stay valid', async () => {
   const a = await cluster.open('a');
-  const b = await cluster.open('b', [a]);
+  const b = await cluster.open('b', { peers: [a.url] });
   await waitUntilLinked(a, b);
   await a.createBucket('wide', { shards: 64, replicas: 2 });
   await waitForHolders(a, 'wide', 2);
@@ -130,7 +131,7 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
     await proxy.close();
   }
 
-  const restarted = await cluster.open('b', [a]);
+  const restarted = await cluster.open('b', { peers: [a.url] });
   // A token may lack room for some shards, so the peer must have their writes already.
   await eventually('b has caught up', async () => (await restarted.checkSync({ bucket: 'wide' })).inSync);
   for (const token of [db.sessionToken(), session.sessionToken()]) {
@@ -141,11 +142,11 @@ test('with many shards, a client sends rows only after a reconnect, and tokens s
 });
 
 test('a client does not go back when its peer forwards to another holder', async () => {
-  const gossip = { discovery: false };
-  const front = await cluster.open('front', [], { gossip });
+  const gossip = { ...FAST_GOSSIP, discovery: false };
+  const front = await cluster.open('front', { gossip });
   const labels = { tier: 'data' };
-  const one = await cluster.open('one', [front], { gossip, labels });
-  const two = await cluster.open('two', [front, one], { gossip, labels });
+  const one = await cluster.open('one', { peers: [front.url], gossip, labels });
+  const two = await cluster.open('two', { peers: [front.url, one.url], gossip, labels });
   await waitUntilLinked(front, one, two);
   await front.createBucket('orders', { on: ['tier=data'] });
   await waitForHolders(front, 'orders', 2);

@@ -13,7 +13,7 @@ import { withTestCluster } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { ROOT } from '../../tools/markdown.js';
 import { findFreePorts } from '../../tools/ports.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { readOwner } from './shared-host.js';
 
 jest.setTimeout(60_000);
@@ -78,7 +78,7 @@ function startClient(url: string, options: Partial<ManagerOptions & SocketOption
 }
 
 test.each(STAGES)('the owner can exit if its connections stall after %i chunks', async (chunks) => {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const secretFile = peers.write('secret', randomBytes(32).toString('base64'));
   const common = withTestCluster({ cluster: { secretFile }, gossip: { discovery: false } });
   const dialled = await peers.open('dialled', common);

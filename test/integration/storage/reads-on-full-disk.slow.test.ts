@@ -2,9 +2,10 @@ import { afterEach, expect, jest, test } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RumeurError } from '../../../src/index.js';
 import { DiskFileSystem } from '../../../src/storage/log/disk-file-system.js';
-import { EmbeddedPeers } from '../../tools/embedded-peers.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-const peers = new EmbeddedPeers();
+const peers = new PeerFixture({ log: { level: 'fatal' } });
+afterEach(() => peers.close());
 
 afterEach(() => {
   jest.restoreAllMocks();
@@ -23,7 +24,7 @@ function exceedQuota(): { attempts: number } {
 }
 
 test('a read returns its value or DISK_FULL while the peer tries to resume writes', async () => {
-  const peer = await peers.start('peer', { limits: { valueCacheBytes: 0 } });
+  const peer = await peers.open('peer', { limits: { valueCacheBytes: 0 } });
   await peer.set('key', 'value');
   const refusals = exceedQuota();
   await expect(peer.set('other', 1)).rejects.toMatchObject({ code: 'DISK_FULL' });

@@ -3,8 +3,9 @@ import { readBackup, readHeader } from '../../../src/backup/format/read-backup.j
 import type { ConfigInput, Peer } from '../../../src/index.js';
 import { PrepareGate } from '../../../src/replica/consensus/transactions/prepare-gate.js';
 import { PartFetcher } from '../../../src/services/backup/part-fetcher.js';
-import { waitForHolders } from '../placement/router/cluster.js';
-import { BackupCluster } from '../placement/store/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
+import { saveBackup } from '../restore/fixture.js';
 import { streamBytes, takeBackup } from '../../tools/backup.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -12,10 +13,10 @@ import { interceptCommands, LINEARIZABLE } from './steps.js';
 
 const BUCKETS = ['eu', 'us'];
 const TIMEOUT_MS = 120_000;
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 
 beforeEach(() => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(async () => {
   jest.restoreAllMocks();
@@ -88,10 +89,10 @@ test(
   'a cluster that is rebuilt from a backup during transfers has only whole transactions',
   async () => {
     const { office, eu } = await start('placed');
-    const file = await duringTransfers([office], () => cluster.backUp(eu));
-    await cluster.stopAll();
-    const first = await cluster.open('new-eu', { labels: { region: 'eu' } }, file);
-    await cluster.open('new-us', { peers: [first.url], labels: { region: 'us' } }, file);
+    const file = await duringTransfers([office], () => saveBackup(eu, cluster.folder));
+    await cluster.closePeers();
+    const first = await cluster.open('new-eu', { labels: { region: 'eu' } }, { restoreFrom: file });
+    await cluster.open('new-us', { peers: [first.url], labels: { region: 'us' } }, { restoreFrom: file });
     const [debit, credit] = await eventually('it has leaders', () =>
       Promise.all(BUCKETS.map((bucket) => first.get('key:office', { bucket, ...LINEARIZABLE }))),
     );

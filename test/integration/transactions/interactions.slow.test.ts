@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Peer } from '../../../src/index.js';
 import { LocalEngine } from '../../../src/runtime/local-engine.js';
-import { BackupCluster } from '../placement/store/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
 import { holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
 
 const eu = { bucket: 'eu' };
@@ -10,11 +10,11 @@ const us = { bucket: 'us' };
 /** With a long election timeout, recovery does not take over from the coordinator. */
 const leader = { electionTimeoutMs: 5000 };
 
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 let peer: Peer;
 
 beforeEach(async () => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
   peer = await cluster.open('solo', { leader });
   await Promise.all(['eu', 'us'].map((name) => peer.createBucket(name, { policy: 'leader', voters: 1 })));
 }, 60_000);
@@ -41,7 +41,7 @@ test('a peer that closes right after a commit has the whole transaction when it 
   // The last step is as slow as with a remote voter.
   interceptCommands((command) => (command.do === 'finish' ? sleep(200) : undefined));
   await peer.atomic().set('ada', 1, eu).set('bob', 1, us).commit();
-  await cluster.stopAll();
+  await cluster.closePeers();
   const reopened = await cluster.open('solo', { leader });
   expect(await reopened.get('ada', eu)).toBe(1);
   expect(await reopened.get('bob', us)).toBe(1);

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../src/index.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
-import { waitForHolders } from '../placement/router/cluster.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
 import { connect } from '../../tools/socket-client.js';
 import { commit, interceptCommands, LINEARIZABLE } from './steps.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let hq: Peer;
 let shop: Peer;
 let token = '';

@@ -4,14 +4,15 @@ import type { TransactionItem } from '../../../src/contract/types/transactions.j
 import type { Peer } from '../../../src/index.js';
 import { RumeurError } from '../../../src/model/base/errors.js';
 import { ConsensusBucket } from '../../../src/services/consensus/consensus-bucket.js';
-import { waitForHolders } from '../placement/router/cluster.js';
-import { BackupCluster } from '../placement/store/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
+import { waitForHolders } from '../../tools/wait-for-holders.js';
+import { saveBackup } from '../restore/fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { call, connect } from '../../tools/socket-client.js';
 import { commit, holdCommands, interceptCommands, LINEARIZABLE } from './steps.js';
 
 const leader = { heartbeatMs: 20, electionTimeoutMs: 200 };
-const cluster = new BackupCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 /** `eu` and `us` each hold the bucket with their name. `office` holds neither. */
 let office: Peer;
 let eu: Peer;
@@ -282,7 +283,7 @@ test('a client cannot send a step', async () => {
 });
 
 test('a quorum recovery of the decider unlocks the keys of all buckets', async () => {
-  const own = new BackupCluster();
+  const own = new PeerFixture(buildFastDefaults());
   try {
     const peer = await own.open('survivor', { leader });
     await peer.createBucket('us', { policy: 'leader', voters: 1 });
@@ -310,7 +311,7 @@ test('a quorum recovery of the decider unlocks the keys of all buckets', async (
 }, 60_000);
 
 test('a rebuild from a backup drops a prepared transaction and its locks', async () => {
-  const old = new BackupCluster();
+  const old = new PeerFixture(buildFastDefaults());
   try {
     const peer = await old.open('old', { leader });
     for (const name of ['eu', 'us']) await peer.createBucket(name, { policy: 'leader', voters: 1 });
@@ -320,10 +321,10 @@ test('a rebuild from a backup drops a prepared transaction and its locks', async
     socket.emit('txn', transfer('k'));
     await reached;
     // The read barriers of the backup time out, so its snapshot contains the prepare records.
-    const file = await old.backUp(peer, { allowInconsistent: true });
+    const file = await saveBackup(peer, old.folder, { allowInconsistent: true });
     socket.close();
-    await old.stopAll();
-    const rebuilt = await old.open('new', { leader }, file);
+    await old.closePeers();
+    const rebuilt = await old.open('new', { leader }, { restoreFrom: file });
     expect(await eventually('it has leaders', () => readBoth('k', rebuilt))).toEqual([-5, 5]);
     expect(await rebuilt.bucket('us').incr('k')).toBeDefined();
   } finally {

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import type { Browser } from 'playwright-core';
 import { Proxy } from '../../tools/proxy.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { launchChromium } from './chromium.js';
 import { type ClientSite, serveClient } from './serve-client.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let site: ClientSite;
 let browser: Browser;
 let origin: string;

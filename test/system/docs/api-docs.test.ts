@@ -6,14 +6,14 @@ import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { OPERATIONS } from '../../../src/services/dispatcher.js';
 import type { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { ApiValidator } from '../../tools/api-validator.js';
 import { call, callForValue, connect } from '../../tools/socket-client.js';
 import { requireProgram } from '../../tools/programs.js';
 
 const require = createRequire(import.meta.url);
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let peer: Peer;
 let description: ApiValidator;
 let page: string;

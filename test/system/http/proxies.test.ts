@@ -6,7 +6,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Peer } from '../../../src/index.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { eventually } from '../../tools/eventually.js';
 import { parseCodeBlocks, readPage, ROOT } from '../../tools/markdown.js';
 import { findFreePorts } from '../../tools/ports.js';
@@ -18,7 +18,7 @@ import { connect, callForValue } from '../../tools/socket-client.js';
  * the proxy in the foreground.
  */
 const LAUNCHERS = {
-  nginx(peers: SecurePeers, config: string): string[] {
+  nginx(peers: PeerFixture, config: string): string[] {
     const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
       (kind) => `${kind}_temp_path ${peers.folder}/${kind};`,
     );
@@ -26,7 +26,7 @@ const LAUNCHERS = {
     const file = peers.write('nginx.conf', `${main} http { access_log off; ${paths.join(' ')}\n${config} }`);
     return ['-e', 'stderr', '-c', file];
   },
-  haproxy: (peers: SecurePeers, config: string): string[] => [
+  haproxy: (peers: PeerFixture, config: string): string[] => [
     '-db',
     '-f',
     peers.write('haproxy.cfg', `global\n  maxconn 100\n${config.trimEnd()}\n`),
@@ -36,7 +36,7 @@ const LAUNCHERS = {
 describe.each(['nginx', 'haproxy'] as const)(
   '%s with the configuration from docs/guides/proxies.md',
   (name) => {
-    const peers = new SecurePeers();
+    const peers = new PeerFixture(SECURE);
     let one: Peer;
     let two: Peer;
     let proxy: ChildProcess | undefined;

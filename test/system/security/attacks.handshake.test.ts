@@ -1,15 +1,15 @@
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { label, failFastList } from '../../../src/model/security/trust-statement-schemas.js';
 import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { eventually } from '../../tools/eventually.js';
 import { Intruder, createUnknownIdentity } from '../../tools/intruder.js';
 
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 const intruder = new Intruder();
-beforeEach(() => void (peers = new SecurePeers()));
 afterEach(() => {
   intruder.close();
   return peers.close();

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -8,13 +8,13 @@ import { loadConfig } from '../../../src/config/load-config.js';
 import { dialMember } from '../../../src/security/dial-member.js';
 import { Keyring } from '../../../src/security/keyring.js';
 import { CertificateAuthority } from '../../tools/certificate-authority.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { eventually } from '../../tools/eventually.js';
 import { RawPeer } from '../../tools/raw-peer.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
-let peers: SecurePeers;
-beforeEach(() => void (peers = new SecurePeers()));
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 const newSecret = (): string => randomBytes(32).toString('base64');

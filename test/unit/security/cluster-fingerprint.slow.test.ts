@@ -16,10 +16,11 @@ import { MembershipVerifier } from '../../../src/security/server-verification/me
 import { PinningAgent } from '../../../src/security/server-verification/pinning-agent.js';
 import { trustFingerprint } from '../../../src/tls.js';
 import { eventually } from '../../tools/eventually.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 const servers: Server[] = [];
 /** Each peer was invited by the one before it, so the chain from `a` to `c` has two admissions. */
 let a: Peer;

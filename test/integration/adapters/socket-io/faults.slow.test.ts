@@ -5,7 +5,7 @@ import { connect } from '../../../../src/client/connect.js';
 import { eventually } from '../../../tools/eventually.js';
 import { NODE } from '../../../tools/test-peer.js';
 import { Proxy } from '../../../tools/proxy.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 import { AdapterFixture, MODES, PATIENT_MS, readNames, type TestServer, waitForCount } from './fixture.js';
 
 const SERVER = fileURLToPath(new URL('server-main.mjs', import.meta.url));
@@ -136,7 +136,7 @@ test('a server with a cluster client continues at another peer when its peer clo
 });
 
 test('the grants in the guide are enough, and a missing grant is reported', async () => {
-  const peers = new SecurePeers();
+  const peers = new PeerFixture(SECURE);
   fixture.defer(() => peers.close());
   const peer = await peers.open('secure');
   const connectWith = async (...grants: string[]) => {

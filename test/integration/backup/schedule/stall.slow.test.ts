@@ -1,10 +1,10 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { DirectoryTarget } from '../../../../src/backup/targets/directory-target.js';
 import { eventually } from '../../../tools/eventually.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 
 const MAX_STALL_MS = 600_000;
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 afterEach(async () => {
   jest.restoreAllMocks();
   await peers.close();

@@ -8,10 +8,10 @@ import {
 import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { findFreePorts } from '../../../tools/ports.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 import { describeSink, WRONG_SECRET } from './sink.suite.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 afterAll(() => peers.close());
 
 let secure: Peer;

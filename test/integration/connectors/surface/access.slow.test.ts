@@ -1,13 +1,10 @@
-import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { eventually } from '../../../tools/eventually.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 
 jest.setTimeout(90_000);
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 test('only an admin token writes or locks in the state bucket, under any of its names', async () => {

@@ -3,7 +3,7 @@ import { connect } from '../../../../src/client/connect.js';
 import { type ClusterStatus, Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/test-peer.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 import { publishStatus } from './publish-status.js';
 
 const lastError = { code: 'TARGET_FAILED', message: 'refused the key secret', at: 1 } as const;
@@ -31,7 +31,7 @@ test('the status shows a failing connector, through every interface', async () =
 });
 
 test('a token that may read only the cluster status sees the failure without its text', async () => {
-  const peers = new SecurePeers();
+  const peers = new PeerFixture(SECURE);
   try {
     const secure = await peers.open('a');
     await publishStatus(secure, FAILING);

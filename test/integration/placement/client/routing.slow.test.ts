@@ -5,14 +5,15 @@ import type { Peer } from '../../../../src/index.js';
 import { findShard } from '../../../../src/model/base/find-shard.js';
 import { countRequests, waitForStates } from '../../failover/helpers.js';
 import { eventually } from '../../../tools/eventually.js';
-import { waitUntilLinked } from '../../../tools/secure-peers.js';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../../tools/wait-until-linked.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 jest.setTimeout(90_000);
-let cluster: TestCluster;
+let cluster: PeerFixture;
 let db: ClusterDatabase | undefined;
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(async () => {
   await db?.close();
@@ -48,9 +49,9 @@ const waitForTargets = (
   });
 
 test('calls go to the holders, follow a handover, and use all endpoints for other buckets', async () => {
-  const hq = await cluster.open('hq', [], { labels: { site: 'hq' } });
-  const lyon = await cluster.open('lyon', [hq], { labels: { site: 'lyon' } });
-  const nice = await cluster.open('nice', [hq], { labels: { site: 'nice' } });
+  const hq = await cluster.open('hq', { labels: { site: 'hq' } });
+  const lyon = await cluster.open('lyon', { peers: [hq.url], labels: { site: 'lyon' } });
+  const nice = await cluster.open('nice', { peers: [hq.url], labels: { site: 'nice' } });
   const client = await open([hq, lyon, nice]);
   await hq.createBucket('orders', { on: ['site=hq', 'site=lyon'] });
   await waitForHolders(hq, 'orders', 2);
@@ -62,8 +63,8 @@ test('calls go to the holders, follow a handover, and use all endpoints for othe
 });
 
 test('calls stay in the zone of the client, unless it has no holder or no peer', async () => {
-  const us = await cluster.open('us', [], { labels: { zone: 'us' } });
-  const eu = await cluster.open('eu', [us], { labels: { zone: 'eu' } });
+  const us = await cluster.open('us', { labels: { zone: 'us' } });
+  const eu = await cluster.open('eu', { peers: [us.url], labels: { zone: 'eu' } });
   const client = await open([us, eu], { zone: 'eu' });
   await us.createBucket('orders', { on: ['zone=us'] });
   await waitForHolders(eu, 'orders', 1);
@@ -80,7 +81,7 @@ test('calls stay in the zone of the client, unless it has no holder or no peer',
 
 test('the calls of a key go to the holders of its shard', async () => {
   const a = await cluster.open('a');
-  const peers = [a, await cluster.open('b', [a]), await cluster.open('c', [a])];
+  const peers = [a, await cluster.open('b', { peers: [a.url] }), await cluster.open('c', { peers: [a.url] })];
   await waitUntilLinked(...peers);
   await a.createBucket('events', { shards: 6, replicas: 1 });
   const { placement } = await eventually(

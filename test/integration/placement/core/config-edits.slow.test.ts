@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 jest.setTimeout(60_000);
 const PLAIN = { buckets: { orders: {} } };
@@ -10,26 +11,26 @@ const WRONG_POLICY = {
   labels: { shop: 'lyon' },
   buckets: { default: { policy: 'counter' as const, on: ['shop=lyon'] } },
 };
-let cluster: TestCluster;
+let cluster: PeerFixture;
 
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
 /** Opens a peer whose config also declares a valid bucket, and waits until `seed` has that definition. */
 async function openAndSeed(seed: Peer, config: typeof SHARDED | typeof WRONG_POLICY): Promise<Peer> {
   const buckets = { ...config.buckets, marker: { shards: 1 } };
-  const peer = await cluster.open('edited', [seed], { ...config, buckets });
+  const peer = await cluster.open('edited', { peers: [seed.url], ...config, buckets });
   await waitForHolders(seed, 'marker', 2);
   return peer;
 }
 
 test.each(['new', 'restarted'])('a %s peer does not shard an existing plain bucket', async (kind) => {
-  const holder = await cluster.open('holder', [], PLAIN);
+  const holder = await cluster.open('holder', PLAIN);
   await holder.bucket('orders').set('o1', 'paid');
   if (kind === 'restarted') {
-    const before = await cluster.open('edited', [holder], PLAIN);
+    const before = await cluster.open('edited', { peers: [holder.url], ...PLAIN });
     await eventually('it has the data', () => before.bucket('orders').get('o1'));
     await before.close();
   }
@@ -49,7 +50,7 @@ test('a config does not define an existing plain bucket with another policy', as
 test('an update corrects the policy that a peer has defined while it was alone', async () => {
   const holder = await cluster.open('holder');
   await holder.set('city', 'Lyon');
-  const wrong = await cluster.open('wrong', [], WRONG_POLICY);
+  const wrong = await cluster.open('wrong', WRONG_POLICY);
   await wrong.incr('visits');
   await wrong.addPeer(holder.url);
   await eventually('the definition arrives', async () => (await holder.showBucket('default')).revision > 0);

@@ -1,21 +1,22 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { parseConfig } from '../../../../src/config/config.js';
 import { cli } from '../../../tools/test-peer.js';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let cluster: TestCluster;
+let cluster: PeerFixture;
 
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
 const buckets = { orders: { on: ['shop=lyon'] } };
 
 test('a config bucket with selectors is usable at once, and its last holder cannot be decommissioned', async () => {
-  const lyon = await cluster.open('lyon', [], { labels: { shop: 'lyon' }, buckets });
+  const lyon = await cluster.open('lyon', { labels: { shop: 'lyon' }, buckets });
   await lyon.set('a', 1, { bucket: 'orders' });
-  const paris = await cluster.open('paris', [lyon], { labels: { shop: 'paris' }, buckets });
+  const paris = await cluster.open('paris', { peers: [lyon.url], labels: { shop: 'paris' }, buckets });
   await waitForHolders(paris, 'orders', ['lyon']);
   await waitForHolders(lyon, 'default', 2);
   const { stderr } = await cli(['--url', lyon.url, 'decommission']);

@@ -1,21 +1,22 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/test-peer.js';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 const bucket = 'events';
-let cluster: TestCluster;
+let cluster: PeerFixture;
 
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
 test('a decommission moves shards that have one replica, and refuses to remove the last candidate', async () => {
   const labels = { tier: 'data' };
-  const one = await cluster.open('one', [], { labels });
-  const two = await cluster.open('two', [one], { labels });
-  const other = await cluster.open('other', [one]);
+  const one = await cluster.open('one', { labels });
+  const two = await cluster.open('two', { peers: [one.url], labels });
+  const other = await cluster.open('other', { peers: [one.url] });
   for (const peer of [one, two, other]) await waitForHolders(peer, 'default', 3);
   await one.createBucket(bucket, { on: ['tier=data'], shards: 8, replicas: 1 });
   const keys = Array.from({ length: 40 }, (_, i) => `key${i}`);

@@ -1,8 +1,8 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import type { ConfigInput, Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
-import { waitForHolders } from '../router/cluster.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 const gossip = {
   dialBackoffMs: [20, 200],
@@ -10,11 +10,8 @@ const gossip = {
   antiEntropyMs: [50, 200],
 } as const;
 const bucket = 'orders';
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 
-beforeEach(() => {
-  peers = new SecurePeers();
-});
 afterEach(() => peers.close());
 
 async function openShop(shop: string, hq: Peer, config: Partial<ConfigInput> = {}): Promise<Peer> {

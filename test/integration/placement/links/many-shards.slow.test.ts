@@ -4,9 +4,10 @@ import { listStoredNames, toStoredName } from '../../../../src/model/placement/s
 import { eventually } from '../../../tools/eventually.js';
 import { chunk, TestReplica, vector } from '../../../unit/replica/builders.js';
 import { CatalogCluster } from '../core/cluster.js';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-const peers = new TestCluster();
+const peers = new PeerFixture(buildFastDefaults());
 afterAll(() => peers.close());
 
 test('a link runs eight deltas at a time, and every bucket gets its turn', () => {
@@ -81,8 +82,8 @@ test('a peer that has restarted continues its writer id when it holds a dropped 
 
 test('verify compares the holders of every shard, and reports the shards that it cannot reach', async () => {
   const a = await peers.open('a');
-  const b = await peers.open('b', [a]);
-  const c = await peers.open('c', [a]);
+  const b = await peers.open('b', { peers: [a.url] });
+  const c = await peers.open('c', { peers: [a.url] });
   await a.createBucket('events', { shards: 6, replicas: 2 });
   await eventually('the shards are balanced', async () => {
     const { placement } = await a.showBucket('events');

@@ -1,11 +1,12 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import { eventually } from '../../../tools/eventually.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let cluster: TestCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 

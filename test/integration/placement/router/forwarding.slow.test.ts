@@ -4,19 +4,20 @@ import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { Proxy } from '../../../tools/proxy.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, FAST_GOSSIP, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let cluster: TestCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new TestCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
 const ON_A = { on: ['site=a'] };
 
 async function openPair(): Promise<[holder: Peer, other: Peer]> {
-  const a = await cluster.open('a', [], { labels: { site: 'a' } });
-  const b = await cluster.open('b', [a], { labels: { site: 'b' } });
+  const a = await cluster.open('a', { labels: { site: 'a' } });
+  const b = await cluster.open('b', { peers: [a.url], labels: { site: 'b' } });
   await waitForHolders(b, 'default', ['a', 'b']);
   return [a, b];
 }
@@ -96,16 +97,16 @@ test('a lost reply makes a write unknown, and an unreachable holder is named', a
   const [port = 0] = await findFreePorts(1);
   const proxy = await Proxy.to(port);
   const url = `http://127.0.0.1:${proxy.port}`;
-  const gossip = { discovery: false };
-  const a = await cluster.open('a', [], { port, advertise: url, labels: { site: 'a' }, gossip });
-  const b = await cluster.open('b', [a], { gossip });
+  const gossip = { ...FAST_GOSSIP, discovery: false };
+  const a = await cluster.open('a', { port, advertise: url, labels: { site: 'a' }, gossip });
+  const b = await cluster.open('b', { peers: [a.url], gossip });
   await waitForHolders(b, 'default', ['a', 'b']);
   await b.createBucket('hits', { ...ON_A, policy: 'counter' });
   const hits = b.bucket('hits');
   await hits.incr('n');
 
   // The write is applied, but its reply waits for a member that is down.
-  const c = await cluster.open('c', [a], { labels: { site: 'a' }, gossip });
+  const c = await cluster.open('c', { peers: [a.url], labels: { site: 'a' }, gossip });
   await waitForHolders(a, 'hits', ['a', 'c']);
   await c.close();
   const write = hits.incr('n', 1, { acks: 'all', timeoutMs: 60_000 }).catch((error: unknown) => error);
@@ -122,7 +123,7 @@ test('a lost reply makes a write unknown, and an unreachable holder is named', a
 
 test('a peer switches to another holder when its holder stops', async () => {
   const [a, b] = await openPair();
-  const c = await cluster.open('c', [a, b], { labels: { site: 'a' } });
+  const c = await cluster.open('c', { peers: [a.url, b.url], labels: { site: 'a' } });
   await waitForHolders(b, 'default', ['a', 'b', 'c']);
   await b.createBucket('orders', ON_A);
   await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'orders', ['a', 'c'])));
@@ -139,14 +140,14 @@ test('a peer switches to another holder when its holder stops', async () => {
 });
 
 test('in a partial view, a peer dials a holder to which it has no link', async () => {
-  const gossip = { fullMeshMaxPeers: 3, activeViewSize: 3 };
-  const a = await cluster.open('a', [], { labels: { site: 'a' }, gossip });
+  const gossip = { ...FAST_GOSSIP, fullMeshMaxPeers: 3, activeViewSize: 3 };
+  const a = await cluster.open('a', { labels: { site: 'a' }, gossip });
   await a.createBucket('orders', ON_A);
   await a.bucket('orders').set('k', 1);
   const others: Peer[] = [];
   for (let i = 0; i < 7; i++) {
     const seed = others.at(-1) ?? a;
-    others.push(await cluster.open(`p${i}`, [seed], { gossip }));
+    others.push(await cluster.open(`p${i}`, { peers: [seed.url], gossip }));
   }
   for (const peer of others) await waitForHolders(peer, 'orders', ['a']);
   const unlinked: Peer[] = [];
@@ -169,9 +170,9 @@ test('calls to a frozen holder fail while its link is still open', async () => {
   const [port = 0] = await findFreePorts(1);
   const proxy = await Proxy.to(port);
   const advertise = `http://127.0.0.1:${proxy.port}`;
-  const gossip = { discovery: false, pingMs: 60_000, pingTimeoutMs: 600_000 };
-  const a = await cluster.open('a', [], { port, advertise, labels: { site: 'a' }, gossip });
-  const b = await cluster.open('b', [a], { gossip });
+  const gossip = { ...FAST_GOSSIP, discovery: false, pingMs: 60_000, pingTimeoutMs: 600_000 };
+  const a = await cluster.open('a', { port, advertise, labels: { site: 'a' }, gossip });
+  const b = await cluster.open('b', { peers: [a.url], gossip });
   await waitForHolders(b, 'default', ['a', 'b']);
   await b.createBucket('orders', ON_A);
   proxy.hold('both');

@@ -1,15 +1,16 @@
 import { expect, jest, test } from '@jest/globals';
 import { OriginChannel } from '../../../../src/services/placement/forwarding/origin-channel.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 test('the forwarded calls of one HTTP request share one channel to their holder', async () => {
-  const cluster = new TestCluster();
+  const cluster = new PeerFixture(buildFastDefaults());
   const call = jest.spyOn(OriginChannel.prototype, 'call');
   try {
-    const holder = await cluster.open('holder', [], { labels: { role: 'data' } });
+    const holder = await cluster.open('holder', { labels: { role: 'data' } });
     await holder.createBucket('events', { on: ['role=data'], shards: 4, replicas: 1 });
     await holder.bucket('events').set('a', 1);
-    const other = await cluster.open('other', [holder]);
+    const other = await cluster.open('other', { peers: [holder.url] });
     await waitForHolders(other, 'events', ['holder']);
     const response = await fetch(`${other.url}/keys?bucket=events`, {
       headers: { accept: 'application/x-ndjson' },

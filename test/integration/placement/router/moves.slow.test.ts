@@ -3,7 +3,8 @@ import { describe, expect, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.js';
 import { toRumeurError } from '../../../../src/model/base/errors.js';
 import { eventually } from '../../../tools/eventually.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
 const MOVING = { bucket: 'moving' };
 const FIXED = { bucket: 'fixed' };
@@ -112,14 +113,16 @@ async function moveUnderLoad(
   definition: { readonly policy: 'leader' | 'lww'; readonly shards?: number; readonly replicas?: number },
   addLoad: (load: MoveLoad, peer: Peer) => void,
 ): Promise<string[]> {
-  const cluster = new TestCluster();
+  const cluster = new PeerFixture(buildFastDefaults());
   const load = new MoveLoad();
   const peers: Peer[] = [];
   // A busy machine must not cause an unplanned election.
   const leader = { electionTimeoutMs: 1_500 };
   try {
     for (const name of ['a', 'b', 'c', 'outside']) {
-      peers.push(await cluster.open(name, peers, { labels: { site: name }, leader }));
+      peers.push(
+        await cluster.open(name, { peers: peers.map(({ url }) => url), labels: { site: name }, leader }),
+      );
     }
     const [first] = peers as [Peer];
     await first.createBucket('fixed', { policy: 'leader', on: ['site=a'] });

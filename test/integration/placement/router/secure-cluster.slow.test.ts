@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connect } from '../../../../src/client/connect.js';
 import type { Peer } from '../../../../src/index.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
-import { waitForHolders } from './cluster.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-const peers = new SecurePeers();
+const peers = new PeerFixture(SECURE);
 let hq: Peer;
 let office: Peer;
 let secret = '';

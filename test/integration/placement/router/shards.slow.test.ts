@@ -3,9 +3,10 @@ import { connect } from '../../../../src/client/connect.js';
 import type { Peer } from '../../../../src/index.js';
 import { RumeurStore } from '../../../../src/integrations/express-session.js';
 import { findShard } from '../../../../src/model/base/find-shard.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-const cluster = new TestCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 const SHARDS = 8;
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${String(i).padStart(3, '0')}`);
 let a: Peer;
@@ -22,8 +23,8 @@ async function createSharded(
 
 beforeAll(async () => {
   a = await cluster.open('a');
-  b = await cluster.open('b', [a]);
-  c = await cluster.open('c', [a]);
+  b = await cluster.open('b', { peers: [a.url] });
+  c = await cluster.open('c', { peers: [a.url] });
   await Promise.all([a, b, c].map((peer) => waitForHolders(peer, 'default', 3)));
   await createSharded('events');
   await Promise.all(KEYS.map((key) => b.bucket('events').set(key, key)));

@@ -1,17 +1,18 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.js';
-import { TestCluster, waitForHolders } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-const cluster = new TestCluster();
+const cluster = new PeerFixture(buildFastDefaults());
 let eu1: Peer;
 let us: Peer;
 let plain: Peer;
 
 beforeAll(async () => {
-  eu1 = await cluster.open('eu1', [], { labels: { zone: 'eu', tier: 'a' } });
-  const eu2 = await cluster.open('eu2', [eu1], { labels: { zone: 'eu', tier: 'a' } });
-  plain = await cluster.open('plain', [eu1], { labels: { tier: 'a' } });
-  us = await cluster.open('us', [eu1], { labels: { zone: 'us' } });
+  eu1 = await cluster.open('eu1', { labels: { zone: 'eu', tier: 'a' } });
+  const eu2 = await cluster.open('eu2', { peers: [eu1.url], labels: { zone: 'eu', tier: 'a' } });
+  plain = await cluster.open('plain', { peers: [eu1.url], labels: { tier: 'a' } });
+  us = await cluster.open('us', { peers: [eu1.url], labels: { zone: 'us' } });
   await eu1.createBucket('local', { on: ['tier=a'] });
   for (const peer of [eu1, eu2, plain, us]) {
     await waitForHolders(peer, 'default', 4);

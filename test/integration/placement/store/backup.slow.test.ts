@@ -3,14 +3,14 @@ import { createReadStream, readdirSync, readFileSync, writeFileSync } from 'node
 import { join } from 'node:path';
 import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
-import { restore, runRestore } from '../../restore/fixture.js';
+import { restore, runRestore, saveBackup } from '../../restore/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
-import { waitForHolders } from '../router/cluster.js';
-import { BackupCluster } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
@@ -25,7 +25,7 @@ async function openWithOrder(name: string): Promise<Peer> {
 
 test('restores a deleted bucket into a new bucket of the same name', async () => {
   const peer = await openWithOrder('a');
-  const file = await cluster.backUp(peer);
+  const file = await saveBackup(peer, cluster.folder);
   const { header, buckets } = await verifyBackup(createReadStream(file));
   expect(buckets).toMatchObject({ orders: { policy: 'lww', keys: 1 } });
   expect(header).toMatchObject({ unconfirmed: [], catalog: [{ kind: 'define', name: bucket }] });
@@ -46,7 +46,7 @@ test('keeps conflicting definitions apart, and restores the deleted one on reque
   const ofB = `orders@${detailsB.id}`;
   await a.addPeer(b.url);
   await waitForHolders(a, ofB, 2);
-  const file = await cluster.backUp(a);
+  const file = await saveBackup(a, cluster.folder);
   const { buckets } = await verifyBackup(createReadStream(file));
   expect(buckets).toMatchObject({ [ofA]: { keys: 1 }, [ofB]: { keys: 2 } });
   await a.deleteBucket(ofB);
@@ -61,9 +61,12 @@ test('rebuilds buckets at two peers at once, with one leader, and a third peer j
   await waitForHolders(old, 'seats', 2);
   await eventually('the leader accepts a write', () => old.set('1A', 'Ada', { bucket: 'seats' }));
   await waitForHolders(other, 'seats', 2);
-  const file = await cluster.backUp(other);
-  await cluster.stopAll();
-  const [a, b] = await Promise.all([cluster.open('a', {}, file), cluster.open('b', {}, file)]);
+  const file = await saveBackup(other, cluster.folder);
+  await cluster.closePeers();
+  const [a, b] = await Promise.all([
+    cluster.open('a', {}, { restoreFrom: file }),
+    cluster.open('b', {}, { restoreFrom: file }),
+  ]);
   expect(await b.get('first', { bucket })).toBe('old');
   await a.addPeer(b.url);
   await eventually('the new leader accepts a write', () => b.set('1B', 'Bob', { bucket: 'seats' }));
@@ -78,7 +81,7 @@ test('a lone peer salvages a bucket and its definition from a corrupt store', as
   const peer = await openWithOrder('a');
   await peer.set('damaged', 'overwrite me', { bucket });
   await peer.set('last', 1, { bucket });
-  await cluster.stopAll();
+  await cluster.closePeers();
   const directory = join(cluster.folder, 'a');
   const logFiles = readdirSync(directory).filter((file) => file.endsWith('.log'));
   for (const name of logFiles) {
@@ -97,10 +100,10 @@ test('a deleted sharded bucket of the config stays deleted after a rebuild', asy
   const old = await cluster.open('old', config);
   await eventually('the bucket is defined', () => old.set('first', 1, { bucket: 'events' }));
   const { id } = await old.deleteBucket('events');
-  const file = await cluster.backUp(old);
+  const file = await saveBackup(old, cluster.folder);
   const { header } = await verifyBackup(createReadStream(file));
   expect(header.catalog).toEqual([{ kind: 'delete', name: 'events', id }]);
-  await cluster.stopAll();
-  const rebuilt = await cluster.open('new', config, file);
+  await cluster.closePeers();
+  const rebuilt = await cluster.open('new', config, { restoreFrom: file });
   await expect(rebuilt.showBucket('events')).rejects.toMatchObject({ code: 'BUCKET_UNKNOWN' });
 }, 60_000);

@@ -1,14 +1,15 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
-import { waitForHolders } from '../router/cluster.js';
-import { BackupCluster } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
+import { saveBackup } from '../../restore/fixture.js';
 
 const LOCKS = { policy: 'leader', voters: 1 } as const;
 
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
@@ -30,9 +31,9 @@ test('a rebuilt bucket that loses its only holder can be recovered, with higher 
   const labels = { site: 'old' };
   const old = await cluster.open('old', { labels });
   await old.createBucket('jobs', { ...LOCKS, on: ['site=old'] });
-  const file = await cluster.backUp(old);
-  await cluster.stopAll();
-  const holder = await cluster.open('holder', { labels }, file);
+  const file = await saveBackup(old, cluster.folder);
+  await cluster.closePeers();
+  const holder = await cluster.open('holder', { labels }, { restoreFrom: file });
   const survivor = await cluster.open('survivor', { peers: [holder.url] });
   await waitForHolders(survivor, 'jobs', ['holder']);
   const before = await takeToken(holder);

@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
 import { verifyStore } from '../../../../src/storage/offline-maintenance.js';
-import { createKeys, restore, runRestore } from '../../restore/fixture.js';
+import { createKeys, restore, runRestore, saveBackup } from '../../restore/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/test-peer.js';
 import { callForValue, connect } from '../../../tools/socket-client.js';
-import { waitForHolders } from '../router/cluster.js';
-import { BackupCluster } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
@@ -42,7 +42,7 @@ async function openShops(): Promise<[office: Peer, lyon: Peer, nice: Peer]> {
 
 test('a peer that holds no placed bucket backs up and restores all of them', async () => {
   const [office, lyon] = await openShops();
-  const file = await cluster.backUp(office);
+  const file = await saveBackup(office, cluster.folder);
   const { header, buckets } = await verifyBackup(createReadStream(file));
   expect(header.unconfirmed).toEqual([]);
   expect(buckets).toMatchObject({ lyon: { keys: KEYS.length }, nice: { keys: KEYS.length } });
@@ -54,7 +54,7 @@ test('a peer that holds no placed bucket backs up and restores all of them', asy
 test('a backup names the bucket whose only holder is down', async () => {
   const [office, , nice] = await openShops();
   await nice.close();
-  const file = await cluster.backUp(office);
+  const file = await saveBackup(office, cluster.folder);
   const { stdout, stderr } = await cli(['backup', 'verify', file, '--json']);
   expect(JSON.parse(stdout)).toMatchObject({ missing: ['nice'], buckets: { lyon: { keys: KEYS.length } } });
   expect(stderr).toContain('no holder supplied it: nice');
@@ -63,16 +63,16 @@ test('a backup names the bucket whose only holder is down', async () => {
 
 test('a rebuilt peer hands over the buckets that are not placed on it', async () => {
   const [old] = await openShops();
-  const file = await cluster.backUp(old);
-  await cluster.stopAll();
-  const office = await cluster.open('new-office', {}, file);
+  const file = await saveBackup(old, cluster.folder);
+  await cluster.closePeers();
+  const office = await cluster.open('new-office', {}, { restoreFrom: file });
   const lyon = await cluster.open('new-lyon', { peers: [office.url], labels: { shop: 'lyon' } });
   await waitForHolders(office, 'lyon', ['new-lyon']);
   await eventually('the shop has its keys', async () => {
     const keys = await lyon.bucket('lyon').keys().toArray();
     return keys.length === KEYS.length;
   });
-  await cluster.stopAll();
+  await cluster.closePeers();
   const { buckets } = await verifyStore(join(cluster.folder, 'new-office'), () => undefined);
   const copies = Object.entries(buckets).filter(([name]) => name.includes('@'));
   const reports = copies.sort().map(([, report]) => report);
@@ -93,7 +93,7 @@ test('a backup falls back to another holder if the first one refuses', async () 
     for (let i = 0; i < MAX_DOWNLOADS; i++) {
       await eventually('a download starts', () => callForValue(client, 'startBackup'));
     }
-    const file = await cluster.backUp(office);
+    const file = await saveBackup(office, cluster.folder);
     const { buckets } = await verifyBackup(createReadStream(file));
     client.close();
     expect(buckets['lyon']?.keys).toBe(KEYS.length);

@@ -1,16 +1,13 @@
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
 import { saveBackup } from '../../restore/fixture.js';
 import { streamBytes, takeBackup } from '../../../tools/backup.js';
 import { eventually } from '../../../tools/eventually.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
-import { waitForHolders } from '../router/cluster.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-let peers: SecurePeers;
-beforeEach(() => {
-  peers = new SecurePeers();
-});
+const peers = new PeerFixture(SECURE);
 afterEach(() => peers.close());
 
 async function inviteShop(office: Peer, name: string, shop: string): Promise<Peer> {

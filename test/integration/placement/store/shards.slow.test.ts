@@ -3,14 +3,14 @@ import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { verifyBackup } from '../../../../src/backup/format/read-backup.js';
 import type { Peer } from '../../../../src/index.js';
-import { createKeys, PATIENT, restore, runRestore } from '../../restore/fixture.js';
+import { createKeys, PATIENT, restore, runRestore, saveBackup } from '../../restore/fixture.js';
 import { eventually } from '../../../tools/eventually.js';
 import { cli } from '../../../tools/test-peer.js';
-import { BackupCluster } from './cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
 
-let cluster: BackupCluster;
+let cluster: PeerFixture;
 beforeEach(() => {
-  cluster = new BackupCluster();
+  cluster = new PeerFixture(buildFastDefaults());
 });
 afterEach(() => cluster.close());
 
@@ -48,7 +48,7 @@ test('restores all shards, also into a bucket with another number of shards', as
   await a.createBucket('groups', { policy: 'set', ...SHARDED });
   await waitUntilSpread([a, b], 'groups');
   for (const key of KEYS.slice(0, 8)) await a.bucket('groups').sadd(key, ['x', 'y']);
-  const file = await cluster.backUp(b);
+  const file = await saveBackup(b, cluster.folder);
   const { header, buckets } = await verifyBackup(createReadStream(file));
   expect(header.unconfirmed).toEqual([]);
   expect(buckets['events']?.keys).toEqual(KEYS.length);
@@ -79,7 +79,7 @@ test('exports and imports across shards, and no command ignores a lost shard', a
 
   await b.close();
   const [partial, failed] = await Promise.all([
-    cluster.backUp(a),
+    saveBackup(a, cluster.folder),
     run('export', exported, '--bucket', 'events'),
   ]);
   expect(failed.stderr).toContain('BUCKET_UNAVAILABLE');
@@ -91,9 +91,9 @@ test('exports and imports across shards, and no command ignores a lost shard', a
 
 test('a rebuilt peer spreads the shards over the new cluster', async () => {
   const [old] = await openPair();
-  const file = await cluster.backUp(old);
-  await cluster.stopAll();
-  const c = await cluster.open('c', {}, file);
+  const file = await saveBackup(old, cluster.folder);
+  await cluster.closePeers();
+  const c = await cluster.open('c', {}, { restoreFrom: file });
   const d = await cluster.open('d', { peers: [c.url] });
   await waitUntilSpread([c, d], 'events');
   expect(await d.bucket('events').keys().toArray()).toEqual(KEYS);

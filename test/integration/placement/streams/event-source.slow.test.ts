@@ -1,12 +1,13 @@
 import { afterEach, expect, test } from '@jest/globals';
-import { TestCluster, waitForHolders } from '../router/cluster.js';
+import { buildFastDefaults, PeerFixture } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 
-const peers = new TestCluster();
+const peers = new PeerFixture(buildFastDefaults());
 afterEach(() => peers.close());
 
 test('an EventSource that reconnects while no holder runs receives status 200', async () => {
   const gateway = await peers.open('gateway');
-  const holder = await peers.open('holder', [gateway], { labels: { role: 'store' } });
+  const holder = await peers.open('holder', { peers: [gateway.url], labels: { role: 'store' } });
   await holder.createBucket('orders', { on: ['role=store'] });
   await waitForHolders(gateway, 'orders', ['holder']);
   let cursor = '';

@@ -4,15 +4,14 @@ import type { Peer } from '../../../../src/index.js';
 import { eventually } from '../../../tools/eventually.js';
 import { Cluster, type TestPeer } from '../../../tools/test-peer.js';
 import { findFreePorts } from '../../../tools/ports.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
-import { waitForHolders } from '../router/cluster.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
+import { waitForHolders } from '../../../tools/wait-for-holders.js';
 import { run, waitFor } from './run-cli.js';
 
 jest.setTimeout(120_000);
-let peers: SecurePeers;
+const peers = new PeerFixture(SECURE);
 let cluster: Cluster;
 beforeEach(() => {
-  peers = new SecurePeers();
   cluster = new Cluster();
 });
 afterEach(() => Promise.all([peers.close(), cluster.stop()]));

@@ -1,6 +1,6 @@
 import type { ConfigInput, OpenOptions, Peer } from '../../../../src/index.js';
 import { JWT_CLAIMS, JwtSigner } from '../../../tools/jwt-signer.js';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 
 export const signer = new JwtSigner();
 export const JWT_CONFIG = { ...JWT_CLAIMS, grants: ['read,write *:users/{sub}/*', 'read default:motd'] };
@@ -22,8 +22,12 @@ export async function tryToken(peer: { url: string }, token: string): Promise<st
 }
 
 /** Secure peers that accept the tokens of `signer`. */
-export class JwtPeers extends SecurePeers {
+export class JwtPeers extends PeerFixture {
   readonly keyFile = this.write('app.pub', signer.pem);
+
+  constructor() {
+    super(SECURE);
+  }
 
   override open(name: string, config: Partial<ConfigInput> = {}, options?: OpenOptions): Promise<Peer> {
     const security = { jwt: { ...JWT_CONFIG, keyFile: this.keyFile } };

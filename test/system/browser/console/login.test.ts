@@ -1,13 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
-import { SecurePeers } from '../../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../../tools/peer-fixture.js';
 import { findFreePorts } from '../../../tools/ports.js';
 import { expectAccessible, inBrowser } from './visit.js';
 
 inBrowser('the console of a secure peer', (visit) => {
   test('requires a token, and does not share its login with another origin on the host, even an allowed one', async () => {
-    const peers = new SecurePeers();
+    const peers = new PeerFixture(SECURE);
     const [port] = await findFreePorts(1);
     const foreignUrl = `https://127.0.0.1:${port}`;
     const peer = await peers.open('shop', { allowedOrigins: [foreignUrl] });
