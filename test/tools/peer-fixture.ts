@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
+import { type AttachedServerConfig, type ConfigInput, type OpenOptions, Peer } from '../../src/index.js';
 import { getKeyFilePaths } from '../../src/security/key-files.js';
 import { TEST_CLUSTER } from './cluster-name.js';
 import { waitUntilLinked } from './wait-until-linked.js';
@@ -61,6 +61,11 @@ export class PeerFixture {
     return this.#folder;
   }
 
+  /** Creates another empty folder inside {@link folder}. */
+  createFolder(): string {
+    return mkdtempSync(join(this.folder, 'data-'));
+  }
+
   /** The peers that the fixture has opened, oldest first. */
   get peers(): readonly Peer[] {
     return this.#peers;
@@ -72,8 +77,9 @@ export class PeerFixture {
   }
 
   /** Opens a peer without adding a name or a data directory. With an empty config, its data is in memory. */
-  async openWith(config: Config = {}, options?: OpenOptions): Promise<Peer> {
-    const merged = { port: 0, ...this.#defaults, ...config };
+  async openWith(config: Config | AttachedServerConfig = {}, options?: OpenOptions): Promise<Peer> {
+    const settings = { ...this.#defaults, ...config };
+    const merged = 'server' in settings ? settings : { port: 0, ...settings };
     if (typeof this.#defaults.cluster === 'string' && typeof config.cluster === 'object') {
       merged.cluster = { name: this.#defaults.cluster, ...config.cluster };
     }

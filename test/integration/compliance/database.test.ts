@@ -3,9 +3,6 @@
  * the cluster client and a shared peer.
  */
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import * as z from 'zod';
 import { connect } from '../../../src/client/connect.js';
 import {
@@ -13,17 +10,18 @@ import {
   type ConfigInput,
   type Database,
   openShared,
-  Peer,
+  type Peer,
   RumeurError,
 } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { BAD_INPUT, LIMITS } from './database.bad-input.js';
 import { describeFlowControl } from './flow-control.suite.js';
 import { describeGetOrSet } from './get-or-set.suite.js';
 
-const FOLDER = mkdtempSync(join(tmpdir(), 'rumeur-database-'));
-afterAll(() => rmSync(FOLDER, { recursive: true, force: true }));
+const fixture = new PeerFixture();
+afterAll(() => fixture.close());
 
 async function createConfig(): Promise<ConfigInput> {
   const [port = 0] = await findFreePorts(1);
@@ -31,7 +29,7 @@ async function createConfig(): Promise<ConfigInput> {
     port,
     name: 'one',
     // Use a data directory, because the `acks` option counts only peers that store data on disk.
-    dataDir: mkdtempSync(join(FOLDER, 'peer-')),
+    dataDir: fixture.createFolder(),
     log: { level: 'silent' },
     limits: LIMITS,
     buckets: {
@@ -51,7 +49,7 @@ interface Subject {
 }
 
 async function openWithPeer(config: ConfigInput, open: (peer: Peer) => Promise<Database>): Promise<Subject> {
-  const peer = await Peer.open(config);
+  const peer = await fixture.openWith(config);
   return { db: await open(peer), peer };
 }
 

@@ -1,19 +1,14 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput } from '../../../src/index.js';
 import { isLong } from '../../tools/long.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { describePolicies } from './events-policies.suite.js';
 import { describeBadInput } from './events-bad-input.suite.js';
 import { describeEvents, type EventsUnderTest } from './events.suite.js';
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<EventsUnderTest> {
-  const dataDir = await mkdtemp(join(tmpdir(), 'rumeur-events-'));
-  const peer = await Peer.open({ port: 0, dataDir, log: { level: 'silent' }, ...config });
-  const stop = async (): Promise<void> => {
-    await peer.close();
-    await rm(dataDir, { recursive: true });
-  };
+  const fixture = new PeerFixture();
+  const peer = await fixture.openWith({ dataDir: fixture.folder, ...config });
+  const stop = (): Promise<void> => fixture.close();
   return { url: peer.url, stop };
 }
 

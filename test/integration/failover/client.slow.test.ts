@@ -1,12 +1,12 @@
 /** The cluster client against peers in this process, behind proxies. */
-import { expect, test } from '@jest/globals';
+import { afterEach, expect, test } from '@jest/globals';
 import type * as Esbuild from 'esbuild';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { connect, type ConnectOptions, type EndpointOptions } from '../../../src/client/connect.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { longTest } from '../../tools/long.js';
 import { ROOT } from '../../tools/markdown.js';
@@ -16,21 +16,15 @@ import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { getOutcomeCode, openVoters, waitForLeader } from '../../tools/voters.js';
 import { collect, countRequests, waitForStates } from './helpers.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 
-const track = closeAfterEach();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
-  const peer = await Peer.open({
-    cluster: TEST_CLUSTER,
-    port: 0,
-    storage: 'memory',
-    log: { level: 'silent' },
-    ...config,
-  });
-  return track(peer);
+  const peer = await fixture.openWith({ cluster: TEST_CLUSTER, storage: 'memory', ...config });
+  return fixture.track(peer);
 }
-const open = async (options: EndpointOptions & ConnectOptions) => track(await connect(options));
+const open = async (options: EndpointOptions & ConnectOptions) => fixture.track(await connect(options));
 
 async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {
   const peers = [await openPeer()];
@@ -45,8 +39,8 @@ async function openPeers(count: number): Promise<[Peer, Peer, ...Peer[]]> {
 /** Connects to two peers in turn. The first call goes to the first peer. */
 async function openProxied(options: ConnectOptions = {}) {
   const peers = await openPeers(2);
-  const firstProxy = track(await Proxy.to(peers[0].port));
-  const secondProxy = track(await Proxy.to(peers[1].port));
+  const firstProxy = fixture.track(await Proxy.to(peers[0].port));
+  const secondProxy = fixture.track(await Proxy.to(peers[1].port));
   const proxies = [firstProxy, secondProxy] as const;
   const endpoints = proxies.map(({ port }) => `127.0.0.1:${port}`);
   const db = await open({ endpoints, balance: 'round-robin', discover: false, ...options });
@@ -95,7 +89,7 @@ test('weights 1, 2 and 3 give shares within 5%, and caller errors open no circui
 });
 
 test('the client discovers the leader, and sends writes straight to it', async () => {
-  const voters = (await openVoters()).map(track);
+  const voters = (await openVoters()).map((peer) => fixture.track(peer));
   const leader = await waitForLeader(voters);
   const follower = voters.find((peer) => peer !== leader);
   const db = await open({ endpoints: [follower?.url ?? ''] });
@@ -116,7 +110,7 @@ test('the client discovers the leader, and sends writes straight to it', async (
 longTest(
   'a lock outlives its TTL after its leader has left, and the client drops that endpoint',
   async () => {
-    const voters = (await openVoters()).map(track);
+    const voters = (await openVoters()).map((peer) => fixture.track(peer));
     const leader = await waitForLeader(voters);
     const follower = voters.find((peer) => peer !== leader);
     const db = await open({ endpoints: [follower?.url ?? ''] });
@@ -135,7 +129,7 @@ longTest(
 );
 
 test('a narrow token discovers a secure cluster over TLS, and refusals have their own codes', async () => {
-  const peers = track(new PeerFixture(SECURE));
+  const peers = fixture.track(new PeerFixture(SECURE));
   const a = await peers.open('a');
   const b = await peers.openInvited('b', a);
   const { token } = await a.createToken('web', { grants: ['read,write default:web/*'] });
@@ -256,8 +250,8 @@ test('the client writes its ephemeral keys again when the pinned connection move
 });
 
 test('the failover code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
-  const peers = (await openVoters()).map(track);
-  const { folder } = track(new PeerFixture(SECURE));
+  const peers = (await openVoters()).map((peer) => fixture.track(peer));
+  const { folder } = fixture;
   const guide = readFileSync(`${ROOT}/docs/guides/client.md`, 'utf8');
   const section = guide.slice(guide.indexOf('## Survive the failure of a peer'));
   const codeBlocks = section.matchAll(/^```js\n(.*?)^```/gms);

@@ -1,18 +1,20 @@
-import { expect, jest, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { LISTING_INTERVAL_MS } from '../../../src/client/client-limits.js';
 import { connect } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { PeerReporter } from '../../../src/services/status/peer-reporter.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 jest.setTimeout(90_000);
 
-const CONFIG = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
+const CONFIG = { storage: 'memory' } as const;
 const WAIT = { withinMs: 60_000 };
 
-const track = closeAfterEach();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
+
 const report = jest.spyOn(PeerReporter.prototype, 'report');
 /** Returns the times between the probes of a peer, in milliseconds. */
 const listGaps = ({ id }: Peer): number[] => {
@@ -23,8 +25,8 @@ const listGaps = ({ id }: Peer): number[] => {
 const isLong = (gapMs = 0): boolean => gapMs > 0.9 * LISTING_INTERVAL_MS;
 
 test('an unused client probes rarely, unless it has a stream, and until its next call', async () => {
-  await using quietPeer = await Peer.open(CONFIG);
-  await using watchedPeer = await Peer.open(CONFIG);
+  await using quietPeer = await fixture.openWith(CONFIG);
+  await using watchedPeer = await fixture.openWith(CONFIG);
   await using watcher = await connect({ endpoints: [watchedPeer.url] });
   const change = watcher.watch().next();
   await using unused = await connect({ endpoints: [quietPeer.url] });
@@ -39,10 +41,10 @@ test('an unused client probes rarely, unless it has a stream, and until its next
 });
 
 test('the first write of an unused client avoids a peer that has just frozen', async () => {
-  await using frozenPeer = await Peer.open(CONFIG);
-  await using healthyPeer = await Peer.open({ ...CONFIG, peers: [frozenPeer.url] });
+  await using frozenPeer = await fixture.openWith(CONFIG);
+  await using healthyPeer = await fixture.openWith({ ...CONFIG, peers: [frozenPeer.url] });
   await healthyPeer.whenSynced();
-  const proxy = track(await Proxy.to(frozenPeer.port));
+  const proxy = fixture.track(await Proxy.to(frozenPeer.port));
   const endpoints = [`http://127.0.0.1:${proxy.port}`, healthyPeer.url];
   await using db = await connect({ endpoints, discover: false, balance: 'round-robin' });
   await eventually('the probes are rare', () => isLong(listGaps(frozenPeer).at(-1)), WAIT);

@@ -1,22 +1,24 @@
 /** A cluster client resumes its streams after a crash, so they must not report a write that the crash can undo. */
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { type ClusterDatabase, connect } from '../../../src/client/connect.js';
-import { Peer, RumeurError } from '../../../src/index.js';
+import { type Peer, RumeurError } from '../../../src/index.js';
 import { LocalEngine } from '../../../src/runtime/local-engine.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { collect } from './helpers.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 let db: ClusterDatabase;
 
 beforeEach(async () => {
-  peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory' });
   db = await connect({ endpoints: [peer.url] });
 });
 afterEach(async () => {
   jest.restoreAllMocks();
   await db.close();
-  await peer.close();
+  await fixture.close();
 });
 
 describe.each(['watch', 'changes'] as const)('%s', (method) => {

@@ -1,15 +1,17 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { type AsyncStream, Peer } from '../../../src/index.js';
+import type { AsyncStream, Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeAll(async () => {
   const buckets = { tags: { policy: 'set' }, visits: { policy: 'counter' } } as const;
-  peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory', buckets });
   await peer.setMany(Array.from({ length: 1000 }, (_, i) => [`row${i}`, i] as const));
   await peer.set('row', 0);
   await peer.sadd('article', ['a', 'b'], { bucket: 'tags' });
 });
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 type Call = (signal: AbortSignal) => Promise<unknown>;
 const CALLS: readonly [string, Call][] = [
@@ -99,7 +101,7 @@ describe.each(LOOPS)('iterating over %s', (name, open) => {
 });
 
 test('asyncDispose closes a peer', async () => {
-  const other = await Peer.open({ port: 0, log: { level: 'silent' } });
+  const other = await fixture.openWith();
   await other[Symbol.asyncDispose]();
   await expect(other.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
 });

@@ -1,14 +1,16 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import * as z from 'zod';
-import { Peer, type Bucket, type StandardSchema } from '../../../src/index.js';
+import type { Peer, Bucket, StandardSchema } from '../../../src/index.js';
 import { toArray } from '../../tools/to-array.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeAll(async () => {
   const buckets = { users: {}, seats: {}, tags: { policy: 'set' }, carts: { policy: 'siblings' } } as const;
-  peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory', buckets });
 });
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 const user = z.object({ name: z.string().trim(), age: z.int().default(0), born: z.coerce.date().optional() });
 

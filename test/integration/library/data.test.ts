@@ -1,7 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { Peer, type ScanOptions } from '../../../src/index.js';
+import type { Peer, ScanOptions } from '../../../src/index.js';
 import { toArray } from '../../tools/to-array.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
+const fixture = new PeerFixture();
 let peer: Peer;
 beforeAll(async () => {
   const buckets = {
@@ -9,9 +11,9 @@ beforeAll(async () => {
     orders: { policy: 'fww' },
     carts: { policy: 'siblings' },
   } as const;
-  peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'silent' } });
+  peer = await fixture.openWith({ storage: 'memory', buckets });
 });
-afterAll(() => peer.close());
+afterAll(() => fixture.close());
 
 test.each([
   ['set', 'once', 'retry-1'],

@@ -1,19 +1,18 @@
 /** Large values travel as bytes between a library client and the log. */
-import { expect, jest, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import { connect } from '../../../src/client/connect.js';
 import { LIBRARY_HANDSHAKE } from '../../../src/contract/client-handshake.js';
 import { CALLS_EVENT, REPLIES_EVENT, type ReplyPacket } from '../../../src/contract/pipelining.js';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import type { ConfigInput, Peer } from '../../../src/index.js';
 import { ClientDecoder, ClientEncoder } from '../../../src/server/socketio/codec.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
-import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { type Ack, connect as connectSocket, nextEvent } from '../../tools/socket-client.js';
 
 jest.setTimeout(30_000);
-const track = closeAfterEach();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 const BINARY = new Uint8Array(randomBytes(60_000));
 const VALUES = {
@@ -26,15 +25,15 @@ const VALUES = {
 };
 
 async function openPeer(config: Partial<ConfigInput> = {}): Promise<Peer> {
-  const dataDir = join(track(new PeerFixture(SECURE)).folder, 'data');
-  return track(await Peer.open({ port: 0, log: { level: 'silent' }, dataDir, ...config }));
+  const dataDir = fixture.createFolder();
+  return fixture.track(await fixture.openWith({ dataDir, ...config }));
 }
 
 test.each(['lww', 'siblings', 'leader'] as const)(
   'every reader gets the values of a %s bucket',
   async (policy) => {
     const writer = await openPeer();
-    const db = track(await connect(writer.url));
+    const db = fixture.track(await connect(writer.url));
     await db.createBucket('b', { policy });
     const options = { bucket: 'b' };
     const keys = Object.keys(VALUES);
@@ -44,7 +43,7 @@ test.each(['lww', 'siblings', 'leader'] as const)(
       'the late peer has the values',
       async () => (await late.keys(options).toArray()).length === keys.length,
     );
-    for (const reader of [db, writer, late, track(await connect(late.url))]) {
+    for (const reader of [db, writer, late, fixture.track(await connect(late.url))]) {
       expect(await Promise.all(keys.map((key) => reader.get(key, options)))).toEqual(Object.values(VALUES));
     }
     const response = await fetch(`${writer.url}/key/rows?bucket=b`);
@@ -54,7 +53,7 @@ test.each(['lww', 'siblings', 'leader'] as const)(
 
 test('a binary value takes its own size on the wire and on disk', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   const decode = jest.spyOn(ClientDecoder.prototype, 'add');
   const encode = jest.spyOn(ClientEncoder.prototype, 'encode');
   await db.set('image', BINARY);

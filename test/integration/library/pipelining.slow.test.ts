@@ -1,5 +1,5 @@
 /** Pipelining as the library uses it. test/integration/bad-input/pipelined-calls.slow.test.ts sends raw packets. */
-import { describe, expect, jest, test } from '@jest/globals';
+import { afterEach, describe, expect, jest, test } from '@jest/globals';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -13,24 +13,25 @@ import {
   REPLIES_EVENT,
   type ReplyPacket,
 } from '../../../src/contract/pipelining.js';
-import { openShared, Peer } from '../../../src/index.js';
+import { openShared, type Peer } from '../../../src/index.js';
 import { ConnectionSession } from '../../../src/services/dispatcher.js';
 import { RelayStream } from '../../../src/services/placement/forwarding/relay-stream.js';
-import { buildFastDefaults, PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { buildFastDefaults, PeerFixture } from '../../tools/peer-fixture.js';
 import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 import { waitForHolders } from '../../tools/wait-for-holders.js';
 import { capturePackets } from '../../tools/capture-packets.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventually } from '../../tools/eventually.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 
 jest.setTimeout(60_000);
-const track = closeAfterEach();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
+
 const CONFIG = { port: 0, log: { level: 'silent' } } as const;
 const KEYS = Array.from({ length: 2 * MAX_PACKET_CALLS + 1 }, (_, i) => `k${i}`);
 
-const openPeer = async (): Promise<Peer> => track(await Peer.open({ ...CONFIG, storage: 'memory' }));
+const openPeer = async (): Promise<Peer> => fixture.track(await fixture.openWith({ storage: 'memory' }));
 
 /** Leaves out the probes of a cluster client. */
 const listContents = <T>(packets: unknown[][], event: string): T[] =>
@@ -41,7 +42,7 @@ const listContents = <T>(packets: unknown[][], event: string): T[] =>
 describe.each<[string, () => Promise<Database>]>([
   ['one URL', async () => connect((await openPeer()).url)],
   ['a cluster client', async () => connect({ endpoints: [(await openPeer()).url] })],
-  ['openShared', () => openShared({ ...CONFIG, dataDir: track(new PeerFixture(SECURE)).folder })],
+  ['openShared', () => openShared({ ...CONFIG, dataDir: fixture.createFolder() })],
 ])('%s', (_, open) => {
   test('combines the calls of one tick and their replies, and each call keeps its own outcome', async () => {
     await using db = await open();
@@ -65,7 +66,7 @@ describe.each<[string, () => Promise<Database>]>([
 
 test('the metrics count calls and packets, and the recent metrics have their ratio', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   await Promise.all([db.get('a'), db.get('b'), db.get('c')]);
   const response = await fetch(`${peer.url}/metrics`);
   const metrics = await response.text();
@@ -78,7 +79,7 @@ test('the metrics count calls and packets, and the recent metrics have their rat
 });
 
 test('calls that together exceed the message limit get packets of their own, and so do their replies', async () => {
-  const db = track(await connect((await openPeer()).url, { timeoutMs: 50_000 }));
+  const db = fixture.track(await connect((await openPeer()).url, { timeoutMs: 50_000 }));
   const keys = KEYS.slice(0, 6);
   await Promise.all(keys.map((key) => db.set(key, 'x'.repeat(1_000_000))));
   const { received } = await capturePackets(() => Promise.all(keys.map((key) => db.get(key))));
@@ -87,7 +88,7 @@ test('calls that together exceed the message limit get packets of their own, and
 
 test('a reply packet has one session update, which covers all of its writes', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   const { received } = await capturePackets(() => Promise.all([db.set('a', 1), db.set('b', 2)]));
   expect(received).toHaveLength(1);
   expect(JSON.stringify(received).match(/seen|session/g)).toEqual(['seen']);
@@ -96,7 +97,7 @@ test('a reply packet has one session update, which covers all of its writes', as
 
 test('a repeated write with an old version does not hide a newer write of its packet', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   const setOnce = (key: string): Promise<unknown> => db.set(key, 1, { idempotencyKey: key });
   await setOnce('old');
   const before = db.sessionToken();
@@ -105,7 +106,7 @@ test('a repeated write with an old version does not hide a newer write of its pa
 });
 
 test('a session update that cannot be built ends the connection, not the peer', async () => {
-  const db = track(await connect((await openPeer()).url));
+  const db = fixture.track(await connect((await openPeer()).url));
   const takeUpdate = jest.spyOn(ConnectionSession.prototype, 'takeUpdate').mockImplementationOnce(() => {
     throw new Error('forged rows');
   });
@@ -133,8 +134,8 @@ test('a queued call keeps its arguments, and its order with streams and session 
 
 test('when the connection drops, every call settles, and none is sent again', async () => {
   const peer = await openPeer();
-  const proxy = track(await Proxy.to(peer.port));
-  const db = track(await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 600_000 }));
+  const proxy = fixture.track(await Proxy.to(peer.port));
+  const db = fixture.track(await connect(`127.0.0.1:${proxy.port}`, { timeoutMs: 600_000 }));
   proxy.hold('both');
   const calls = KEYS.flatMap((key) => [db.get(key), db.set(key, 1)]).map(getOutcomeCode);
   proxy.partition();
@@ -145,7 +146,7 @@ test('when the connection drops, every call settles, and none is sent again', as
 });
 
 test('forwarded calls share one message to the holder, and so do their replies', async () => {
-  const cluster = track(new PeerFixture(buildFastDefaults()));
+  const cluster = fixture.track(new PeerFixture(buildFastDefaults()));
   const front = await cluster.open('front');
   await waitUntilLinked(
     front,
@@ -171,13 +172,15 @@ async function connectToFake(
   serve: (socket: Socket) => void,
 ): Promise<Database> {
   const server = createServer().listen(0, '127.0.0.1');
-  const io = track(new Server(server, { path: CLIENTS_PATH }));
+  const io = fixture.track(new Server(server, { path: CLIENTS_PATH }));
   io.on('connection', (socket) => {
     serve(socket);
     socket.emit(LIMITS_EVENT, { messageBytes: 1e6, packetCalls }, { name: 'c', peerIds: ['a'] });
   });
   await once(server, 'listening');
-  return track(await connect(`127.0.0.1:${(server.address() as AddressInfo).port}`, { timeoutMs: 3000 }));
+  return fixture.track(
+    await connect(`127.0.0.1:${(server.address() as AddressInfo).port}`, { timeoutMs: 3000 }),
+  );
 }
 
 const FOUND = { ok: true, found: true, value: '1' };

@@ -2,7 +2,7 @@
  * Tests that are specific to the remote client. test/integration/compliance/database.test.ts covers the API that the
  * client shares with `Peer`.
  */
-import { describe, expect, test } from '@jest/globals';
+import { afterEach, describe, expect, test } from '@jest/globals';
 import type * as Esbuild from 'esbuild';
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -12,30 +12,30 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { connect, type ConnectOptions, type Database } from '../../../src/client/connect.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const { build } = createRequire(import.meta.url)('esbuild') as typeof Esbuild;
 
-const track = closeAfterEach();
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 async function openPeer(): Promise<Peer> {
   const [port = 0] = await findFreePorts(1);
   const buckets = { users: { policy: 'lww' }, locks: { policy: 'leader', voters: [port] } } as const;
-  return track(await Peer.open({ port, storage: 'memory', log: { level: 'silent' }, buckets }));
+  return fixture.track(await fixture.openWith({ port, storage: 'memory', buckets }));
 }
 
 async function openThroughProxy(
   options?: ConnectOptions,
 ): Promise<{ peer: Peer; proxy: Proxy; db: Database }> {
   const peer = await openPeer();
-  const proxy = track(await Proxy.to(peer.port));
-  const db = track(await connect(`127.0.0.1:${proxy.port}`, options));
+  const proxy = fixture.track(await Proxy.to(peer.port));
+  const db = fixture.track(await connect(`127.0.0.1:${proxy.port}`, options));
   return { peer, proxy, db };
 }
 
@@ -90,7 +90,7 @@ describe('when the connection drops', () => {
 
 test('a slow reader loses no feed items, and a watch that overflows offers no stale cursor', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   const feed = db.changes();
   const watch = db.watch();
   const keys = Array.from({ length: 70 }, (_, i) => `k${i}`);
@@ -107,7 +107,7 @@ test('a slow reader loses no feed items, and a watch that overflows offers no st
 
 test('a batch above the message limit is rejected, and the connection stays open', async () => {
   const peer = await openPeer();
-  const db = track(await connect(peer.url));
+  const db = fixture.track(await connect(peer.url));
   const changes = db.watch();
   const rows = Array.from({ length: 6 }, (_, i) => [`k${i}`, 'x'.repeat(1_000_000)] as const);
   expect(await getCode(db.setMany(rows))).toBe('TOO_LARGE');
@@ -128,14 +128,14 @@ test('connect rejects bad options, an absent peer, and a token without TLS', asy
 });
 
 test('connecting to a secure peer requires a trusted certificate and a token, whose grants are enforced', async () => {
-  const peers = track(new PeerFixture(SECURE));
+  const peers = fixture.track(new PeerFixture(SECURE));
   const peer = await peers.open('a');
   const { token } = await peer.createToken('web', { grants: ['read,write default:web/*'] });
   const url = `127.0.0.1:${peer.port}`;
   const tls = { ca: peers.read(peer, 'certificate') };
   expect(await getCode(connect(`https://${url}`, { token }))).toBe('PEER_REFUSED');
   expect(await getCode(connect(url, { tls }))).toBe('UNAUTHENTICATED');
-  const db = track(await connect(url, { token, tls }));
+  const db = fixture.track(await connect(url, { token, tls }));
   await db.set('web/1', 1);
   expect(await db.getMany(['web/1'])).toEqual([1]);
   expect(await getCode(db.getMany(['web/1', 'secret']))).toBe('FORBIDDEN');
@@ -190,7 +190,7 @@ test('the browser bundle contains no engine code, loads the cluster client on de
 
 test('the code of docs/guides/client.md runs, prints what its comments say, and lets the process exit', async () => {
   const peer = await openPeer();
-  const peers = track(new PeerFixture(SECURE));
+  const peers = fixture.track(new PeerFixture(SECURE));
   const secure = await peers.open('a');
   const { token } = await secure.createToken('web', { grants: ['read default:*'] });
   const guide = readFileSync(`${ROOT}docs/guides/client.md`, 'utf8');

@@ -9,6 +9,9 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { Peer, type AttachedServerConfig } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { cli } from '../../tools/test-peer.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
+
+const fixture = new PeerFixture();
 
 /**
  * The host application: an HTTP server that responds to every request, and a WebSocket server that accepts
@@ -16,23 +19,20 @@ import { cli } from '../../tools/test-peer.js';
  */
 let server: Server;
 let sockets: WebSocketServer;
-const open: Peer[] = [];
 beforeEach(() => {
   server = createServer((request, response) => response.end(`the app at ${request.url}`));
   sockets = new WebSocketServer({ server });
   sockets.on('connection', (socket) => socket.send('the app'));
 });
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((peer) => peer.close()));
+  await fixture.close();
   sockets.close();
   server.closeAllConnections();
   server.close();
 });
 
-async function share(config: Omit<AttachedServerConfig, 'server'> = {}): Promise<Peer> {
-  const peer = await Peer.open({ storage: 'memory', log: { level: 'silent' }, ...config, server });
-  open.push(peer);
-  return peer;
+function share(config: Omit<AttachedServerConfig, 'server'> = {}): Promise<Peer> {
+  return fixture.openWith({ storage: 'memory', ...config, server });
 }
 
 async function listen(host?: string): Promise<string> {
@@ -57,8 +57,7 @@ async function fetchBody(url: string): Promise<string> {
 
 describe("a peer that shares an application's HTTP server", () => {
   test('serves Socket.IO, HTTP and other peers, even if the server starts listening later', async () => {
-    const other = await Peer.open({ port: 0, log: { level: 'silent' } });
-    open.push(other);
+    const other = await fixture.openWith();
     const peer = await share({ name: 'shared', peers: [other.url] });
     expect(peer.port).toBe(0);
     expect(peer.url).toBe('');
@@ -75,8 +74,7 @@ describe("a peer that shares an application's HTTP server", () => {
     expect(await client.emitWithAck('get', 'city')).toMatchObject({ ok: true, value: 'Lyon' });
     client.disconnect();
 
-    const third = await Peer.open({ port: 0, peers: [peer.url], log: { level: 'silent' } });
-    open.push(third);
+    const third = await fixture.openWith({ peers: [peer.url] });
     await third.whenSynced();
     expect(await third.get('city')).toBe('Lyon');
   });

@@ -1,15 +1,10 @@
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { once } from 'node:events';
-import { type ConfigInput, Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
-const open: Peer[] = [];
-async function start(config: Partial<ConfigInput> = {}): Promise<Peer> {
-  const peer = await Peer.open({ port: 0, log: { level: 'silent' }, ...config });
-  open.push(peer);
-  return peer;
-}
-afterEach(() => Promise.all(open.splice(0).map((peer) => peer.close())));
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 /** Accepts connections and never responds. */
 let mute: Server;
@@ -20,23 +15,23 @@ beforeAll(async () => {
 afterAll(() => void mute.close());
 
 test('whenSynced resolves immediately on a standalone peer', async () => {
-  const peer = await start();
+  const peer = await fixture.openWith();
   await peer.whenSynced({ timeoutMs: 1 });
 });
 
 test("a joining peer has the cluster's data when whenSynced resolves", async () => {
-  const first = await start();
+  const first = await fixture.openWith();
   for (let offset = 0; offset < 5000; offset += 1000) {
     const rows = Array.from({ length: 1000 }, (_, i) => [`k${offset + i}`, 'x'.repeat(100)] as const);
     await first.setMany(rows);
   }
-  const second = await start({ peers: [first.url] });
+  const second = await fixture.openWith({ peers: [first.url] });
   await Promise.all([second.whenSynced(), second.whenSynced()]);
   expect((await second.buckets())['default']?.keys).toBe(5000);
 });
 
 test('whenSynced with a silent seed rejects on timeout, on abort and on close', async () => {
-  const peer = await start({ peers: [(mute.address() as AddressInfo).port] });
+  const peer = await fixture.openWith({ peers: [(mute.address() as AddressInfo).port] });
   await expect(peer.whenSynced({ timeoutMs: 30 })).rejects.toMatchObject({
     code: 'TIMEOUT',
     message: expect.stringContaining('still catching up'),

@@ -1,9 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
-import { type Database, Peer } from '../../../src/index.js';
+import type { Database, Peer } from '../../../src/index.js';
 import { has } from '../../../src/model/base/intervals.js';
 import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { dotFromText } from '../../../src/model/vector/dot.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { record, retryWhileBehind } from './peer-pair.js';
 
 const buckets = {
@@ -12,16 +13,17 @@ const buckets = {
   visits: { policy: 'counter' },
   tags: { policy: 'set' },
 } as const;
+const fixture = new PeerFixture();
 let a: Peer;
 let b: Peer;
 
 beforeAll(async () => {
-  const config = { port: 0, storage: 'memory', log: { level: 'silent' }, buckets } as const;
-  b = await Peer.open(config);
-  a = await Peer.open({ ...config, peers: [b.port] });
+  const config = { storage: 'memory', buckets } as const;
+  b = await fixture.openWith(config);
+  a = await fixture.openWith({ ...config, peers: [b.port] });
   await a.whenSynced();
 }, 60_000);
-afterAll(() => Promise.all([a.close(), b.close()]));
+afterAll(() => fixture.close());
 
 function dependsOn(token: string, bucket: string, version: string | undefined): boolean {
   const dot = dotFromText(version ?? '');

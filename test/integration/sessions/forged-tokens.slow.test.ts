@@ -3,21 +3,24 @@ import type { WriterId } from '../../../src/model/base/ids.js';
 import { contextToText } from '../../../src/model/policies/client-causal-context.js';
 import { type Stamp, stampFromText, stampMillis } from '../../../src/model/timestamp.js';
 import { VersionVector } from '../../../src/model/vector/version-vector.js';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const STRANGER = 'x'.repeat(21) as WriterId;
 const NOTHING = new VersionVector();
 const LAST_STAMP = (2n ** 64n - 2n) as Stamp;
 const CONTEXT = contextToText({ dots: NOTHING, stamp: LAST_STAMP });
 
+const fixture = new PeerFixture();
+
 describe('a standalone peer that receives a forged context, ETag, TTL, cursor or version', () => {
   let peer: Peer;
   beforeAll(async () => {
     const buckets = { carts: { policy: 'siblings' } } as const;
-    peer = await Peer.open({ port: 0, storage: 'memory', log: { level: 'fatal' }, buckets });
+    peer = await fixture.openWith({ storage: 'memory', log: { level: 'fatal' }, buckets });
     await peer.set('k', 0);
   });
-  afterAll(() => peer.close());
+  afterAll(() => fixture.close());
 
   test.each([
     ['a context', 'PUT', `/key/k?bucket=carts&context=${CONTEXT}`, {}, 400],

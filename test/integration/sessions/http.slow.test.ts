@@ -1,12 +1,16 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import express from 'express';
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { type Database, Peer, type RumeurError, sessionFromCookie } from '../../../src/index.js';
+import { type Database, type Peer, type RumeurError, sessionFromCookie } from '../../../src/index.js';
 import { getOutcomeCode } from '../../tools/voters.js';
 import { eventually } from '../../tools/eventually.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { openPair, type PeerPair, record } from './peer-pair.js';
+
+const fixture = new PeerFixture();
+afterEach(() => fixture.close());
 
 let pair: PeerPair;
 const servers: Server[] = [];
@@ -66,9 +70,9 @@ describe('the header Rumeur-Session', () => {
   }, 60_000);
 
   test('is rejected by name if it is damaged or foreign, and the write does not happen', async () => {
-    const config = { port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-    await using renamed = await Peer.open({ ...config, name: 'x', cluster: { name: 'other' } });
-    await using namesake = await Peer.open({ ...config, name: 'y' });
+    const config = { storage: 'memory' } as const;
+    await using renamed = await fixture.openWith({ ...config, name: 'x', cluster: { name: 'other' } });
+    await using namesake = await fixture.openWith({ ...config, name: 'y' });
     const write = (db: Database): Promise<unknown> => db.set('k', 1);
     const valid = await record(pair.a, write);
     const truncated = valid.slice(0, -1);

@@ -1,10 +1,8 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { type ConfigInput, type Database, Peer } from '../../../src/index.js';
+import type { ConfigInput, Database, Peer } from '../../../src/index.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 /** Two peers whose links pass through proxies. `a` leads the bucket `seats`. */
 export interface PeerPair {
@@ -20,7 +18,7 @@ export interface PeerPair {
 const SKEW_MS = 20_000;
 
 export async function openPair(): Promise<PeerPair> {
-  const folder = await mkdtemp(join(tmpdir(), 'rumeur-sessions-'));
+  const fixture = new PeerFixture();
   const [portA = 0, portB = 0] = await findFreePorts(2);
   const proxies = await Promise.all([Proxy.to(portA), Proxy.to(portB)]);
   const urlA = `http://127.0.0.1:${proxies[0].port}`;
@@ -29,10 +27,7 @@ export async function openPair(): Promise<PeerPair> {
     partition: () => proxies.forEach((proxy) => proxy.partition()),
     heal: () => proxies.forEach((proxy) => proxy.heal()),
   };
-  const configure = (name: string): Omit<ConfigInput, 'port'> => ({
-    name,
-    dataDir: join(folder, name),
-    log: { level: 'silent' },
+  const config: Partial<ConfigInput> = {
     gossip: { discovery: false, dialBackoffMs: [10, 50], durableWatermarkIntervalMs: 50 },
     buckets: {
       first: { policy: 'fww' },
@@ -41,10 +36,10 @@ export async function openPair(): Promise<PeerPair> {
       tags: { policy: 'set' },
       seats: { policy: 'leader', voters: [urlA], forward: true },
     },
-  });
-  const a = await Peer.open({ ...configure('a'), port: portA, advertise: urlA });
+  };
+  const a = await fixture.open('a', { ...config, port: portA, advertise: urlA });
   const clock = (): number => Date.now() - SKEW_MS;
-  const b = await Peer.open({ ...configure('b'), port: portB, advertise: urlB, peers: [urlA] }, { clock });
+  const b = await fixture.open('b', { ...config, port: portB, advertise: urlB, peers: [urlA] }, { clock });
   const sync = async (): Promise<void> => {
     network.heal();
     await eventually('the peers have the same writes', async () => {
@@ -64,8 +59,7 @@ export async function openPair(): Promise<PeerPair> {
     return ackedBy?.length === 2;
   });
   const close = async (): Promise<void> => {
-    await Promise.all([a.close(), b.close(), ...proxies.map((proxy) => proxy.close())]);
-    await rm(folder, { recursive: true, force: true });
+    await Promise.all([fixture.close(), ...proxies.map((proxy) => proxy.close())]);
   };
   return { a, b, network, sync, close };
 }

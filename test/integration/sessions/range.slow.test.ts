@@ -2,38 +2,37 @@
 import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { io } from 'socket.io-client';
 import { connect } from '../../../src/client/connect.js';
-import { type ConfigInput, type Database, Peer, sessionFromCookie } from '../../../src/index.js';
+import { type ConfigInput, type Database, type Peer, sessionFromCookie } from '../../../src/index.js';
 import { formatSession, parseSession } from '../../../src/model/base/session-token.js';
 import { TEST_CLUSTER } from '../../tools/cluster-name.js';
 import { eventually } from '../../tools/eventually.js';
 import { findFreePorts } from '../../tools/ports.js';
 import { Proxy } from '../../tools/proxy.js';
 import { getOutcomeCode } from '../../tools/voters.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 import { declare, nameBuckets, writeToAll } from './many-buckets.js';
 import { record, retryWhileBehind } from './peer-pair.js';
 
 jest.setTimeout(60_000);
 const MINUTE_MS = 60_000;
 const realNow = Date.now;
+const fixture = new PeerFixture();
+
 /** How far the clocks of the peers are ahead of the real time. */
 let shiftMs: number;
-let peers: Peer[];
 
 beforeEach(() => {
   shiftMs = 0;
-  peers = [];
 });
 afterEach(async () => {
   jest.restoreAllMocks();
-  await Promise.all(peers.map((peer) => peer.close()));
+  await fixture.close();
 });
 
-async function open(more: Partial<ConfigInput> = {}): Promise<Peer> {
+function open(more: Partial<ConfigInput> = {}): Promise<Peer> {
   const buckets = { other: {}, visits: { policy: 'counter' } } as const;
-  const config = { cluster: TEST_CLUSTER, port: 0, storage: 'memory', log: { level: 'silent' } } as const;
-  const peer = await Peer.open({ ...config, buckets, ...more }, { clock: () => realNow() + shiftMs });
-  peers.push(peer);
-  return peer;
+  const config = { cluster: TEST_CLUSTER, storage: 'memory' } as const;
+  return fixture.openWith({ ...config, buckets, ...more }, { clock: () => realNow() + shiftMs });
 }
 
 /** Returns a token with a write that no other peer receives. */

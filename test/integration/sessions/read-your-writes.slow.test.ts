@@ -1,12 +1,15 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { io, type Socket } from 'socket.io-client';
-import { Peer } from '../../../src/index.js';
+import type { Peer } from '../../../src/index.js';
+import { PeerFixture } from '../../tools/peer-fixture.js';
 
 const buckets = {
   visits: { policy: 'counter' },
   carts: { policy: 'siblings' },
   tags: { policy: 'set' },
 } as const;
+
+const fixture = new PeerFixture();
 
 /**
  * Each test issues a read without waiting for the preceding write to finish. The read must still see the
@@ -16,12 +19,12 @@ describe('a read sees the writes that were issued before it', () => {
   let peer: Peer;
   let socket: Socket;
   beforeAll(async () => {
-    peer = await Peer.open({ port: 0, storage: 'memory', buckets, log: { level: 'fatal' } });
+    peer = await fixture.openWith({ storage: 'memory', buckets, log: { level: 'fatal' } });
     socket = io(peer.url, { transports: ['websocket'] });
   });
   afterAll(async () => {
     socket.disconnect();
-    await peer.close();
+    await fixture.close();
   });
 
   test.each<[what: string, write: () => Promise<unknown>, read: () => Promise<unknown>, seen: unknown]>([
