@@ -1,5 +1,6 @@
 import { Fifo } from '../model/base/collections.js';
 import { RumeurError } from '../model/base/errors.js';
+import { DrainSignal } from './drain-signal.js';
 
 /**
  * The maximum total size of unread items, in MiB. The data that arrives in one event loop iteration is far
@@ -33,6 +34,7 @@ interface Buffered<T> {
 export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   #items = new Fifo<Buffered<T>>();
   #bufferedBytes = 0;
+  readonly #drained = new DrainSignal();
   readonly #capacityMib: number;
   readonly #getCursor: (() => string | undefined) | undefined;
   readonly #waiting: { resolve(result: IteratorResult<T>): void; reject(error: RumeurError): void }[] = [];
@@ -49,6 +51,10 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   /** The size of the unread items. */
   get bytes(): number {
     return this.#bufferedBytes;
+  }
+
+  whenDrained(): Promise<void> {
+    return this.#drained.wait();
   }
 
   push(item: T, contentBytes: number): void {
@@ -89,6 +95,7 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
     const next = this.#items.shift();
     if (next) {
       this.#bufferedBytes -= next.bytes;
+      this.#drained.notify();
       return Promise.resolve({ value: next.item, done: false });
     }
     if (this.#failure) {
@@ -103,6 +110,7 @@ export class StreamBuffer<T> implements AsyncIterableIterator<T> {
   return(): Promise<IteratorResult<T>> {
     this.#items = new Fifo();
     this.#bufferedBytes = 0;
+    this.#drained.notify();
     this.end();
     return Promise.resolve({ value: undefined, done: true });
   }

@@ -18,6 +18,7 @@ import {
 } from '../contract/operation.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
 import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
+import type { CallerQuota } from './auth/caller-quota.js';
 import type { LocalOwner } from './ephemeral/local-owner.js';
 import type { CallerSession } from './sessions/session-request.js';
 import type { ServiceName, Services } from './services.js';
@@ -44,6 +45,8 @@ export interface AuthContext {
   readonly callerId?: string | undefined;
   /** Present only for a JWT: its write grants, under each of which it may store a limited amount. */
   readonly subjectGrants?: readonly Grant[] | undefined;
+  /** Lets a transport delay a call that the quota would refuse. Absent if the caller has no limits. */
+  readonly quota?: Pick<CallerQuota, 'mayStart' | 'getDelayMs'> | undefined;
   /** Returns whether the caller has this access. All permission checks go through this method. */
   isAllowed(access: Access, bucket: string, keys: Keys): boolean;
   /** Counts one request against the rate limit. @throws `RATE_LIMITED` */

@@ -1,3 +1,4 @@
+import { waitAtMost } from '../contract/abort.js';
 import { Fifo } from '../model/base/collections.js';
 import type { FairShare } from '../model/base/fair-share.js';
 
@@ -5,13 +6,18 @@ import type { FairShare } from '../model/base/fair-share.js';
 const HELD_CALL_BYTES = 128;
 /** Twice what the window of a client allows, which leaves room for calls that have timed out. */
 const MAX_HELD_CALLS = 4_000;
-const POLL_MS = 5;
 /** A connection that can start no call for this long is overloaded, and not merely in a burst. */
 const MAX_HOLD_STALL_MS = 5_000;
+/** One wait counts at most this much towards a stall, so that a pause of this process does not cause one. */
+const STALL_STEP_MS = 1_000;
 
 interface HeldCallsHost<Call> {
   /** Whether a call would be refused now, because earlier calls or replies fill a limit. */
   isFull(): boolean;
+  /** Resolves when `isFull` may have changed. */
+  whenDrained(): Promise<void>;
+  /** Returns how long the next call must wait for a rate limit. @param isBurst whether calls are held */
+  getDelayMs?(isBurst: boolean): number;
   run(call: Call, attachment?: Uint8Array): void;
 }
 
@@ -31,8 +37,7 @@ export class HeldCalls<Call extends object> {
   readonly #memory: FairShare;
   readonly #callerId: string | undefined;
   readonly #calls = new Fifo<HeldCall>();
-  #timer: NodeJS.Timeout | undefined;
-  /** Counts polls instead of time, so that a pause of this process does not end the wait. */
+  #isDraining = false;
   #stalledMs = 0;
 
   /** @param memory the size of the held calls of all connections */
@@ -44,11 +49,8 @@ export class HeldCalls<Call extends object> {
 
   /** Returns `false` if the caller must run the call now. No earlier call is then held. */
   tryHold(call: Call, attachment?: Uint8Array): boolean {
-    if (this.#calls.length === 0 && !this.#host.isFull()) {
-      this.#stalledMs = 0;
-      return false;
-    }
-    if (this.#stalledMs >= MAX_HOLD_STALL_MS) return false;
+    this.#endStallIfRoom();
+    if (this.#calls.length === 0 && this.#getWaitMs() === 0) return false;
     const text = stringify(call);
     const bytes = HELD_CALL_BYTES + (text?.length ?? 0) + (attachment?.length ?? 0);
     if (text === undefined || !this.#hasRoom(bytes)) {
@@ -58,7 +60,7 @@ export class HeldCalls<Call extends object> {
     this.#memory.charge(this.#callerId, bytes);
     // The attachment is copied, because it may be a view of a much larger buffer.
     this.#calls.push({ text, attachment: attachment && new Uint8Array(attachment), bytes });
-    this.#timer ??= setInterval(() => this.#poll(), POLL_MS);
+    if (!this.#isDraining) void this.#drain();
     return true;
   }
 
@@ -67,19 +69,36 @@ export class HeldCalls<Call extends object> {
     return this.#memory.hasRoom(this.#callerId, bytes);
   }
 
-  #poll(): void {
-    this.#stalledMs += POLL_MS;
-    while (this.#calls.length > 0 && !this.#host.isFull()) {
-      this.#stalledMs = 0;
-      this.#runNext();
+  /** Returns the longest time to wait before asking again, or 0 if the host must get the next call now. */
+  #getWaitMs(): number {
+    if (this.#stalledMs < MAX_HOLD_STALL_MS && this.#host.isFull()) return STALL_STEP_MS;
+    const delayMs = this.#host.getDelayMs?.(this.#calls.length > 0) ?? 0;
+    // A caller that is so far beyond its rate gets an error, which says more than a timeout.
+    return delayMs > MAX_HOLD_STALL_MS ? 0 : delayMs;
+  }
+
+  async #drain(): Promise<void> {
+    this.#isDraining = true;
+    while (this.#calls.length > 0) {
+      this.#endStallIfRoom();
+      const waitMs = this.#getWaitMs();
+      if (waitMs === 0) {
+        this.#runNext();
+        continue;
+      }
+      const startedAt = performance.now();
+      await waitAtMost(this.#host.whenDrained(), waitMs);
+      this.#stalledMs += Math.min(waitMs, performance.now() - startedAt);
     }
-    if (this.#calls.length === 0 || this.#stalledMs >= MAX_HOLD_STALL_MS) this.releaseAll();
+    this.#isDraining = false;
+  }
+
+  #endStallIfRoom(): void {
+    if (this.#stalledMs > 0 && !this.#host.isFull()) this.#stalledMs = 0;
   }
 
   /** Passes all calls to the host, which refuses them if it is still full, and drops them if the client has left. */
   releaseAll(): void {
-    clearInterval(this.#timer);
-    this.#timer = undefined;
     while (this.#calls.length > 0) this.#runNext();
   }
 

@@ -25,10 +25,10 @@ export class TokenBucket {
     return Math.min(this.#rate.burst, this.#tokens + refilled);
   }
 
-  /** Returns the earliest time, not before `now`, at which a token is available. */
-  readyAt(now: number): number {
-    if (this.#countTokens(now) >= 1) return now;
-    const refillMs = (1 - this.#tokens) / this.#rate.perMs;
+  /** Returns the earliest time, not before `now`, at which this many tokens are available. */
+  readyAt(now: number, tokens = 1): number {
+    if (this.#countTokens(now) >= tokens) return now;
+    const refillMs = (tokens - this.#tokens) / this.#rate.perMs;
     return Math.ceil(this.#updatedAt + refillMs);
   }
 

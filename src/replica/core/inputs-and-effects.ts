@@ -274,6 +274,11 @@ export interface RelayedBytes {
   readonly isSurplus?: boolean;
 }
 
+/** A neighbour has acknowledged bytes on a link that carries forwarded calls. */
+interface RelayDrain {
+  readonly drainedLink: LinkId;
+}
+
 /** Asks the caller to run `recover`. The leader repeats it until the transaction's record is gone. */
 interface OverdueTransaction {
   readonly overdue: PendingTransaction;
@@ -287,6 +292,7 @@ export type Delivery =
   | MessageGap
   | HostHeartbeat
   | RelayedBytes
+  | RelayDrain
   | StatusRequest
   | StatusResponse
   | OverdueTransaction

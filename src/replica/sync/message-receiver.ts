@@ -132,6 +132,7 @@ export class MessageReceiver {
     }
     if (type === 'ack') {
       applyAck(link, message.bytes);
+      if (link.relayedBytes > 0) turn.deliver({ drainedLink: link.id });
       link.busyAt = turn.now;
       return;
     }

@@ -9,6 +9,8 @@ import { ALLOW_ALL } from '../../services/auth/allow-all.js';
 import { ClusterClients } from './cluster-clients.js';
 import { ClientDecoder, ClientEncoder } from './codec.js';
 import { ClientConnection, type ServerState } from './client-connection.js';
+import { DrainSignal } from '../../contract/drain-signal.js';
+import { wakeWaiting } from './connection-flow.js';
 import { ConnectionTracker } from './connection-tracker.js';
 import { ConnectionLimiter } from './connection-limiter.js';
 import { DEFAULT_EVENT_LIMITS, type EventLimits, maxMessageBytes, overloaded, toRefusal } from './limits.js';
@@ -75,6 +77,7 @@ export function attachSocketIo(
     subjectOutboxes: new Outboxes(limits.unreadBytes / 2, reportBacklog),
     clusterClients: new ClusterClients(),
     heldBytes: new FairShare(limits.pendingWriteBytes),
+    waiting: new Set(),
     requests: 0,
     bytes: 0,
     stopping: false,
@@ -114,6 +117,7 @@ export function attachSocketIo(
       const drained = shared.clusterClients.drain();
       if (drained) await drained;
       shared.stopping = true;
+      wakeWaiting(shared);
       const deadline = Date.now() + graceMs;
       await waitAtMost(whenIdle(shared), graceMs);
       await connections.close(deadline - Date.now());
@@ -122,11 +126,12 @@ export function attachSocketIo(
   };
 }
 
-function whenIdle(shared: ServerState): Promise<void> {
-  return new Promise((resolve) => {
-    if (shared.requests === 0) resolve();
-    else shared.onIdle = resolve;
-  });
+async function whenIdle(shared: ServerState): Promise<void> {
+  const requestEnded = new DrainSignal();
+  while (shared.requests > 0) {
+    shared.waiting.add(requestEnded);
+    await requestEnded.wait();
+  }
 }
 
 function acceptClients(io: Server, shared: ServerState, socketAuth: SocketAuthMiddleware | undefined): void {

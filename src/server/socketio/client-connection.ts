@@ -1,5 +1,5 @@
 import type { Socket } from 'socket.io';
-import { type ErrorBody, toRumeurError, RumeurError } from '../../model/base/errors.js';
+import { type ErrorBody, toRumeurError, type RumeurError } from '../../model/base/errors.js';
 import { estimateOpSize, type RawWriteOp } from '../../model/write-op.js';
 import {
   type Services,
@@ -11,13 +11,11 @@ import {
   CONNECTION_SESSION,
   ConnectionSession,
   ConnectionWatches,
-  HeldCalls,
+  type Operation,
 } from '../../services/dispatcher.js';
 import type { WriteResult } from '../../contract/types/rows.js';
-import type { FairShare } from '../../model/base/fair-share.js';
 import { SOME_KEY } from '../../model/security/grant.js';
-import type { OperationName } from '../../contract/operations/operation-map.js';
-import { getRouting } from '../../contract/operations/operation-routing.js';
+import { ConnectionFlow, type ServerLoad } from './connection-flow.js';
 import { pingOwner } from './heartbeats.js';
 import { AttachedValue } from '../../contract/attached-value.js';
 import { toValueText } from '../../model/base/stored-value.js';
@@ -43,39 +41,23 @@ import { type Reply, usesSession } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { type ClusterClients, consumeReplayCondition, RequestExpiry } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
-import { type EventLimits, maxBacklogBytes, maxMessageBytes, overloaded } from './limits.js';
+import { type EventLimits, maxMessageBytes } from './limits.js';
 import { Outbox, type Outboxes } from './outbox.js';
 import type { TokenRefresher } from './token-refresher.js';
 
 /** The state that all connections of one server share. */
-export interface ServerState {
+export interface ServerState extends ServerLoad {
   readonly dispatcher: Dispatcher;
-  readonly limits: EventLimits;
   /** Called with internal errors. Errors caused by a client are not reported. */
   report(error: RumeurError, event: string): void;
   readonly connectionLimiter: ConnectionLimiter;
-  readonly outboxes: Outboxes;
   /** The clients with a JWT. They are also in `outboxes`, and may fill half of it. */
   readonly subjectOutboxes: Outboxes;
   readonly clusterClients: ClusterClients;
-  /** The size of the `HeldCalls` of all connections. */
-  readonly heldBytes: FairShare;
-  /** The number of pending requests of all connections. */
-  requests: number;
-  /** Called whenever the last pending request ends. */
-  onIdle?: () => void;
-  /** The total size of the pending writes. */
-  bytes: number;
-  stopping: boolean;
 }
 
 /** A client that is being rate-limited still sends an update with some of its rejected calls. */
 const MAX_FREE_UPDATES = 64;
-/**
- * How many requests a library client may send while its unread replies exceed `maxBacklogBytes`. Even a client
- * that reads can exceed it, because a whole burst of linearizable reads is answered at once.
- */
-const MAX_BACKLOGGED_REQUESTS = 2_000;
 /** Errors and logs repeat at most this many characters of an event name, which the client chooses. */
 const MAX_EVENT_NAME_LENGTH = 64;
 
@@ -106,13 +88,10 @@ export class ClientConnection implements FullCaller {
   readonly #disconnected = new AbortController();
   /** Present for a library client. */
   readonly #replies: ReplyQueue | undefined;
-  readonly #held: HeldCalls<readonly unknown[]> | undefined;
+  readonly #flow: ConnectionFlow;
   /** The number of session updates since the last admitted request. */
   #updates = 0;
-  #backloggedRequests = 0;
   #owner: LocalOwner | undefined;
-  #requests = 0;
-  #bytes = 0;
 
   constructor(socket: Socket, auth: AuthContext, shared: ServerState, refresher?: TokenRefresher) {
     this.auth = auth;
@@ -133,9 +112,19 @@ export class ClientConnection implements FullCaller {
     const groups = auth.subjectGrants ? [shared.subjectOutboxes, shared.outboxes] : [shared.outboxes];
     const outbox = new Outbox(socket.conn, groups);
     this.#outbox = outbox;
+    this.#flow = new ConnectionFlow(shared, outbox, {
+      isLibrary,
+      callerId: auth.callerId ?? socket.id,
+      quota: auth.quota,
+      run: (call, value) => this.#runCall(call, value),
+    });
     this.watches = new ConnectionWatches(this, {
-      get backlog() {
-        return outbox.size + (refresher?.backlog ?? 0);
+      backlog: {
+        get bytes() {
+          // The replies to a burst of a library client must not end its streams.
+          return (isLibrary ? outbox.streamSize : outbox.size) + (refresher?.backlog ?? 0);
+        },
+        whenDrained: () => outbox.drained.wait(),
       },
       change: (body) => this.#emitStreamEvent('change', body),
       message: (body) => this.#emitStreamEvent('message', body),
@@ -146,7 +135,7 @@ export class ClientConnection implements FullCaller {
     });
     socket.onAny((...packet: unknown[]) => this.#receivePacket(packet));
     socket.on('disconnect', () => {
-      this.#held?.releaseAll();
+      this.#flow.close();
       this.watches.stopAll();
       this.#disconnected.abort();
       if (this.#owner) this.services.ephemeral.closeOwner(this.#owner);
@@ -157,8 +146,6 @@ export class ClientConnection implements FullCaller {
       this.session = new ConnectionSession(this.services.sessions, timeoutMs);
     }
     this.#replies = new ReplyQueue(socket, () => this.#takeUpdate());
-    const host = { isFull: () => this.#isFull(), run: this.#runCall.bind(this) };
-    this.#held = new HeldCalls(host, shared.heldBytes, auth.callerId ?? socket.id);
     const mayRead = (bucket: string): boolean => auth.isAllowed('read', bucket, SOME_KEY);
     const { valueBytes, valueDepth } = this.limits;
     const messageBytes = maxMessageBytes(this.limits);
@@ -199,29 +186,13 @@ export class ClientConnection implements FullCaller {
     return this.trackWrite(bytes, () => this.services.kv.write(bucket, ops, options));
   }
 
-  async trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T> {
-    const max = this.#maxWriteBytes;
-    // A write that exceeds the client's limit on pending bytes is still allowed if it is the client's only
-    // pending write.
-    if (this.#bytes > 0 && this.#bytes + bytes > max) {
-      throw overloaded(
-        `this client has ${this.#bytes} bytes of pending writes, and its current limit is ${max}`,
-        'wait for some acks before sending more',
-      );
-    }
-    this.#bytes += bytes;
-    this.#shared.bytes += bytes;
-    try {
-      return await write();
-    } finally {
-      this.#bytes -= bytes;
-      this.#shared.bytes -= bytes;
-    }
+  trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T> {
+    return this.#flow.trackWrite(bytes, write);
   }
 
   #emitStreamEvent(event: string, body: object): void {
     if (this.#refresher?.isSuspended()) this.#refresher.holdEvent(event, body);
-    else this.#socket.emit(event, body);
+    else this.#outbox.countAsStream(() => this.#socket.emit(event, body));
   }
 
   /** Fails each stream with the error, if the client's token is about to end the connection. */
@@ -256,7 +227,7 @@ export class ClientConnection implements FullCaller {
     for (const [i, call] of calls.entries()) {
       if (isPipelinedCall(call)) {
         const [, event] = call;
-        const isHeld = !isUrgent(event) && this.#held?.tryHold(call, values[i]);
+        const isHeld = this.#flow.tryHold(event, call, values[i]);
         if (!isHeld) this.#runCall(call, values[i]);
       } else {
         // No reply can name a call without an id, so it fails like a malformed packet.
@@ -271,22 +242,6 @@ export class ClientConnection implements FullCaller {
     // Only a `set` has an attached value, which follows its key.
     if (value) payload[1] = new AttachedValue(value);
     this.#receive(event, payload, (body) => this.#replies?.add(id as number, body));
-  }
-
-  get #maxRequests(): number {
-    return computeShare(this.limits.requestsPerClient, this.limits.pendingWrites, this.#shared.requests);
-  }
-
-  get #maxWriteBytes(): number {
-    return computeShare(this.limits.clientBufferBytes, this.limits.pendingWriteBytes, this.#shared.bytes);
-  }
-
-  #isFull(): boolean {
-    if (this.#shared.stopping) return false;
-    // The other half is for the streams, which end if the buffer is full.
-    if (this.#outbox.size > this.limits.clientBufferBytes / 2) return true;
-    if (this.#bytes > 0 && this.#bytes + this.limits.valueBytes > this.#maxWriteBytes) return true;
-    return this.#requests >= this.#maxRequests;
   }
 
   #receive(event: unknown, payload: readonly unknown[], ack: Ack | undefined): void {
@@ -306,17 +261,17 @@ export class ClientConnection implements FullCaller {
     try {
       this.auth.countRequest();
       this.#updates = 0;
-      this.#disconnectIfNotReading();
+      this.#flow.disconnectIfNotReading();
       // A probe bypasses the limit on pending requests, the request metrics and the audit log.
       if (event === PROBE_EVENT) {
         const listsPeers = payload[0] === true;
         this.#probe(listsPeers, ack);
         return;
       }
-      this.#admit();
       // `#receivePacket` unpacks every valid list of calls, so this one is malformed, too long or nested.
       if (this.#replies && event === CALLS_EVENT) throw createCallListError();
       let operation = findOperation(event);
+      this.#flow.admit(operation);
       const { args, options } = parseCall(operation, payload);
       if (this.expiry) {
         this.expiry.consume(options);
@@ -329,7 +284,7 @@ export class ClientConnection implements FullCaller {
         ack({ ok: true, ...sent });
       };
       const reply = this.#shared.dispatcher.dispatch(this, operation, args, options);
-      if (reply instanceof Promise) void this.#await(reply, respond, name, ack);
+      if (reply instanceof Promise) void this.#await(reply, respond, operation, ack);
       else respond(reply);
     } catch (thrown) {
       this.#fail(thrown, name, ack);
@@ -377,61 +332,27 @@ export class ClientConnection implements FullCaller {
     return this.session;
   }
 
-  /** Rejecting the requests of a client that never reads is not enough, because the errors would pile up too. */
-  #disconnectIfNotReading(): void {
-    if (this.#outbox.size <= maxBacklogBytes(this.limits)) {
-      this.#backloggedRequests = 0;
-      return;
-    }
-    this.#backloggedRequests++;
-    const isLibrary = this.#replies !== undefined;
-    if (!isLibrary || this.#backloggedRequests > MAX_BACKLOGGED_REQUESTS) this.#outbox.terminate();
-  }
-
   #probe(listsPeers: boolean, ack: Ack | undefined): void {
     const { reporter } = this.services.status;
     ack?.({ ok: true, value: reporter.report(this.auth, listsPeers) });
   }
 
-  /** @throws `OVERLOADED` */
-  #admit(): void {
-    const { clientBufferBytes } = this.limits;
-    const backlog = this.#outbox.size;
-    if (backlog > clientBufferBytes) {
-      throw overloaded(
-        `this client has ${backlog} bytes of unread responses`,
-        'read the responses before sending more requests',
-      );
-    }
-    if (this.#requests >= this.#maxRequests) {
-      const message = `this client has ${this.#requests} pending requests, which is its current limit`;
-      throw overloaded(message, 'wait for some acks before sending more');
-    }
-    if (this.#shared.stopping) {
-      throw new RumeurError('OVERLOADED', 'this peer is stopping', {
-        hint: 'connect to another peer',
-        ...(this.isClusterClient && { details: NOT_STARTED }),
-      });
-    }
-  }
-
   async #await(
     reply: Promise<Reply>,
     respond: (body: Reply) => void,
-    name: string,
+    operation: Operation,
     ack: Ack | undefined,
   ): Promise<void> {
-    const shared = this.#shared;
-    this.#requests++;
-    shared.requests++;
+    this.#flow.onStart(operation);
     try {
-      respond(await reply);
+      const body = await reply;
+      this.#flow.admitReply(operation);
+      respond(body);
+      this.#flow.onEnd(operation);
     } catch (thrown) {
-      this.#fail(thrown, name, ack);
-    } finally {
-      this.#requests--;
-      shared.requests--;
-      if (shared.requests === 0) shared.onIdle?.();
+      // End it first, so that a lone call does not look like a burst.
+      this.#flow.onEnd(operation);
+      this.#fail(thrown, operation.name, ack);
     }
   }
 
@@ -444,14 +365,9 @@ export class ClientConnection implements FullCaller {
   #errorBody(thrown: unknown, event: string): ErrorBody {
     const error = toRumeurError(thrown);
     if (error.code === 'INTERNAL') this.#shared.report(error, event);
-    return this.auth.redactError(error).toBody();
+    const body = this.auth.redactError(error).toBody();
+    return this.#flow.isBurstRefusal(error, event) ? { ...body, details: NOT_STARTED } : body;
   }
-}
-
-/** A probe must show that the peer is alive, and a lock must not expire, however many calls are held. */
-function isUrgent(event: unknown): boolean {
-  if (typeof event !== 'string') return false;
-  return event === PROBE_EVENT || getRouting(event as OperationName).subject === 'lock';
 }
 
 function describeEvent(event: unknown): string {
@@ -459,11 +375,3 @@ function describeEvent(event: unknown): string {
   // The name of a pipelined call can be any JSON value, and converting an object can throw.
   return typeof event === 'number' ? String(event) : typeof event;
 }
-
-/**
- * Computes one client's limit for a shared resource. The limit is `max` or the capacity that is still free,
- * whichever is smaller. One client therefore cannot use the whole resource (dynamic thresholds, Choudhury and
- * Hahne, 1998). The limit is at least 1, so an idle client can always start a request.
- */
-const computeShare = (max: number, size: number, taken: number): number =>
-  Math.max(1, Math.min(max, size - taken));

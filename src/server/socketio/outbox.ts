@@ -1,4 +1,5 @@
 import type { Socket } from 'socket.io';
+import { DrainSignal } from '../../contract/drain-signal.js';
 
 /** Adding up the backlogs visits every client, so it waits until this share of the limit has been written. */
 const CHECK_AFTER_SHARE = 1 / 16;
@@ -13,9 +14,15 @@ interface OutgoingPacket {
  * therefore the current buffer, plus the previous batch if the transport is still sending it.
  */
 export class Outbox {
+  /** Notified whenever the transport has sent a batch. */
+  readonly drained = new DrainSignal();
   readonly #connection: Socket['conn'];
   #buffered = 0;
   #sending = 0;
+  /** The parts of those two sizes that are stream events. */
+  #streamBuffered = 0;
+  #streamSending = 0;
+  #isStream = false;
 
   /** @param groups each limits the total backlog of a set of clients that includes this one */
   constructor(connection: Socket['conn'], groups: readonly Outboxes[]) {
@@ -23,11 +30,20 @@ export class Outbox {
     connection.on('packetCreate', (packet: OutgoingPacket) => {
       const bytes = packet.data?.length ?? 0;
       this.#buffered += bytes;
+      if (this.#isStream) this.#streamBuffered += bytes;
       for (const outboxes of groups) outboxes.recordWrite(bytes);
     });
     connection.on('flush', () => {
       this.#sending = this.#buffered;
       this.#buffered = 0;
+      this.#streamSending = this.#streamBuffered;
+      this.#streamBuffered = 0;
+    });
+    const notify = (): void => this.drained.notify();
+    connection.transport.on('ready', notify);
+    connection.once('upgrade', () => {
+      connection.transport.on('ready', notify);
+      notify();
     });
     for (const outboxes of groups) outboxes.add(this);
     connection.once('close', () => {
@@ -39,6 +55,21 @@ export class Outbox {
   get size(): number {
     const isSending = !this.#connection.transport.writable;
     return isSending ? this.#buffered + this.#sending : this.#buffered;
+  }
+
+  /** The part of `size` that was emitted inside `countAsStream`. */
+  get streamSize(): number {
+    const isSending = !this.#connection.transport.writable;
+    return isSending ? this.#streamBuffered + this.#streamSending : this.#streamBuffered;
+  }
+
+  countAsStream(emit: () => void): void {
+    this.#isStream = true;
+    try {
+      emit();
+    } finally {
+      this.#isStream = false;
+    }
   }
 
   /**

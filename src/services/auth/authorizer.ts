@@ -84,6 +84,10 @@ export class Authorizer implements AuthContext {
     return this.principal.id ?? ANONYMOUS_CALLER;
   }
 
+  get quota(): AuthContext['quota'] {
+    return this.principal.quota;
+  }
+
   get isAnonymous(): boolean {
     return this.identity.name === null;
   }

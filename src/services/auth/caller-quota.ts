@@ -8,7 +8,7 @@ export type QuotaResource = 'watches' | 'connections' | 'pendingRequests';
 export type QuotaSection = 'token' | 'subject' | 'anonymous';
 
 /** A limit on what several callers hold together. */
-export type SharedQuota = Pick<CallerQuota, 'acquire' | 'release'>;
+export type SharedQuota = Pick<CallerQuota, 'acquire' | 'release' | 'mayStart'>;
 
 /** The caller id of all clients without a token. */
 export const ANONYMOUS_CALLER = 'anonymous';
@@ -42,6 +42,23 @@ const CHARGED_BYTES = new WeakMap<Socket, number>();
 
 /** A caller may use the allowance of this many seconds at once. */
 const BURST_SECONDS = 2;
+
+/**
+ * A library client leaves the allowance of this many seconds to the calls that cannot wait: probes, locks and the
+ * requests of plain clients. A client in a burst leaves twice as much, so that it cannot starve a quiet one.
+ */
+const RESERVED_SECONDS = 1 / 4;
+/** Bursts leave the rest of the pending requests to those calls, and to the first call of each connection. */
+const BURST_SHARE = 3 / 4;
+
+/**
+ * Whether a connection may add to its `own` pending requests, while all connections have `used` a part of the limit.
+ * This dynamic threshold (see `FairShare`) gives a lone connection half of the limit.
+ */
+export function isWithinShare(own: number, used: number, limit: number): boolean {
+  if (own === 0) return used < limit;
+  return own < 2 * (BURST_SHARE * limit - used);
+}
 
 export const createRateBucket = (perSecond: number): TokenBucket =>
   new TokenBucket(performance.now(), { burst: BURST_SECONDS * perSecond, perMs: perSecond / 1000 });
@@ -92,6 +109,21 @@ export class CallerQuota {
    */
   get maxPackets(): number {
     return Math.max(MIN_PACKET_LIMIT, this.#limits.operationsPerSecond);
+  }
+
+  /** Returns how long a call of a library client must wait for the rate limits, in milliseconds. */
+  getDelayMs(isBurst: boolean): number {
+    const now = performance.now();
+    const seconds = isBurst ? 2 * RESERVED_SECONDS : RESERVED_SECONDS;
+    const operationsAt = this.#operations.readyAt(now, 1 + seconds * this.#limits.operationsPerSecond);
+    const bytesAt = this.#bytes.readyAt(now, seconds * this.#limits.bytesPerSecond);
+    return Math.max(operationsAt, bytesAt) - now;
+  }
+
+  /** Whether a library client that has this many pending requests may start another. */
+  mayStart(pending: number): boolean {
+    if (this.#totals?.mayStart(pending) === false) return false;
+    return isWithinShare(pending, this.#held.pendingRequests, this.#limits.pendingRequests);
   }
 
   /** Counts an operation, or returns the error if a rate limit is exceeded. */

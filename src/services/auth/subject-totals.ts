@@ -1,7 +1,7 @@
 import type { Config } from '../../config/config.js';
 import { RumeurError } from '../../model/base/errors.js';
 import type { TableRegistry } from '../../model/base/table-registry.js';
-import type { QuotaResource, SharedQuota } from './caller-quota.js';
+import { isWithinShare, type QuotaResource, type SharedQuota } from './caller-quota.js';
 
 /** With the default limits, this equals the pending requests of one token. */
 const PENDING_WRITES_SHARE = 1 / 4;
@@ -30,6 +30,10 @@ export class SubjectTotals implements SharedQuota {
     tables.register('jwt_connections', this.#limits.connections, () => this.#held.connections);
     tables.register('jwt_watches', this.#limits.watches, () => this.#held.watches);
     tables.register('jwt_requests', this.#limits.pendingRequests, () => this.#held.pendingRequests);
+  }
+
+  mayStart(pending: number): boolean {
+    return isWithinShare(pending, this.#held.pendingRequests, this.#limits.pendingRequests);
   }
 
   /** Reserves `count` units until `release` is called, or returns the error. */

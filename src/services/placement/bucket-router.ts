@@ -111,6 +111,7 @@ export class BucketRouter implements Router, EngineListener {
   }
 
   onDelivery(delivery: Delivery): void {
+    if ('drainedLink' in delivery) this.#forwarder?.channels.onDrain(delivery.drainedLink);
     if ('payload' in delivery) void this.#withForwarder(({ channels }) => channels.receive(delivery));
   }
 

@@ -5,11 +5,12 @@ import type { TableRegistry } from '../../model/base/table-registry.js';
 import type { Delivery } from '../../replica/core/inputs-and-effects.js';
 import type { Engine, EngineListener } from '../../runtime/engine.js';
 import { checkWatchCount, MAX_WATCHES } from '../watch/watchers.js';
-import { type MessageReader, SubscriberStalls } from './subscriber-stalls.js';
+import type { Backlog } from '../../contract/drain-signal.js';
+import { SubscriberStalls } from './subscriber-stalls.js';
 
 interface TopicListener {
   /** Returns `undefined` if no publisher may wait for this subscriber, as for a JWT, which may be hostile. */
-  readonly getReader: () => MessageReader | undefined;
+  readonly getReader: () => Backlog | undefined;
   readonly onMessage: (message: TopicMessage) => void;
   /** This peer has missed messages. Their topics are unknown, so they may not match the subscription. */
   readonly onGap: () => void;

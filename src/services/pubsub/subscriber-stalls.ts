@@ -1,27 +1,21 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { waitAtMost } from '../../contract/abort.js';
+import type { Backlog } from '../../contract/drain-signal.js';
 
 /** Publishers wait when a reader's backlog exceeds this size, until the backlog falls to half of this size. */
 const CONGESTED_BYTES = 4 * 2 ** 20;
 const MAX_SUBSCRIBER_STALL_MS = 900;
-const POLL_MS = 5;
 /** No stall starts while this many have timed out in the period, because a client can keep reconnecting. */
 const TIMEOUT_BUDGET = { count: 3, periodMs: 60_000 };
 
-/** A connection or a buffer, which several subscriptions may share. */
-export interface MessageReader {
-  /** The unread bytes. */
-  readonly bytes: number;
-}
-
-const hasCaughtUp = ({ bytes }: MessageReader): boolean => bytes <= CONGESTED_BYTES / 2;
+const hasCaughtUp = ({ bytes }: Backlog): boolean => bytes <= CONGESTED_BYTES / 2;
 
 /**
  * Makes the publishers of this peer wait for a congested subscriber. One that does not catch up in time is slow,
  * and delays no publisher again until it has caught up. `TopicQueue` treats links in the same way.
  */
 export class SubscriberStalls {
-  readonly #stalls = new Map<MessageReader, Promise<void>>();
-  readonly #slowReaders = new WeakSet<MessageReader>();
+  readonly #stalls = new Map<Backlog, Promise<void>>();
+  readonly #slowReaders = new WeakSet<Backlog>();
   /** When the last stalls timed out, oldest first. */
   #timeouts: number[] = [];
 
@@ -30,12 +24,12 @@ export class SubscriberStalls {
   }
 
   /** Returns a promise for the end of the reader's stall, if it has one. */
-  find(reader: MessageReader): Promise<void> | undefined {
+  find(reader: Backlog): Promise<void> | undefined {
     return this.#stalls.get(reader);
   }
 
   /** Call it for each message that the reader receives. */
-  update(reader: MessageReader): void {
+  update(reader: Backlog): void {
     if (hasCaughtUp(reader)) this.#slowReaders.delete(reader);
     if (reader.bytes <= CONGESTED_BYTES) return;
     if (this.#stalls.has(reader) || this.#slowReaders.has(reader)) return;
@@ -44,10 +38,10 @@ export class SubscriberStalls {
     this.#stalls.set(reader, this.#stall(reader));
   }
 
-  async #stall(reader: MessageReader): Promise<void> {
+  async #stall(reader: Backlog): Promise<void> {
     const deadline = performance.now() + MAX_SUBSCRIBER_STALL_MS;
     do {
-      await sleep(POLL_MS);
+      await waitAtMost(reader.whenDrained(), deadline - performance.now());
     } while (!hasCaughtUp(reader) && performance.now() < deadline);
     this.#stalls.delete(reader);
     if (hasCaughtUp(reader)) return;

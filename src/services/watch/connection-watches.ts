@@ -1,5 +1,5 @@
 import { nanoid } from 'nanoid';
-import { setTimeout as sleep } from 'node:timers/promises';
+import type { Backlog } from '../../contract/drain-signal.js';
 import { type ErrorBody, RumeurError, toRumeurError } from '../../model/base/errors.js';
 import { CursorCache } from './cursor-cache.js';
 import {
@@ -14,8 +14,6 @@ import type { Caller } from '../define-operation.js';
 import { openFeed, RoutedWatch, type StreamService } from './routed-streams.js';
 import { WrittenChanges } from './written-changes.js';
 
-/** Milliseconds between checks of a slow client's backlog. */
-const BACKLOG_POLL_MS = 50;
 /** Milliseconds between updates of the cursor from which a cluster client resumes a live watch. */
 const MARKER_INTERVAL_MS = 1_000;
 
@@ -33,8 +31,7 @@ type WatchClient = Caller<StreamService | 'pubsub'> & {
 
 /** Receives the events that the peer sends to one client. */
 export interface WatchListener {
-  /** Bytes that the client has not read yet. */
-  readonly backlog: number;
+  readonly backlog: Backlog;
   change(body: object): void;
   message(body: object): void;
   gap(body: { id: string }): void;
@@ -50,7 +47,6 @@ export interface WatchListener {
 export class ConnectionWatches {
   readonly #client: WatchClient;
   readonly #listener: WatchListener;
-  readonly #reader: { readonly bytes: number };
   readonly #stops = new Map<string, () => void>();
   /**
    * The cursors from which the live watches of a single-endpoint client can be resumed. The events of all other
@@ -63,11 +59,6 @@ export class ConnectionWatches {
   constructor(client: WatchClient, listener: WatchListener) {
     this.#client = client;
     this.#listener = listener;
-    this.#reader = {
-      get bytes() {
-        return listener.backlog;
-      },
-    };
   }
 
   /** @throws `BUCKET_UNKNOWN`, `LIMIT_REACHED`, `OVERLOADED` */
@@ -165,8 +156,8 @@ export class ConnectionWatches {
       });
       if (isUpToDate) this.#listener.change({ id, upToDate: true, cursor });
       // Backpressure: stop reading from the store until the client has caught up.
-      while (this.#stops.has(id) && this.#listener.backlog > maxBacklog) {
-        await sleep(BACKLOG_POLL_MS);
+      while (this.#stops.has(id) && this.#listener.backlog.bytes > maxBacklog) {
+        await this.#listener.backlog.whenDrained();
       }
     }
   }
@@ -177,7 +168,7 @@ export class ConnectionWatches {
     const startSubscription = (id: string) =>
       pubsub.subscribe(pattern, {
         onMessage: (event) => this.#deliverMessage(id, event, raw),
-        getReader: () => (this.#client.auth.subjectGrants ? undefined : this.#reader),
+        getReader: () => (this.#client.auth.subjectGrants ? undefined : this.#listener.backlog),
         onGap: () => this.#listener.gap({ id }),
         onEnd: (error) => this.#fail(id, error),
       });
@@ -222,7 +213,7 @@ export class ConnectionWatches {
   }
 
   #isOverflowing(): boolean {
-    return this.#listener.backlog > this.#client.limits.clientBufferBytes;
+    return this.#listener.backlog.bytes > this.#client.limits.clientBufferBytes;
   }
 
   #fail(id: string, error: RumeurError): void {

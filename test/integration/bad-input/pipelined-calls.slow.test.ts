@@ -102,20 +102,26 @@ test('a malformed or oversized packet is refused, and none of its calls runs', a
 
 test('each call counts against the rate limit, and so does a refused packet', async () => {
   const { socket } = await start({ limits: { token: { operationsPerSecond: 1 } } });
-  const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
-  expect(new Set(codes)).toEqual(new Set(['OK', 'RATE_LIMITED']));
+  const startedAt = performance.now();
+  expect(await sendForCodes(socket, repeat(['get', 'web/1'], 4))).toEqual(repeat('OK', 4));
+  // The quota allows two calls at once.
+  expect(performance.now() - startedAt).toBeGreaterThan(2000);
   const refusals = await Promise.all(repeat([]).map((list) => call(socket, CALLS_EVENT, list)));
   expect(refusals.map(({ error }) => error?.code)).toContain('RATE_LIMITED');
 });
 
 test('each call counts against the limit on pending requests', async () => {
   const { socket } = await start({ limits: { token: { pendingRequests: 2 } } });
-  expect(await sendForCodes(socket, repeat(['set', 'web/1', '1'], 3))).toEqual(['OK', 'OK', 'RATE_LIMITED']);
+  const stuck = ['set', 'web/1', '1', { acks: 2, timeoutMs: 200 }];
+  const replies = await sendCalls(socket, [stuck, stuck, ['whoami']]);
+  expect([...replies.keys()]).toEqual([0, 1, 2]);
+  expect(replies.get(2)).toMatchObject({ ok: true });
 });
 
 test('the replies to the first calls of a packet count against the bandwidth of the later ones', async () => {
   const { peer, socket } = await start({ limits: { token: { bytesPerSecond: 20_000 } } });
-  await peer.set('web/1', 'x'.repeat(20_000));
+  await peer.set('web/1', 'x'.repeat(170_000));
+  // The first reply uses the quota of more seconds than a call may wait.
   const codes = await sendForCodes(socket, repeat(['get', 'web/1']));
   expect(new Set(codes)).toEqual(new Set(['OK', 'RATE_LIMITED']));
 });

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { DrainSignal } from '../../../src/contract/drain-signal.js';
 import { FairShare } from '../../../src/model/base/fair-share.js';
 import { HeldCalls } from '../../../src/services/held-calls.js';
 
@@ -13,26 +14,29 @@ afterEach(() => {
 function holdTwoCalls() {
   const state = { room: 0, released: [] as unknown[] };
   const memory = new FairShare(10_000);
+  const drained = new DrainSignal();
   const host = {
+    whenDrained: () => drained.wait(),
     isFull: () => state.released.length >= state.room,
     run: ([id]: unknown[]) => void state.released.push(id),
   };
   const held = new HeldCalls(host, memory, 'caller');
   held.tryHold([1]);
   held.tryHold([2]);
-  return { state, memory, held };
+  return { state, memory, held, drained };
 }
 
-test('releases only the calls for which the connection has room', () => {
-  const { state } = holdTwoCalls();
+test('releases only the calls for which the connection has room, as soon as it drains', async () => {
+  const { state, drained } = holdTwoCalls();
   state.room = 1;
-  jest.advanceTimersByTime(100);
+  drained.notify();
+  await jest.advanceTimersByTimeAsync(0);
   expect(state.released).toEqual([1]);
 });
 
-test('stops holding calls when the connection stays full', () => {
+test('stops holding calls when the connection stays full', async () => {
   const { state, held } = holdTwoCalls();
-  jest.advanceTimersByTime(5_000);
+  await jest.advanceTimersByTimeAsync(5_000);
   expect(state.released).toEqual([1, 2]);
   expect(held.tryHold([3])).toBe(false);
 });

@@ -101,6 +101,10 @@ export class ChannelTable {
     }
   }
 
+  onDrain(link: LinkId): void {
+    this.#links.get(link)?.stream.drained.notify();
+  }
+
   receive({ link, payload, isSurplus }: RelayedBytes): void {
     if (payload === null) {
       if (isSurplus) this.#refuseRecentCalls(link);
@@ -142,6 +146,7 @@ export class ChannelTable {
       const host = {
         // The other half is for the replies to calls that have already started.
         isFull: () => !this.#isStopping && stream.backlog > getMaxBacklog(callerId) / 2,
+        whenDrained: () => stream.drained.wait(),
         run: (call: PacketOf<'call'>) => this.#serve(channels, call),
       };
       return {

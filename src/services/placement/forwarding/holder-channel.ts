@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { MAX_PAGE_BYTES } from '../../../contract/limits.js';
 import { andThen, type MaybePromise } from '../../../contract/maybe-promise.js';
 import type { Reply } from '../../../contract/operation.js';
@@ -24,7 +23,6 @@ import { FIND_CURSOR, PULL_FEED } from '../../watch/routed-streams.js';
 
 /** A link with more unread bytes gets no further replies to reads. The subjects of JWTs may fill half. */
 const MAX_LINK_BACKLOG_BYTES = 32 * 2 ** 20;
-const BACKLOG_POLL_MS = 50;
 
 export const getMaxBacklog = (callerId: string | undefined): number =>
   isSubject(callerId) ? MAX_LINK_BACKLOG_BYTES / 2 : MAX_LINK_BACKLOG_BYTES;
@@ -113,7 +111,7 @@ export class HolderChannel {
     const { signal } = this.#closed;
     this.#waitingBytes.charge(callerId, bytes);
     try {
-      while (this.#isCongested(callerId) && !signal.aborted) await sleep(BACKLOG_POLL_MS);
+      while (this.#isCongested(callerId) && !signal.aborted) await this.#stream.drained.wait();
     } finally {
       this.#waitingBytes.charge(callerId, -bytes);
     }
@@ -141,5 +139,6 @@ export class HolderChannel {
 
   close(): void {
     this.#closed.abort();
+    this.#stream.drained.notify();
   }
 }

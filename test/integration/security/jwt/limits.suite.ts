@@ -230,10 +230,10 @@ describe('limits', () => {
     test('stop a burst of large reads before its first reply is sent', async () => {
       const peer = await peers.open('a');
       await peer.set('users/ann/k', 'x'.repeat(1_000_000));
-      const ann = await connectAs(peer, 'ann');
+      const ann = await connectSocket(peer.url, { auth: { token: signer.sign('ann') } });
       const keys = Array.from({ length: 9 }, () => 'users/ann/k');
-      const outcomes = await Promise.all(Array.from({ length: 20 }, () => getOutcome(ann.getMany(keys))));
-      expect(outcomes).toContain('RATE_LIMITED');
+      const replies = await Promise.all(Array.from({ length: 20 }, () => call(ann, 'getMany', keys)));
+      expect(replies.map(({ error }) => error?.code)).toContain('RATE_LIMITED');
     });
   });
 
@@ -260,7 +260,8 @@ describe('limits', () => {
         'the writes wait',
         async () => (await peers.readTableSize(peer, 'jwt_requests')) === 2,
       );
-      await expect((await connectAs(peer, 'eve')).get('motd')).rejects.toMatchObject({ code: 'OVERLOADED' });
+      const eve = await connectSocket(peer.url, { auth: { token: signer.sign('eve') } });
+      expect(await call(eve, 'get', 'motd')).toMatchObject({ error: { code: 'OVERLOADED' } });
       await (await connectBackend(peer)).set('order', 1);
     });
 
