@@ -394,5 +394,6 @@ function serveOpenNodeSummary(http: HttpMux, { diagnostics }: Services): void {
 const PROVENANCE_MESSAGES = {
   new: 'created a new store',
   unclean: 'the store was not closed cleanly or was modified afterwards; using a new writer id',
-  copied: 'the store is a copy of another store; continuing as a new peer',
+  copied:
+    'the store is a copy of another store; continuing as a new peer. To rejoin the cluster, list a seed in "peers" or run addPeer',
 } as const;

@@ -68,7 +68,7 @@ export interface SampleLimit {
   readonly isLinked?: (id: PeerId) => boolean;
 }
 
-type PinnedPeer = Pick<Voter, 'peer' | 'name' | 'url'>;
+export type PinnedPeer = Pick<Voter, 'peer' | 'name' | 'url'>;
 
 export interface AddressBookOptions {
   /** The address of this peer, which is never dialled. */

@@ -297,6 +297,20 @@ function buildConsensusOptions(
   return { ...leader, forward, initialVoters: voters ?? peers, hasExplicitVoters: voters !== undefined };
 }
 
+/** Returns the addresses of the peers that invited this peer. They serve as seeds. */
+function listInviters({ trustStore }: ReplicaSettings, { members, addresses }: StoredState): string[] {
+  if (!trustStore) return [];
+  const { state, self } = trustStore;
+  const memberKeys = new Set(members.map(({ peer }) => state.findKey(peer)));
+  const storedUrls = new Set(addresses.map(({ url }) => url));
+  return state.all('admit').flatMap(({ by, statement: { subject, url } }) => {
+    if (by !== self || url === undefined || !state.isTrusted(subject)) return [];
+    // A copied store has dropped its addresses, and the invitation of its original must not bring one back.
+    const isForgotten = memberKeys.has(subject) && !storedUrls.has(url);
+    return isForgotten ? [] : [url];
+  });
+}
+
 function openCore(
   settings: ReplicaSettings,
   stored: StoredState,
@@ -308,7 +322,6 @@ function openCore(
   const initialVoters = Object.values(settings.buckets).flatMap(({ voters }) =>
     typeof voters === 'object' ? voters : [],
   );
-  const inviters = settings.trustStore?.inviters ?? [];
   // The disk of a temporary peer may be an image from before the peer handed its id in.
   const writerId = settings.temporary ? (random.id() as WriterId) : stored.writerId;
   return {
@@ -328,7 +341,7 @@ function openCore(
     placement,
     links: new Map(),
     addresses: new AddressBook(
-      [...settings.peers, ...initialVoters, ...inviters],
+      [...settings.peers, ...initialVoters, ...listInviters(settings, stored)],
       stored.addresses,
       { ...backoff, usesDns: settings.usesDns },
       random,

@@ -171,15 +171,19 @@ class ReadableLog implements ReadableStore {
       // aside and start a new log before writing.
       const isUnreliable = this.#setup.isUnreliable === true;
       if (isUnreliable) this.#found = await runCooperatively(new Replay(this.#fs).run({ startsOver: true }));
+      const { state, isCopy } = this.#found;
+      // A copy may be meant for tests, so it must not rejoin the cluster of its original by itself.
+      if (isCopy) state.addresses = state.addresses.filter(({ removed }) => removed);
       if (this.#setup.hasRunningCopy === true) {
         this.#found = { ...this.#found, isCopy: true, isUntouched: false };
       }
-      if (this.#setup.manifest) recordManifest(this.#found.state, this.#setup.manifest);
+      if (this.#setup.manifest) recordManifest(state, this.#setup.manifest);
       const ids = chooseIds(this.#found, this.#setup.newId);
       // The state that was loaded at opening does not describe a log that has started over.
       const reusable = isUnreliable ? undefined : this.stored;
       const stored = reusable ?? (await runCooperatively(loadStoredState(this.#found, ids)));
-      return await this.#begin(ids, { ...stored, peerId: ids.peer, writerId: ids.writerId });
+      const initial = { ...stored, peerId: ids.peer, writerId: ids.writerId, addresses: state.addresses };
+      return await this.#begin(ids, initial);
     } catch (thrown) {
       const error = toDiskError(thrown, directory);
       onFailure?.(error);

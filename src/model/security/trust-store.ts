@@ -78,20 +78,6 @@ export class TrustStore {
   }
 
   /**
-   * The addresses of the peers that invited this peer. Used to rejoin the cluster if no other address is
-   * known.
-   */
-  get inviters(): string[] {
-    const { state, self } = this;
-    const urls: string[] = [];
-    for (const { by, statement } of state.all('admit')) {
-      if (by !== self || statement.url === undefined) continue;
-      if (state.isTrusted(statement.subject)) urls.push(statement.url);
-    }
-    return urls;
-  }
-
-  /**
    * Signs a statement and adds it. Returns the record.
    * @throws RumeurError `LIMIT_REACHED`, `ARGUMENT_INVALID`
    */

@@ -1,3 +1,4 @@
+import type { PinnedPeer } from '../../protocol/address-book.js';
 import QuickLRU from 'quick-lru';
 import { TokenBucket, type Rate } from '../../model/base/token-bucket.js';
 import { type LinkId, type PeerId, isId, type BucketName } from '../../model/base/ids.js';
@@ -144,11 +145,7 @@ export class Overlay implements Component {
         if (!isTolerated && !link.closing) this.#ban(turn, link, `repeated abuse: ${what}`);
       },
       malformed: (turn, { link, reason }) => this.#ban(turn, link, `malformed message: ${reason}`),
-      linksPinned: (_turn, { bucket, peers }) =>
-        core.addresses.pin(
-          bucket.name,
-          peers.filter(({ peer }) => peer !== core.self.peer),
-        ),
+      linksPinned: (_turn, { bucket, peers }) => pinLinks(core, bucket.name, peers),
       bucketClosed: (_turn, { bucket }) => core.addresses.pin(bucket.name, []),
       rttWanted: (turn, { link }) => heartbeat.ping(turn, link),
       memberDown: (turn, { peer }) => this.#onMemberDown(turn, peer),
@@ -484,6 +481,17 @@ function getUsableUrl(link: Link, hello: Hello): string | null {
 
 /** Returns the best identifier of the remote peer: its id, the dialled URL or its host. */
 const describeRemote = (link: Link): string => link.hello?.peer ?? link.url ?? getRemoteHost(link);
+
+function pinLinks(
+  { addresses, links, self }: ReplicaCore,
+  group: string,
+  peers: readonly PinnedPeer[],
+): void {
+  const others = peers.filter(({ peer }) => peer !== self.peer);
+  // The voters and holders in a copied store must not lead it back to the cluster of its original.
+  const isAlone = links.size === 0 && !addresses.expectsOthers;
+  addresses.pin(group, isAlone ? others.map((other) => ({ ...other, url: null })) : others);
+}
 
 /** @throws RumeurError `LIMIT_REACHED` if the address book is full */
 function addPeer({ addresses }: ReplicaCore, turn: Turn, url: string): void {
