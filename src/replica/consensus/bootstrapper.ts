@@ -5,7 +5,6 @@ import type { BootstrapConfig, Voter } from '../../protocol/bootstrap-config.js'
 import type { Frame } from '../../protocol/frame/frame.js';
 import type { Link } from '../../protocol/link-state.js';
 import type { VoterHello } from '../../protocol/messages.js';
-import { resolvePeerId } from '../core/replica-core.js';
 import { clearRemoteVector } from '../sync/remote-vectors.js';
 import type { Turn } from '../core/turn.js';
 import { getClockOffset } from '../core/clock-offset.js';
@@ -14,7 +13,13 @@ import { BootstrapPoll } from './bootstrap-poll.js';
 import type { GroupContext } from './group-context.js';
 import { chooseBaseIndex, getBaseIndex } from './raft-log.js';
 import { LEADER_KEY } from './system-keys.js';
-import { selectInitialHolder, selectVoters, sortVoters } from './voter-selection.js';
+import {
+  resolveVoterUrl,
+  selectInitialHolder,
+  selectListedVoters,
+  selectVoters,
+  sortVoters,
+} from './voter-selection.js';
 import { formatBucketSetting, VOTERS_ADVICE } from '../../model/placement/bucket-hints.js';
 import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/stored-names.js';
 
@@ -25,7 +30,6 @@ import { CONFIG_ID, parseStoredName, toUserName } from '../../model/placement/st
 const DEFAULT_GROUP_SIZES = [3, 5];
 /** The smallest group that survives the loss of a voter. */
 const MIN_FAULT_TOLERANT_VOTERS = 3;
-const VOTERS_MISSING = 'the config must set "voters"';
 
 /**
  * Creates the bootstrap config of a consensus group, or adopts the config of another peer. Peers send their
@@ -48,6 +52,7 @@ export class Bootstrapper {
   #isUnflushed = false;
   #isLeader = false;
   #awaitsSeed: boolean;
+  #needsVoters = false;
 
   /**
    * @param onBootstrapped Called when the bootstrap config changes. If this peer created the config, the
@@ -199,6 +204,7 @@ export class Bootstrapper {
 
   /** Bootstraps the group if this peer is the first of the agreed voters, and no connected peer objects. */
   tryBootstrap(turn: Turn): void {
+    this.#needsVoters = false;
     const voters = this.#agreeOnVoters(turn);
     if (typeof voters === 'string') {
       this.blockedReason = voters;
@@ -280,8 +286,9 @@ export class Bootstrapper {
     if (options.initialHolder) return selectInitialHolder(this.#context, options.initialHolder);
     if (options.voterCount !== undefined) return selectVoters(this.#context, turn, options.voterCount);
     if (!options.hasExplicitVoters && core.options.usesDns) {
-      return this.#explainMissingVoters('because the peers are found through DNS', MIN_FAULT_TOLERANT_VOTERS);
+      return this.#requireVoters('because the peers are found through DNS', MIN_FAULT_TOLERANT_VOTERS);
     }
+    this.#context.peers.selected = selectListedVoters(this.#context);
     return this.#resolveVoterUrls();
   }
 
@@ -306,8 +313,7 @@ export class Bootstrapper {
     const voters = new Map<PeerId, Voter>();
     if (!options.hasExplicitVoters) voters.set(core.self.peer, peers.toVoter(core.self.peer) as Voter);
     for (const url of options.initialVoters) {
-      const isOwnUrl = core.addresses.get(url)?.self;
-      const peer = isOwnUrl ? core.self.peer : resolvePeerId(core, url);
+      const peer = resolveVoterUrl(core, url);
       const voter = peer && peers.toVoter(peer);
       if (!voter) {
         return `all voters must be online to bootstrap, but ${url} is unreachable or does not have the bucket`;
@@ -320,21 +326,20 @@ export class Bootstrapper {
     }
     if (options.hasExplicitVoters || DEFAULT_GROUP_SIZES.includes(voters.size)) return [...voters.values()];
     const suggested = voters.size < MIN_FAULT_TOLERANT_VOTERS ? 1 : MIN_FAULT_TOLERANT_VOTERS;
-    return this.#explainMissingVoters(
-      'unless this peer and its "peers" are 3 or 5 addresses in total',
-      suggested,
-    );
+    return this.#requireVoters('unless this peer and its "peers" are 3 or 5 addresses in total', suggested);
   }
 
   /** Whether the config lacks `voters`, and no neighbour has sent an existing group. */
   get needsVoters(): boolean {
     if (this.#context.log.hardState.bootstrapConfig) return false;
-    return this.blockedReason.startsWith(VOTERS_MISSING);
+    return this.#needsVoters;
   }
 
-  #explainMissingVoters(condition: string, suggestedVoters: number): string {
+  /** Records that the config must set `voters`, and returns the reason to wait. */
+  #requireVoters(condition: string, suggestedVoters: number): string {
+    this.#needsVoters = true;
     const setting = formatBucketSetting(toUserName(this.#context.log.bucket.name), 'leader', suggestedVoters);
-    return `${VOTERS_MISSING}, ${condition}: write ${setting}. ${VOTERS_ADVICE}`;
+    return `the config must set "voters", ${condition}: write ${setting}. ${VOTERS_ADVICE}`;
   }
 }
 

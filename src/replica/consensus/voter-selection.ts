@@ -1,4 +1,6 @@
 import type { Voter } from '../../protocol/bootstrap-config.js';
+import { MAX_VOTERS } from '../../protocol/limits.js';
+import { type ReplicaCore, resolvePeerId } from '../core/replica-core.js';
 import type { Turn } from '../core/turn.js';
 import { isAbsent, listUnmetHolders } from './bootstrap-checks.js';
 import type { GroupContext, VoterCandidate } from './group-context.js';
@@ -9,6 +11,21 @@ const toSortKey = ({ name, peer }: VoterCandidate): string => `${name} ${peer}`;
 /** Sorts voters by name. All peers compute the same order, because the peer id breaks ties. */
 export const sortVoters = <T extends VoterCandidate>(voters: readonly T[]): T[] =>
   voters.toSorted((a, b) => (toSortKey(a) < toSortKey(b) ? -1 : 1));
+
+export const resolveVoterUrl = (core: ReplicaCore, url: string): PeerId | undefined =>
+  core.addresses.get(url)?.self ? core.self.peer : resolvePeerId(core, url);
+
+/** Returns the known peers at the voters' addresses in the config, if this peer is one of the voters. */
+export function selectListedVoters({ core, options }: GroupContext): VoterCandidate[] {
+  // These are seeds, and too many to become the voters.
+  if (options.initialVoters.length > MAX_VOTERS) return [];
+  const listed = options.initialVoters.flatMap((url) => {
+    const peer = resolveVoterUrl(core, url);
+    return peer ? [{ peer, name: url, url }] : [];
+  });
+  const isVoter = !options.hasExplicitVoters || listed.some(({ peer }) => peer === core.self.peer);
+  return isVoter ? listed : [];
+}
 
 /**
  * Selects the only initial voter of a bucket that was created at run time, or returns the reason to wait. The

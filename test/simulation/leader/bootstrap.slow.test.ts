@@ -90,6 +90,25 @@ test('peers with a partial view bootstrap one group', () => {
   expect(cluster.leaders).toHaveLength(1);
 });
 
+describe.each([1, 2, 3])('voters link to each other in a partial view (seed %i)', (seed) => {
+  const settings = { fullMeshMaxPeers: 6, activeViewSize: 4 };
+  const voters = [13, 14, 15];
+
+  test.each([
+    ['lists them', voters],
+    ['has only seeds', undefined],
+  ])('if the config %s', (_name, listed) => {
+    cluster = new LeaderCluster(seed);
+    for (let i = 0; i < 13; i++) cluster.add(voters, { ...withSeeds(0), settings });
+    for (let i = 0; i < voters.length; i++) {
+      cluster.within(SETTLE_MS);
+      cluster.add(listed, { ...withSeeds(...voters), settings });
+    }
+    cluster.within(SETTLE_MS, () => cluster.leaders.length > 0);
+    expect(cluster.leaders).toHaveLength(1);
+  });
+});
+
 test('fencing tokens increase after the only copy of a bucket was lost', () => {
   const peer = cluster.add(1);
   const takeToken = (): number => {
