@@ -11,8 +11,10 @@ import type { Config } from '../../config/config.js';
 import type { MaybePromise } from '../../contract/maybe-promise.js';
 import type { Action } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
+import { getOrCreate } from '../../model/base/collections.js';
 import { RumeurError } from '../../model/base/errors.js';
 import { FairShare } from '../../model/base/fair-share.js';
+import type { BucketName } from '../../model/base/ids.js';
 import { TokenBucket } from '../../model/base/token-bucket.js';
 import type { Cell } from '../../model/cell.js';
 import { excludeIdempotencyRecords } from '../../model/idempotency-record-keys.js';
@@ -40,11 +42,26 @@ const COUNT_OVERHEAD = 50;
 /** `keys` counts the keys that have a value. `indexed` also counts the deleted and expired ones. */
 type Usage = Record<'keys' | 'bytes' | 'indexed', number>;
 
+/** The most that a key can use once its pending writes have ended. */
+interface Reservation {
+  readonly bucket: BucketName;
+  readonly key: string;
+  readonly usage: Usage;
+  readonly writes: number;
+}
+
+/** What one write adds to an area. */
+interface Growth {
+  readonly added: Usage;
+  readonly reservations: Map<string, Reservation>;
+}
+
 interface Area {
+  readonly grant: Grant;
   /** The last count, plus the growth by the writes that it may have missed. */
   estimate: Usage;
-  /** The growth by the writes that have not ended. */
-  readonly pending: Usage;
+  /** By bucket and key, so that concurrent writes of one key count once. */
+  readonly reservations: Map<string, Reservation>;
   readonly countBudget: TokenBucket;
   countedAt: number;
 }
@@ -63,8 +80,22 @@ interface SubjectCall {
 const DIMENSIONS = ['keys', 'bytes', 'indexed'] as const;
 const createUsage = (): Usage => ({ keys: 0, bytes: 0, indexed: 0 });
 
-function addUsage(total: Usage, usage: Usage, sign = 1): void {
-  for (const dimension of DIMENSIONS) total[dimension] += sign * usage[dimension];
+/** Adds to `total` by how much `after` exceeds `before`. */
+function addGrowth(total: Usage, after: Usage, before = createUsage()): void {
+  for (const name of DIMENSIONS) total[name] += Math.max(0, after[name] - before[name]);
+}
+
+function reserve(area: Area, { added, reservations }: Growth): void {
+  addGrowth(area.estimate, added);
+  for (const [id, reservation] of reservations) area.reservations.set(id, reservation);
+}
+
+function release(area: Area, { reservations }: Growth): void {
+  for (const id of reservations.keys()) {
+    const held = area.reservations.get(id);
+    if (held && held.writes > 1) area.reservations.set(id, { ...held, writes: held.writes - 1 });
+    else area.reservations.delete(id);
+  }
 }
 
 export class SubjectStorage {
@@ -124,23 +155,34 @@ export class SubjectStorage {
         hint: 'retry, or send smaller writes',
       });
     }
+    if (isLeaderSetAdd(write, bucket.policy)) this.#checkLeaderSet(write, bucket);
     const growths = this.#measureGrowths(write, bucket, ops);
-    const areas = [...growths].map(([grant, growth]) => ({ area: this.#checkRoom(grant, growth), growth }));
-    const chargePending = (sign: 1 | -1): void => {
-      this.pendingBytes.charge(callerId, sign * bytes);
-      for (const { area, growth } of areas) addUsage(area.pending, growth, sign);
-    };
-    for (const { area, growth } of areas) addUsage(area.estimate, growth);
-    chargePending(1);
+    for (const [area, { added }] of growths) this.#checkRoom(area, added);
+    for (const [area, growth] of growths) reserve(area, growth);
+    this.pendingBytes.charge(callerId, bytes);
     const run = async (): Promise<R> => start();
-    return run().finally(() => chargePending(-1));
+    return run().finally(() => {
+      this.pendingBytes.charge(callerId, -bytes);
+      for (const [area, growth] of growths) release(area, growth);
+    });
   }
 
-  /** Returns what a write adds under each grant. A delete may fail, so only a count finds what it has freed. */
-  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly RawPutOp[]): Map<Grant, Usage> {
+  /** A count sees a set in a leader bucket as one key, so the cap applies to the members of each such set. */
+  #checkLeaderSet({ args }: SubjectCall, bucket: BucketState): void {
+    const [key, added] = args as [string, string[]];
+    const value = filterVisible(this.#reads.reader.cell(bucket, key), this.#clock).at(-1)?.value;
+    const stored = value?.startsWith('[') ? (JSON.parse(value) as unknown[]) : [];
+    const { size } = new Set([...stored, ...added]);
+    if (size > stored.length && size > this.#cap.keys) throw createCapError('keys', this.#cap.keys);
+  }
+
+  /** Returns what a write adds to each area. A delete may fail, so only a count finds what it has freed. */
+  #measureGrowths(write: SubjectCall, bucket: BucketState, ops: readonly RawPutOp[]): Map<Area, Growth> {
     const { subjectGrants = [] } = write.auth;
     const name = toUserName(bucket.name);
-    const growths = new Map<Grant, Usage>();
+    // A write with a context may add a sibling, and replace nothing.
+    const keepsValue = write.options.context !== undefined || isLeaderSetAdd(write, bucket.policy);
+    const growths = new Map<Area, Growth>();
     for (const op of ops) {
       const cell = this.#reads.reader.cell(bucket, op.key);
       // The removal of an absent set member stores no tombstone.
@@ -151,21 +193,27 @@ export class SubjectStorage {
       const key = typeof write.args[0] === 'string' ? write.args[0] : op.key;
       const grant = subjectGrants.find((candidate) => covers(candidate, 'write', name, key));
       if (!grant) throw new RumeurError('INTERNAL', 'no grant covers an authorized write');
-      const growth = growths.get(grant) ?? createUsage();
-      addUsage(growth, this.#measureGrowth(op, cell, write.options));
-      growths.set(grant, growth);
+      const area = this.#getArea(grant);
+      const growth = getOrCreate(growths, area, () => ({ added: createUsage(), reservations: new Map() }));
+      const id = `${bucket.name}:${op.key}`;
+      const pending = area.reservations.get(id);
+      const reserved = growth.reservations.get(id) ?? pending;
+      const before = reserved?.usage ?? this.#measure(cell);
+      const usage = predictUsage(before, op, keepsValue);
+      addGrowth(growth.added, usage, before);
+      const writes = (pending?.writes ?? 0) + 1;
+      growth.reservations.set(id, { bucket: bucket.name, key: op.key, usage, writes });
     }
     return growths;
   }
 
-  #measureGrowth(op: RawPutOp, cell: Cell, { context }: Options): Usage {
-    const indexed = cell.length === 0 ? 1 : 0;
-    if (op.value === null) return { keys: 0, bytes: 0, indexed };
+  #measure(cell: Cell): Usage {
     const visible = filterVisible(cell, this.#clock);
-    // A write with a context may add a sibling, and replace nothing.
-    const replacedBytes = context === undefined ? measureEntries(visible) : 0;
-    const bytes = Math.max(0, measureEntries([op]) - replacedBytes);
-    return { keys: visible.length === 0 ? 1 : 0, bytes, indexed };
+    return {
+      keys: visible.length > 0 ? 1 : 0,
+      bytes: measureEntries(visible),
+      indexed: cell.length > 0 ? 1 : 0,
+    };
   }
 
   /** The heap between the states `warning` and `full` is kept for the backend. Even a new TTL takes some. */
@@ -180,35 +228,40 @@ export class SubjectStorage {
     );
   }
 
-  #checkRoom(grant: Grant, growth: Usage): Area {
+  #checkRoom(area: Area, growth: Usage): void {
     const now = performance.now();
-    const area = this.#getArea(grant, now);
     const findExceeded = (): keyof Usage | undefined =>
       DIMENSIONS.find((name) => growth[name] > 0 && area.estimate[name] + growth[name] > this.#cap[name]);
     const needsCount = now - area.countedAt > RECOUNT_AFTER_MS || findExceeded() !== undefined;
     if (needsCount && area.countBudget.readyAt(now) <= now) {
-      area.estimate = this.#count(grant);
+      area.estimate = this.#count(area);
       area.countBudget.spend(now, COUNT_OVERHEAD + area.estimate.indexed);
       area.countedAt = now;
-      addUsage(area.estimate, area.pending);
     }
     const exceeded = findExceeded();
-    if (exceeded === undefined) return area;
-    throw createCapError(exceeded, this.#cap[exceeded]);
+    if (exceeded) throw createCapError(exceeded, this.#cap[exceeded]);
   }
 
-  #getArea({ bucket, key, isPrefix }: Grant, now: number): Area {
+  #getArea(grant: Grant): Area {
+    const { bucket, key, isPrefix } = grant;
     const id = `${bucket}:${key}${isPrefix ? '*' : ''}`;
     const known = this.#areas.get(id);
     if (known) return known;
-    const countBudget = new TokenBucket(now, COUNT_RATE);
-    const area = { estimate: createUsage(), pending: createUsage(), countBudget, countedAt: -Infinity };
+    const countBudget = new TokenBucket(performance.now(), COUNT_RATE);
+    const area: Area = {
+      grant,
+      estimate: createUsage(),
+      reservations: new Map(),
+      countBudget,
+      countedAt: -Infinity,
+    };
     this.#areas.set(id, area);
     return area;
   }
 
   /** Counts an area in all buckets and shards of this peer. It stops early if the area is full. */
-  #count(grant: Grant): Usage {
+  #count({ grant, reservations }: Area): Usage {
+    const { view } = this.#engine.state;
     // The members of a set follow its key, after the character U+0000.
     const range = grant.isPrefix ? { prefix: grant.key } : { from: grant.key, to: `${grant.key}\u0001` };
     const usage = createUsage();
@@ -217,17 +270,30 @@ export class SubjectStorage {
       // The write has waited only for its own bucket. A later count includes this one.
       const isSorting = this.#reads.whenOrdered(name) !== undefined;
       if (isSorting) continue;
-      for (const cell of this.#engine.state.view.cells(name, excludeIdempotencyRecords(range))) {
-        const visible = filterVisible(cell, this.#clock);
-        usage.indexed++;
-        if (visible.length > 0) usage.keys++;
-        usage.bytes += measureEntries(visible);
+      for (const cell of view.cells(name, excludeIdempotencyRecords(range))) {
+        addGrowth(usage, this.#measure(cell));
         if (usage.indexed > this.#cap.indexed) return { ...this.#cap };
       }
+    }
+    // The store may already have a write that has not ended.
+    for (const { bucket, key, usage: reserved } of reservations.values()) {
+      addGrowth(usage, reserved, this.#measure(view.get(bucket, key)));
     }
     return usage;
   }
 }
+
+/** Returns the most that a key uses after a write, whether that write succeeds or not. */
+function predictUsage(before: Usage, op: RawPutOp, keepsValue: boolean): Usage {
+  if (op.value === null) return { ...before, indexed: 1 };
+  const written = measureEntries([op]);
+  const bytes = keepsValue ? before.bytes + written : Math.max(before.bytes, written);
+  return { keys: 1, bytes, indexed: 1 };
+}
+
+/** A leader bucket stores a set as one array. */
+const isLeaderSetAdd = ({ operation }: SubjectCall, { usesConsensus }: Policy): boolean =>
+  usesConsensus && operation.name === 'sadd';
 
 /** Describes a write as puts and deletes. The value of a counter is too small to matter. */
 function listOps(
@@ -240,6 +306,7 @@ function listOps(
   if (name === 'incr' || name === 'decr') return [{ key, value: '' }];
   const isRemoval = name === 'srem';
   if (name === 'delete' || (isRemoval && !storesSetMembers)) return [{ key, value: null }];
+  if (!storesSetMembers) return [{ key, value: JSON.stringify(args[1]) }];
   const value = isRemoval ? null : PRESENT;
   return (args[1] as string[]).map((member) => ({ key: toSetMemberKey(key, member), value }));
 }

@@ -90,6 +90,31 @@ describe('limits', () => {
       expect(outcomes.filter((outcome) => outcome === 'ok')).toHaveLength(3);
     });
 
+    test('counts a key once, however many writes of it are pending', async () => {
+      const ann = await connectAs(await peers.open('a', { buckets: BUCKETS, limits: SMALL_CAP }), 'ann');
+      const writes = Array.from({ length: 10 }).flatMap(() => [
+        ann.incr('users/ann/k', 1, { bucket: 'likes' }),
+        ann.sadd('users/ann/k', ['a', 'a'], { bucket: 'sets' }),
+        ann.set('users/ann/k', 'x'.repeat(3000)),
+      ]);
+      const outcomes = await Promise.all(writes.map(getOutcome));
+      expect(new Set(outcomes)).toEqual(new Set(['ok']));
+      await expect(ann.set('users/ann/other', 1)).rejects.toMatchObject(AT_CAP);
+    });
+
+    test('counts a set in a leader bucket as one key, and limits its members', async () => {
+      const buckets = { default: { policy: 'leader', voters: 1 } } as const;
+      const peer = await peers.open('a', { buckets, limits: SMALL_CAP });
+      await eventuallyPasses('the bucket has a leader', () => peer.set('probe', 1));
+      const ann = await connectAs(peer, 'ann');
+      for (const member of ['a', 'b', 'c']) await ann.sadd('users/ann/s', member);
+      await expect(ann.sadd('users/ann/s', 'd')).rejects.toMatchObject(AT_CAP);
+      await ann.sadd('users/ann/s', ['a', 'b', 'c']);
+      await ann.set('users/ann/k', 'x'.repeat(3700));
+      await ann.sadd('users/ann/t', 'x'.repeat(200));
+      await expect(ann.sadd('users/ann/t', 'y'.repeat(200))).rejects.toMatchObject(AT_CAP);
+    });
+
     test('bounds the tombstones that a user can leave while a peer is down', async () => {
       const limits = { subject: { storedKeys: 3, operationsPerSecond: 100_000 } };
       const peer = await peers.open('a', { limits });
