@@ -1,6 +1,6 @@
 import type { Bucket } from '../contract/database.js';
 import { type BucketSource, toBucket } from './arguments.js';
-import { toTtl } from './stores/conversions.js';
+import { toOptionalTtl } from './stores/conversions.js';
 import { getAll } from './stores/get-all.js';
 
 /**
@@ -39,7 +39,7 @@ export class RumeurKeyvStore {
       await this.#bucket.delete(key);
       return;
     }
-    await this.#bucket.set(key, value, { ttlMs: ttlMs ? toTtl(ttlMs) : undefined });
+    await this.#bucket.set(key, value, { ttlMs: toOptionalTtl(ttlMs) });
   }
 
   async delete(key: string) {

@@ -1,6 +1,6 @@
 import type { Driver } from 'unstorage';
 import { type BucketSource, toBucket } from './arguments.js';
-import { toTtl } from './stores/conversions.js';
+import { toOptionalTtl } from './stores/conversions.js';
 import { followKeys } from './stores/follow-keys.js';
 
 /**
@@ -16,7 +16,7 @@ export function rumeurDriver(source: BucketSource): Driver {
   const bucket = toBucket<string | Uint8Array>(source);
   const getItem = async (key: string) => (await bucket.get(key)) ?? null;
   const setItem = async (key: string, value: string | Uint8Array, { ttl }: { ttl?: number } = {}) => {
-    await bucket.set(key, value, { ttlMs: ttl ? toTtl(ttl * 1000) : undefined });
+    await bucket.set(key, value, { ttlMs: toOptionalTtl(ttl, 1000) });
   };
   return {
     name: 'rumeur',

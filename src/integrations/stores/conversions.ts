@@ -27,6 +27,13 @@ export function hashId(id: string): string {
 /** Rounds a lifetime up to whole milliseconds, and limits it to the maximum TTL. */
 export const toTtl = (lifetimeMs: number): number => Math.min(Math.ceil(lifetimeMs), MAX_TTL_MS);
 
+/** Like `toTtl`, but 0 means no expiry. A lifetime from an environment variable is a string. */
+export function toOptionalTtl(lifetime: number | string | undefined, unitMs = 1): number | undefined {
+  if (!lifetime) return undefined;
+  const lifetimeMs = Number(lifetime) * unitMs;
+  return lifetimeMs === 0 ? undefined : toTtl(lifetimeMs);
+}
+
 /** Passes the outcome of `work` to a callback. */
 export function settle<T>(work: Promise<T>, callback: StoreCallback<T>): void {
   work.then(

@@ -20,3 +20,8 @@ test('an expired value is also removed from the bucket', async () => {
   await cache.set('short', 1, ttlMs);
   await eventually('the value has expired', async () => !(await peer.has('keyv:short')));
 });
+
+test('the TTL "0" from an environment variable means no expiry', async () => {
+  await cache.set('lasting', 1, '0' as never);
+  expect(await cache.get('lasting')).toBe(1);
+});

@@ -65,6 +65,11 @@ describe.each([
     await eventually('the value has expired', async () => !(await storage.hasItem('short')));
   });
 
+  test('the TTL "0" from an environment variable means no expiry', async () => {
+    await storage.setItem('lasting', 1, { ttl: '0' });
+    expect(await storage.getItem('lasting')).toBe(1);
+  });
+
   test("a watch reports another peer's writes until it is stopped", async () => {
     const events: unknown[] = [];
     const unwatch = await storage.watch((event, key) => events.push([event, key]));
