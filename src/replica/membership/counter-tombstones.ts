@@ -11,7 +11,7 @@ import type { MemberTable } from './member-table.js';
 
 /**
  * Returns whether readers need the deleted totals of this tombstone, now or for an increment that may still
- * arrive. It may write a pinned copy, which then replaces the tombstone.
+ * arrive.
  */
 export function mustKeepCounterTombstone(
   core: ReplicaCore,
@@ -21,19 +21,30 @@ export function mustKeepCounterTombstone(
   tombstone: Entry,
 ): boolean {
   if (!tombstone.meta?.deletedTotals) return false;
-  if (lacksPin(turn, bucket, tombstone)) {
-    // A peer that has only read so far must not add a writer id. A later scan writes the copy.
-    turn.emit({ kind: 'writerIdNeeded' });
-    if (core.awaitsWriterId) return true;
-    // Other peers may have collected the tombstone before the survivor arrived. The copy reaches them again.
-    const op = { key: tombstone.key, value: null, pins: tombstone };
-    turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
-  }
   const hasSurvivors = findSurvivors(turn.get(bucket, tombstone.key), tombstone).length > 0;
   if (hasSurvivors) return true;
   // A pinned copy can arrive before its survivors.
   if (listPins(tombstone).some((pin) => !bucket.vector.covers(pin))) return true;
   return isInGracePeriod(core, members, turn, tombstone);
+}
+
+/**
+ * Replaces a tombstone with a pinned copy if it has a new survivor. Other peers may have collected the tombstone
+ * before the survivor arrived, and the copy reaches them again.
+ */
+export function pinCounterTombstone(
+  core: ReplicaCore,
+  turn: Turn,
+  bucket: BucketState,
+  tombstone: Entry,
+): void {
+  if (!tombstone.meta?.deletedTotals) return;
+  if (!lacksPin(turn, bucket, tombstone)) return;
+  // A peer that has only read so far must not add a writer id. A later scan writes the copy.
+  turn.emit({ kind: 'writerIdNeeded' });
+  if (core.awaitsWriterId) return;
+  const op = { key: tombstone.key, value: null, pins: tombstone };
+  turn.emit({ kind: 'internalWrite', write: { bucket: bucket.name, ops: [op] } });
 }
 
 /** Whether the tombstone has a survivor that it is not pinned to. */

@@ -14,7 +14,7 @@ import type { BucketState } from '../core/bucket-state.js';
 import { activeLinks, type ReplicaCore } from '../core/replica-core.js';
 import { invalidateShadowedBy } from '../state/invalidate-stale-renewals.js';
 import { isFragmented } from '../state/vector-limits.js';
-import { mustKeepCounterTombstone } from './counter-tombstones.js';
+import { mustKeepCounterTombstone, pinCounterTombstone } from './counter-tombstones.js';
 import type { MemberTable } from './member-table.js';
 import type { MembershipSync } from './membership-sync.js';
 import type { Turn } from '../core/turn.js';
@@ -203,6 +203,7 @@ export class TombstoneCollector {
       // The owner of an ephemeral key may reconnect. The release shows that no user has deleted that key.
       if (isRelease(row) && stampMillis(row.stamp) + EPHEMERAL_RESTORE_WINDOW_MS > horizon) continue;
       const isCounterDelete = bucket.policy.aggregate !== undefined && !hasTtl;
+      if (isCounterDelete) pinCounterTombstone(this.#core, turn, bucket, row);
       if (isCounterDelete && mustKeepCounterTombstone(this.#core, this.#members, turn, bucket, row)) continue;
       if (!this.#tryRemove(turn, bucket, row)) {
         progress.kept.add(row.writerId, row.seq, row.seq);

@@ -39,8 +39,8 @@ export const MUTANTS: readonly WriterMutant[] = [
   ]),
   mutant('deleted counters: no peer writes a pinned copy', /total/, [
     TOMBSTONES,
-    'if (lacksPin(turn, bucket, tombstone))',
-    'if (false)',
+    'if (!lacksPin(turn, bucket, tombstone))',
+    'if (true)',
   ]),
   mutant('deleted counters: a pinned copy does not wait', /total/, [
     TOMBSTONES,
@@ -49,7 +49,7 @@ export const MUTANTS: readonly WriterMutant[] = [
   ]),
   mutant('deleted counters: a pinned copy takes a new id', /piled up/, [
     TOMBSTONES,
-    'if (core.awaitsWriterId) return true;',
+    'if (core.awaitsWriterId) return;',
     '',
   ]),
   mutant('deleted counters: there is no grace period', /total/, [
