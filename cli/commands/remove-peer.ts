@@ -10,8 +10,9 @@ export const command: CommandModule = {
       until addPeer, even if other peers announce them or the peer reconnects. Tombstones are kept until every
       member has stored them; with --evict, the cluster stops waiting for the removed peer. An eviction applies at all peers, which
       block the id until it is added again. A new peer with a different id can still join from the same
-      address. In a secure cluster, only --evict ends a membership: all peers then reject that key
-      permanently. Unlike decommission, --evict also removes a peer that has the last copy of a bucket or shard.
+      address. In a secure cluster, only --evict ends a membership: all peers then reject that key.
+      A stolen key that joined before this peer can undo its eviction, so evict at your oldest peer. The command
+      warns if the key is older. Unlike decommission, --evict also removes a peer that has the last copy of a bucket or shard.
       It then prints a warning that names the buckets and the remedy.`,
     examples: ['config1 removePeer localhost:3004', 'config1 removePeer V1StGXR8_Z5jdHi6B-myT --evict'],
   },
@@ -21,10 +22,10 @@ export const command: CommandModule = {
     const peer = getArgument(context, 0);
     const client = await cliSession.connect();
     const evict = context.options['evict'] === true;
-    const { value: lastCopies } = await client.call('removePeer', peer, evict ? { evict } : {});
-    const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...lastCopies };
+    const { value: outcome } = await client.call('removePeer', peer, evict ? { evict } : {});
+    const json = { removed: peer, ...(evict ? { evicted: true } : {}), ...outcome };
     await printResult(cliSession, json, 'OK\n');
-    if (lastCopies) printDiagnostic(formatName(`warning: ${lastCopies.warning}`));
+    if (outcome) printDiagnostic(formatName(`warning: ${outcome.warning}`));
     const isSecure = client.url.startsWith('https:');
     if (isSecure) {
       const { secureConfig } = await cliSession.target();

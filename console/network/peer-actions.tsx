@@ -89,7 +89,8 @@ function EvictionEffects({ name }: { readonly name: string }): VNode {
     <>
       <p class="soft">
         Tombstone collection will no longer wait for {name}. All peers will reject it until it is added again
-        with addPeer. In a secure cluster, its key is rejected permanently.
+        with addPeer. In a secure cluster, its key is revoked. If that key was stolen and is older than this
+        peer, it can undo the eviction: rebuild the cluster with new keys.
       </p>
       <p class="soft">
         If {name} has the last copy of a bucket, that bucket stays unavailable until you run{' '}

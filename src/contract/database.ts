@@ -373,10 +373,11 @@ export interface Admin {
   addPeer(url: string, options?: AbortOption & { readonly wait?: boolean }): Promise<LinkOutcome | undefined>;
   /**
    * Disconnects a remote peer and refuses its connections until you call `addPeer`. With `evict`, the peer is
-   * also evicted from the cluster: all peers refuse it permanently, and tombstone garbage collection no
+   * also evicted from the cluster: all peers refuse it, and tombstone garbage collection no
    * longer waits for it.
    * @param peer the URL, name or id of the peer to remove
-   * @returns a warning if the evicted peer had the last complete copy of a bucket or shard, else `null`
+   * @returns a warning if the evicted peer had the last complete copy of a bucket or shard, or if its key
+   *   joined before this peer and could undo the eviction. Without a warning, it returns `null`.
    * @throws `NOT_FOUND`, `ARGUMENT_INVALID`; `INVALID_STATE` if you try to evict a voter that is still
    *   connected
    */

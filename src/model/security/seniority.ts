@@ -32,6 +32,12 @@ export function groupBySeniority(
   return sorted.map(([, group]) => group);
 }
 
+/** Whether the evictions by `key` apply before those by `other`. */
+export function isSenior(key: string, other: string, root: ClusterRoot, admissionsBy: AdmissionsBy): boolean {
+  const ranks = rankKeys(root.key, admissionsBy);
+  return (ranks.get(key) ?? Infinity) < (ranks.get(other) ?? Infinity);
+}
+
 /**
  * A lower rank is more senior. The rank is the time of the admission, but always exceeds the rank of the signer.
  * No key can therefore make itself more senior, or admit a key that is senior to it.

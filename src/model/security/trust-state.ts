@@ -1,7 +1,7 @@
 import { getOrCreate } from '../base/collections.js';
 import type { Labels } from '../placement/selectors.js';
 import { computeDigest } from './key-fingerprint.js';
-import { findOldestRoot, groupBySeniority } from './seniority.js';
+import { findOldestRoot, groupBySeniority, isSenior } from './seniority.js';
 import { hasKind, type RecordOf, type SignedRecord } from './signed-record.js';
 import { TokenTable } from './token-table.js';
 import type { ClusterRoot, StatementOf, TrustStatement } from './trust-statement-schemas.js';
@@ -105,6 +105,11 @@ export class TrustState {
 
   isEvicted(key: string): boolean {
     return this.#kept.has(key);
+  }
+
+  /** Whether a key is senior to the local key, and can therefore void an eviction that the local key signs. */
+  isSenior(key: string): boolean {
+    return this.root !== undefined && isSenior(key, this.#self, this.root, this.#admissionsBy);
   }
 
   /** Whether the key is trusted, or would be if there were no evictions. */

@@ -93,6 +93,10 @@ export class Admissions {
     return this.#keyring.trustStore.state.findKey(peer);
   }
 
+  isSenior(key: string): boolean {
+    return this.#keyring.trustStore.state.isSenior(key);
+  }
+
   isEvicted(key: string): boolean {
     return this.#keyring.trustStore.state.isEvicted(key);
   }

@@ -145,7 +145,11 @@ export class PeerRemoval {
     const isByFingerprint = reference === target.key;
     if (!isByFingerprint) checkNoRunningVoter(target, survey);
     const lastCopies = target.id ? findLastCopies(this.#engine.placement, target.id, target.name) : null;
-    const warnings = [lastCopies?.warning, this.#describeVoidRecords(target, survey)];
+    const warnings = [
+      lastCopies?.warning,
+      this.#describeVoidRecords(target, survey),
+      this.#describeSeniority(target),
+    ];
     await this.remove(target);
     warnings.push(await this.#replaceVoter(target, survey));
     const warning = warnings.filter((text) => text !== undefined).join('. Also, ');
@@ -159,6 +163,14 @@ export class PeerRemoval {
     return (
       `this peer is not in sync with ${formatPeerNames(unsynced)}. ` +
       `Any tokens, admissions and evictions by ${target.name} that this peer has not received are now void`
+    );
+  }
+
+  #describeSeniority({ key, name }: RemovalTarget): string | undefined {
+    if (key === undefined || !this.#dependencies.admissions?.isSenior(key)) return undefined;
+    return (
+      `the key of ${name} can undo this eviction through any member that has not received it, because it joined before this peer. ` +
+      'If that key was stolen, rebuild the cluster with new keys (docs/guides/security.md#rebuild-with-new-keys)'
     );
   }
 

@@ -11,7 +11,7 @@ afterEach(() => peers.close());
 
 const getKey = async (peer: Peer): Promise<string> => (await peer.status()).fingerprint ?? '';
 
-test('an evicted key cannot evict the honest peers through a peer that was offline', async () => {
+test('the evictions by an evicted junior key are void once its own eviction arrives', async () => {
   const ports = await findFreePorts(5);
   const withPort = (i: number): { port: number } => ({ port: ports[i] as number });
   let a = await peers.open('a', withPort(0));
@@ -44,4 +44,41 @@ test('an evicted key cannot evict the honest peers through a peer that was offli
   await eventually('the thief has no link', async () => !(await isLinked(offline, thief)));
   await a.set('after', 1, { acks: 4, timeoutMs: 20_000 });
   expect(await thief.get('after')).toBeUndefined();
+});
+
+test('a senior key undoes its eviction through a peer that was offline', async () => {
+  let thief = await peers.open('founder');
+  const evictor = await peers.openInvited('evictor', thief);
+  let informed = await peers.openInvited('informed', thief);
+  let offline = await peers.openInvited('off', thief);
+  await waitUntilLinked(thief, evictor, informed, offline);
+  const stolenKey = await getKey(thief);
+  await Promise.all([offline.close(), thief.close()]);
+  await evictor.removePeer(stolenKey, { evict: true });
+  const isTrusted = async (): Promise<boolean> =>
+    (await informed.getPeers()).some(({ fingerprint }) => fingerprint === stolenKey);
+  await eventually('the eviction has arrived', async () => !(await isTrusted()));
+  const keyOfEvictor = await getKey(evictor);
+  await Promise.all([evictor.close(), informed.close()]);
+
+  thief = await peers.open('founder');
+  await thief.removePeer(keyOfEvictor, { evict: true });
+  offline = await peers.open('off');
+  await thief.addPeer(offline.url);
+  await eventually('off has the rival eviction', () => peers.read(offline, 'trustStore').includes('evict'));
+  informed = await peers.open('informed');
+  await informed.addPeer(offline.url);
+  await eventually('the stolen key is trusted again', isTrusted);
+  await thief.set('forged', 1);
+  await eventually('the write of the thief has arrived', () => informed.has('forged'));
+});
+
+test('only the eviction of a senior key warns that it can be undone', async () => {
+  const founder = await peers.open('founder');
+  const middle = await peers.openInvited('middle', founder);
+  const junior = await peers.openInvited('junior', founder);
+  await waitUntilLinked(founder, middle, junior);
+  expect(await middle.removePeer('junior', { evict: true })).toBeNull();
+  const result = await middle.removePeer('founder', { evict: true });
+  expect(result?.warning).toMatch(/founder can undo this eviction.*rebuild the cluster with new keys/);
 });

@@ -244,7 +244,10 @@ describe('join', () => {
     await eventually('the peer knows all members', async () =>
       (await expectSuccess(third.cli('getPeers'))).includes('second'),
     );
-    expect((await third.cli('removePeer', 'second', '--evict')).stderr).toContain('cluster.secretFile');
+    const eviction = await third.cli('removePeer', 'second', '--evict', '--json');
+    expect(eviction.stderr).toContain('cluster.secretFile');
+    expect(eviction.stderr).toContain('can undo this eviction');
+    expect(JSON.parse(eviction.stdout)).toHaveProperty('warning', expect.stringContaining('with new keys'));
     await third.kill();
   }, 30_000);
 
