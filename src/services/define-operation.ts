@@ -3,12 +3,8 @@
  * Socket.IO events, the HTTP routes, OpenAPI, AsyncAPI and the reference docs derive from them.
  */
 import type { ZodType } from 'zod';
-import type { RumeurError } from '../model/base/errors.js';
-import type { BucketName } from '../model/base/ids.js';
 import { toQualifiedName } from '../model/placement/stored-names.js';
 import { DEFAULT_PAGE_ROWS } from '../contract/limits.js';
-import type { Access, Grant, Keys } from '../model/security/grant.js';
-import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
 import {
   accessesKeys,
   accessesLeader,
@@ -17,14 +13,10 @@ import {
   type Schemas,
 } from '../contract/operation.js';
 import { getBucket, type Options } from '../contract/shared-options.js';
-import type { Argument, InferOptions, OptionSet, ParseContext } from '../contract/parameter-builders.js';
-import type { CallerQuota } from './auth/caller-quota.js';
-import type { LocalOwner } from './ephemeral/local-owner.js';
-import type { CallerSession } from './sessions/session-request.js';
-import type { ServiceName, Services } from './services.js';
+import type { Argument, InferOptions, OptionSet } from '../contract/parameter-builders.js';
+import { executeCall, type Implementation, routeCall } from './call-stages.js';
+import type { ServiceName } from './services.js';
 import type { MaybePromise } from '../contract/maybe-promise.js';
-import type { RawWriteOp } from '../model/write-op.js';
-import type { WriteResult } from '../contract/types/rows.js';
 import type { OptionalFields } from '../contract/shared-arguments.js';
 import type {
   ArgsOf,
@@ -34,166 +26,15 @@ import type {
   ReplyOf,
   SiblingsReplyOf,
 } from '../contract/operations/operation-map.js';
+import type { Caller, CallRouter, FullCaller, Operation } from './caller.js';
 
-/** The identity of a caller, and its permissions and quotas. */
-export interface AuthContext {
-  readonly identity: Identity;
-  /**
-   * The id used to track the caller's usage of shared resources. It is the token id, the id of a JWT's
-   * subject, or one common id for all anonymous clients. Absent if the caller has no limits.
-   */
-  readonly callerId?: string | undefined;
-  /** Present only for a JWT: its write grants, under each of which it may store a limited amount. */
-  readonly subjectGrants?: readonly Grant[] | undefined;
-  /** Lets a transport delay a call that the quota would refuse. Absent if the caller has no limits. */
-  readonly quota?: Pick<CallerQuota, 'mayStart' | 'getDelayMs'> | undefined;
-  /** Returns whether the caller has this access. All permission checks go through this method. */
-  isAllowed(access: Access, bucket: string, keys: Keys): boolean;
-  /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
-  countRequest(): void;
-  /** Authorizes, runs and audits an operation. @throws `UNAUTHENTICATED`, `FORBIDDEN`, `RATE_LIMITED` */
-  perform(
-    operation: Operation,
-    caller: Caller<'consensus'>,
-    args: readonly unknown[],
-    options: Options,
-  ): MaybePromise<Reply>;
-  /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
-  watch(startWatch: () => () => void, since?: string): () => void;
-  /** Returns the error without any details that the caller is not allowed to see. */
-  redactError(error: RumeurError): RumeurError;
-}
-
-/**
- * The watches and subscriptions of one connection. `start`, `follow` and `subscribe` return the id to pass to
- * `stop`.
- */
-export interface Subscriptions {
-  /** @param since the cursor from a holder, if this peer does not serve the bucket */
-  start(bucket: string, prefix: string, raw: boolean, since?: string): string;
-  follow(bucket: string, prefix: string, since: string, raw: boolean): string;
-  subscribe(pattern: string, raw: boolean): string;
-  /** Stops a watch or subscription, and returns whether its id existed. */
-  stop(id: string): boolean;
-}
-
-/**
- * Carries the calls of one client connection to one holder. It closes with that connection or with the link,
- * which aborts the `disconnectSignal` of its calls at the holder.
- */
-export interface Channel {
-  readonly isClosed: boolean;
-  /**
-   * Runs an operation at the holder, and decodes the reply for `caller`. The values in `args` must be stored
-   * text, and `options.bucket` must be a stored name.
-   * @throws the holder's error; `PEER_UNREACHABLE` if the link closes first
-   */
-  call<R extends Reply>(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<R>;
-}
-
-/**
- * A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect.
- */
-export interface RoutedCall<R = Reply> {
-  /** A write is not repeated after its reply is lost. It fails with `OUTCOME_UNKNOWN`. */
-  readonly isWrite: boolean;
-  /**
-   * Set for a call that may wait for a long time, such as a long poll. Later calls neither follow it nor wait
-   * for it.
-   */
-  readonly isUnordered?: true;
-  /** Shortens the wait for a holder. */
-  readonly timeoutMs?: number | undefined;
-  /** Returns the size of the call in bytes. */
-  measure?(): number;
-  runLocal(): MaybePromise<R>;
-  runRemote(channel: Channel): Promise<R>;
-}
-
-/** The services that every route may use. */
-type RoutingService = 'engine' | 'placement' | 'sessions';
-
-/** Sends a call to the shards that it concerns, and combines their replies. */
-export type CallRouter<R> = (
-  operation: Operation<R>,
-  caller: Caller<RoutingService>,
-  args: readonly unknown[],
-  options: Options,
-  bucket: string,
-) => MaybePromise<R>;
-
-/** Routes calls to a copy that serves their bucket. See docs/internals/placement.md. */
-export interface Router {
-  /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
-  readonly route: <R extends Reply>(...call: Parameters<CallRouter<R>>) => MaybePromise<R>;
-  /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
-  run<R extends Reply>(
-    operation: Operation<R>,
-    caller: Caller,
-    args: readonly unknown[],
-    options: Options,
-  ): MaybePromise<R>;
-  /**
-   * Runs a call at this peer or at a holder, after the caller's earlier calls for the stored bucket have
-   * started. If a copy refuses it, the router tries another.
-   * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
-   */
-  submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
-}
-
-/** The client or program that calls a handler. `S` names the services that the receiving code may use. */
-export interface Caller<S extends ServiceName = never> extends ParseContext {
-  readonly services: Pick<Services, S>;
-  readonly router: Router;
-  readonly auth: AuthContext;
-  /** Present only if the caller has a connection. */
-  readonly watches?: Subscriptions;
-  /** Present only for the connection of a library client. */
-  readonly session?: CallerSession | undefined;
-  /** Cancels the call. Only calls to the embedded library have a signal. */
-  readonly signal?: AbortSignal | undefined;
-  /** Whether the reply of `get` may hold a large value as its stored bytes. */
-  readonly attachesValues?: boolean;
-  /** The maximum size of a page of entries, in bytes. Defaults to `MAX_PAGE_BYTES`. */
-  readonly maxPageBytes?: number;
-  /**
-   * Writes the ops as one commit. The write counts against the caller's limit on bytes in flight.
-   * @throws `OVERLOADED`
-   */
-  write(bucket: string, ops: readonly RawWriteOp[], options?: Options): Promise<WriteResult[]>;
-  /**
-   * Runs a write that cannot use the `write` method. Like `write`, it counts `bytes` against the caller's
-   * limit on bytes in flight.
-   */
-  trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T>;
-  /** Returns the owner of the caller's ephemeral keys. Present only if the caller has a lasting connection. */
-  getOwner?(): LocalOwner;
-  /** Returns a signal that is aborted when the client can no longer receive the reply. */
-  disconnectSignal?(): AbortSignal;
-}
-
-/** A caller as a transport builds it, with all services. */
-export type FullCaller = Caller<ServiceName>;
+export type * from './caller.js';
 
 /**
  * One operation may run another that uses other services. That is safe, because every caller derives from
  * `Dispatcher.defaultCaller`, and only its type is narrowed.
  */
 const widen = (caller: Caller): FullCaller => caller as FullCaller;
-
-export interface Operation<R = Reply> extends OperationSpec {
-  /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
-  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<R>;
-  /**
-   * Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves.
-   */
-  readonly execute: Operation<R>['run'];
-  /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
-  readonly isRouted: boolean;
-  /** Variants of this operation that use its `httpHandler`, or that return all pages as a `RowsReply`. */
-  readonly httpVariant?: Operation | undefined;
-  readonly ndjsonVariant?: Operation | undefined;
-}
 
 /** The type that an argument has after parsing. */
 type Parsed<A> = A extends Argument<infer T> ? T : never;
@@ -354,21 +195,6 @@ export function defineOperation<
   return buildOperation<Args, OptionDefinitions, HandlerReply<Name>, UsedService>(definition);
 }
 
-const findLeaderBucket = (consensus: Services['consensus'], { bucket }: Options): string | undefined =>
-  bucket ?? consensus.findDefaultName();
-
-/** Every call runs this. A callback for `map` would be allocated each time. */
-function parseArguments(
-  { args }: OperationSpec,
-  rawArgs: readonly unknown[],
-  caller: Caller,
-  options: Options,
-): unknown[] {
-  const parsed = new Array<unknown>(args.length);
-  for (let i = 0; i < args.length; i++) parsed[i] = args[i]?.parse(rawArgs[i], caller, options);
-  return parsed;
-}
-
 /** Like `defineOperation`, but also accepts an operation that is not in `OperationMap`. */
 export function buildOperation<
   const A extends readonly Argument[] = readonly [],
@@ -382,31 +208,13 @@ export function buildOperation<
   const hasBucket = needsLeader || usesKeys || spec.resource === 'rangeContent';
   const isRouted = hasBucket && !spec.isLocal;
   const bind = (handle: Handler<A, O, R, S>): Operation<R> => {
-    // The values that `execute` passes have the types that the definition declares.
+    // The parsed arguments have the types that the definition declares.
     const handleParsed = handle as unknown as Operation<R>['run'];
-    const handleForSubject: Operation<R>['run'] = (caller, args, options) => {
-      const { auth, services } = widen(caller);
-      const call = { auth, operation: spec, args, options };
-      return services.subjectStorage.run(call, () => handleParsed(caller, args, options));
-    };
-    const execute: Operation<R>['run'] = (caller, rawArgs, options) => {
-      const args = parseArguments(spec, rawArgs, caller, options);
-      const runHandler = caller.auth.subjectGrants && usesKeys ? handleForSubject : handleParsed;
-      const usesSession = options.session !== undefined && accessesKeys(spec);
-      if (!usesSession) return runHandler(caller, args, options);
-      const { sessions } = widen(caller).services;
-      return sessions.run(spec, caller, args, options, runHandler);
-    };
-    const run: Operation<R>['run'] = (narrowCaller, rawArgs, options) => {
-      const caller = widen(narrowCaller);
-      const { placement, consensus } = caller.services;
-      const bucket = needsLeader ? findLeaderBucket(consensus, options) : getBucket(options);
-      // The handler reports that there is no default leader bucket.
-      if (bucket === undefined) return execute(caller, rawArgs, options);
-      if (placement.isPlain(bucket)) return execute(caller, rawArgs, options);
-      if (route) return route(operation, caller, rawArgs, options, bucket);
-      return caller.router.route(operation, caller, rawArgs, options, bucket);
-    };
+    const implementation: Implementation<R> = { spec, needsLeader, usesKeys, route, handler: handleParsed };
+    const execute: Operation<R>['run'] = (caller, args, options) =>
+      executeCall(implementation, widen(caller), args, options);
+    const run: Operation<R>['run'] = (caller, args, options) =>
+      routeCall(implementation, operation, widen(caller), args, options);
     const operation: Operation<R> = { ...spec, isRouted, execute, run: isRouted ? run : execute };
     return operation;
   };

@@ -1,9 +1,6 @@
 /**
  * The single entry point to the operations, for Socket.IO, HTTP and the embedded library.
- *
- * The dispatcher validates the options, authorizes the caller, parses the arguments and runs the handler.
- * Arguments are parsed after authorization, so the peer encodes no values for an unauthorized caller. The
- * request metrics record the outcome of every step after validation, including a rejection by the authorizer.
+ * `call-stages.ts` has the stages of a call, in order.
  *
  * A transport must authenticate its client and build its caller from `defaultCaller`. It must replace at
  * least `auth`, because the default has all permissions. The transport then calls `auth.countRequest()`,
@@ -14,11 +11,10 @@
  * values and promises, and both exceptions and rejections.
  */
 import { RumeurError } from '../model/base/errors.js';
-import { describeType, type ValueLimits } from '../contract/json-validation.js';
+import type { ValueLimits } from '../contract/json-validation.js';
 import { WIRE_CODEC } from '../contract/value-codec.js';
-import { createUsageError, type Reply, type Signature } from '../contract/operation.js';
-import { OPTIONS, type Options } from '../contract/shared-options.js';
-import { checkOption } from '../contract/parameter-builders.js';
+import type { Reply } from '../contract/operation.js';
+import { dispatchCall, validateOptions } from './call-stages.js';
 import { didYouMean, quote } from '../contract/did-you-mean.js';
 import { ALLOW_ALL } from './auth/allow-all.js';
 import { AUTH_OPERATIONS } from './auth/operations.js';
@@ -28,7 +24,7 @@ import { CONSENSUS_OPERATIONS } from './consensus/operations.js';
 import { DIAGNOSTICS_OPERATIONS } from './diagnostics/operations.js';
 import { EPHEMERAL_OPERATIONS } from './ephemeral/operations.js';
 import { KV_OPERATIONS } from './kv/operations.js';
-import { Meter } from './meter.js';
+import type { Meter } from './meter.js';
 import type { FullCaller, Operation } from './define-operation.js';
 import { createLocalRouter } from './placement/local-router.js';
 import { PLACEMENT_OPERATIONS } from './placement/operations.js';
@@ -46,7 +42,7 @@ export { findStart, openFeed, resolveStreamBucket } from './watch/routed-streams
 export { ConnectionWatches, type WatchListener } from './watch/connection-watches.js';
 export { HeldCalls } from './held-calls.js';
 export { ConnectionSession } from './sessions/connection-session.js';
-export { CONNECTION_SESSION } from './sessions/session-request.js';
+export { validateOptions };
 export type { LocalOwner } from './ephemeral/local-owner.js';
 export type { Services } from './services.js';
 export type { Caller, FullCaller, Operation, AuthContext, RowsReply } from './define-operation.js';
@@ -84,33 +80,9 @@ export function findOperation(name: unknown): Operation {
   });
 }
 
-const NO_OPTIONS: Options = Object.freeze({});
-
-/**
- * Validates the options of a call and returns the same object. An option that is `undefined` counts as
- * absent. Every operation accepts `session`, so that a client need not know which ones use it.
- * @param signal the caller's abort signal. The options may contain this exact object as `signal`.
- * @throws `ARGUMENT_INVALID`
- */
-export function validateOptions(signature: Signature, rawOptions: unknown, signal?: AbortSignal): Options {
-  if (rawOptions === undefined) return NO_OPTIONS;
-  if (typeof rawOptions !== 'object' || rawOptions === null || Array.isArray(rawOptions)) {
-    const hint = 'only an options object may follow the arguments';
-    throw createUsageError(signature, `got ${describeType(rawOptions)} instead of an options object`, hint);
-  }
-  for (const name in rawOptions) {
-    const value = (rawOptions as Record<string, unknown>)[name];
-    if (value === undefined) continue;
-    if (name === 'signal' && value === signal) continue;
-    const declared = name === 'session' ? OPTIONS : signature.options;
-    checkOption(declared, name, value, (problem, hint) => createUsageError(signature, problem, hint));
-  }
-  return rawOptions;
-}
-
 export class Dispatcher {
   /** Measures the requests of network clients. */
-  readonly meter = new Meter();
+  readonly meter: Meter = {};
   /** A caller with all permissions and no quotas. Transports copy it and override fields. */
   readonly defaultCaller: FullCaller;
 
@@ -136,8 +108,7 @@ export class Dispatcher {
     args: readonly unknown[],
     rawOptions?: unknown,
   ): MaybePromise<Reply> {
-    const options = validateOptions(operation, rawOptions);
-    return this.meter.run(operation.name, () => caller.auth.perform(operation, caller, args, options));
+    return dispatchCall(this.meter, operation, caller, args, rawOptions);
   }
 
   /**

@@ -6,15 +6,9 @@ type Outcome = 'ok' | ErrorCode;
 /** Receives the outcome and duration of each operation that a network client requested. */
 export type OperationObserver = (operation: string, outcome: Outcome, seconds: number) => void;
 
-/** Measures operations. It does nothing until an observer is set. */
-export class Meter {
-  observer: OperationObserver | undefined;
-
-  run<T>(operation: string, action: () => MaybePromise<T>): MaybePromise<T> {
-    const { observer } = this;
-    if (!observer) return action();
-    return timed(action, (outcome, seconds) => observer(operation, outcome, seconds));
-  }
+/** Operations are measured only once an observer is set. */
+export interface Meter {
+  observer?: OperationObserver;
 }
 
 /** Runs `action`, and passes its outcome and duration to `report` when it completes. */

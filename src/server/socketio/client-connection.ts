@@ -8,7 +8,6 @@ import {
   findOperation,
   type AuthContext,
   type LocalOwner,
-  CONNECTION_SESSION,
   ConnectionSession,
   ConnectionWatches,
   type Operation,
@@ -37,7 +36,7 @@ import {
 } from '../../contract/client-handshake.js';
 import { CLUSTER_HANDSHAKE, NOT_STARTED, PROBE_EVENT } from '../../contract/cluster-handshake.js';
 import { STORED_CODEC, type ValueCodec, WIRE_CODEC } from '../../contract/value-codec.js';
-import { type Reply, usesSession } from '../../contract/operation.js';
+import type { Reply } from '../../contract/operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { type ClusterClients, consumeReplayCondition, RequestExpiry } from './cluster-clients.js';
 import type { ConnectionLimiter } from './connection-limiter.js';
@@ -277,7 +276,7 @@ export class ClientConnection implements FullCaller {
         this.expiry.consume(options);
         operation = consumeReplayCondition(this.services.placement, operation, options);
       }
-      const session = usesSession(operation) ? this.#addSession(options) : undefined;
+      const session = this.session?.covers(operation, options) ? this.session : undefined;
       const respond = (body: Reply): void => {
         if (!ack) return;
         const sent = session?.recordReply(body) ?? this.#shortenToken(body);
@@ -319,17 +318,6 @@ export class ClientConnection implements FullCaller {
       this.#outbox.terminate();
       return undefined;
     }
-  }
-
-  /** Sets the option `session` of a plain client's call, and then returns the session. */
-  #addSession(rawOptions: unknown): ConnectionSession | undefined {
-    if (!this.session) return undefined;
-    if (typeof rawOptions !== 'object' || rawOptions === null) return undefined;
-    // The call belongs to an explicit session.
-    if ('session' in rawOptions) return undefined;
-    const options = rawOptions as Record<string, unknown>;
-    options['session'] = CONNECTION_SESSION;
-    return this.session;
   }
 
   #probe(listsPeers: boolean, ack: Ack | undefined): void {

@@ -10,7 +10,6 @@ export const ALLOW_ALL: AuthContext = {
   identity: { name: null, grants: ['admin *:*'], expiresAt: null },
   isAllowed: () => true,
   countRequest: () => undefined,
-  perform: (operation, caller, args, options) => operation.run(caller, args, options),
   watch: (startWatch) => startWatch(),
   redactError: (error) => error,
 };

@@ -2,14 +2,11 @@ import { type ErrorCode, RumeurError } from '../../model/base/errors.js';
 import { scopeToCaller } from '../../model/idempotency-record-keys.js';
 import { toUserName } from '../../model/placement/stored-names.js';
 import { type Access, covers, type Grant, type Keys, SOME_KEY } from '../../model/security/grant.js';
-import { timed } from '../meter.js';
 import type { Identity } from '../../contract/schemas/lock-and-admin-replies.js';
-import type { Reply } from '../../contract/operation.js';
-import type { Caller, Operation, AuthContext } from '../define-operation.js';
+import type { Operation, AuthContext } from '../define-operation.js';
 import type { Options } from '../../contract/shared-options.js';
 import { canReadCluster } from './allow-all.js';
 import type { Services } from '../services.js';
-import type { MaybePromise } from '../../contract/maybe-promise.js';
 import { ANONYMOUS_CALLER, type QuotaResource } from './caller-quota.js';
 import { countItems, findEndUserRefusal, limitTimeout } from './end-user-rules.js';
 import type { AuditLog, AuditEvent, AuditCategory } from './audit-log.js';
@@ -57,6 +54,7 @@ const ELLIPSIS = '...';
  * the audit log.
  */
 export class Authorizer implements AuthContext {
+  readonly authorizer = this;
   readonly principal: Principal;
   readonly address: string;
   readonly subjectGrants: readonly Grant[] | undefined;
@@ -142,60 +140,46 @@ export class Authorizer implements AuthContext {
     );
   }
 
-  perform(
-    operation: Operation,
-    caller: Caller<'consensus'>,
+  /** Charges and checks a call that is about to run. @throws the errors of `check` */
+  authorize(
+    request: AccessRequest,
     args: readonly unknown[],
-    options: Options,
-  ): MaybePromise<Reply> {
-    const request = { operation, subject: args[0], options };
+    services: Pick<Services, 'consensus'>,
+  ): readonly Permission[] {
+    const { operation } = request;
     const { jwt, quota } = this.principal;
     // `countRequest` has charged the first item.
     if (jwt) quota?.chargeOperations(countItems(operation.name, args) - 1);
-    const permissions = this.check(request, caller.services);
+    const permissions = this.check(request, services);
     this.hasPerformed = true;
-    const scopedOptions = this.#scopeIdempotencyKey(jwt ? limitTimeout(options) : options);
-    const runHandler = (): MaybePromise<Reply> => operation.run(caller, args, scopedOptions);
-    const run = (): MaybePromise<Reply> => this.#countPending(operation, runHandler);
-    if (!this.#audit.isEnabled(AUDIT_CATEGORIES[operation.access])) return run();
-    return timed(run, (outcome) => {
-      let event = toAuditEvent(request, permissions);
-      const hasSucceeded = outcome === 'ok';
-      // In a failed call, the argument may be a secret that was pasted by mistake.
-      const mayBeSecret = !hasSucceeded || operation.args[0]?.secret;
-      if (operation.access === 'admin' && !mayBeSecret) {
-        const { grants, ttlMs, evict, dryRun } = options;
-        event = { ...event, subject: request.subject, grants, ttlMs, evict, dryRun };
-      }
-      const isForced = hasSucceeded && operation.alwaysAudited;
-      this.record(AUDIT_CATEGORIES[operation.access], event, outcome, isForced);
-    });
+    return permissions;
   }
 
-  /**
-   * Runs an operation and counts it against the `pendingRequests` limit until it ends, even if its client has
-   * disconnected.
-   * @throws `RATE_LIMITED`
-   */
-  #countPending(
-    { name, ignoresPendingLimit }: Operation,
-    run: () => MaybePromise<Reply>,
-  ): MaybePromise<Reply> {
-    const { quota } = this.principal;
-    if (!quota || ignoresPendingLimit) return run();
-    const rejection = quota.acquire('pendingRequests', 1);
-    if (rejection) throw this.reject({ act: name }, rejection);
-    const release = (): void => quota.release('pendingRequests', 1);
-    let reply: MaybePromise<Reply>;
-    try {
-      reply = run();
-    } catch (error) {
-      release();
-      throw error;
+  isAudited({ access }: Operation): boolean {
+    return this.#audit.isEnabled(AUDIT_CATEGORIES[access]);
+  }
+
+  auditCall(
+    request: AccessRequest & { operation: Operation },
+    permissions: readonly Permission[],
+    outcome: string,
+  ): void {
+    const { operation, subject, options } = request;
+    let event = toAuditEvent(request, permissions);
+    const hasSucceeded = outcome === 'ok';
+    // In a failed call, the argument may be a secret that was pasted by mistake.
+    const mayBeSecret = !hasSucceeded || operation.args[0]?.secret;
+    if (operation.access === 'admin' && !mayBeSecret) {
+      const { grants, ttlMs, evict, dryRun } = options;
+      event = { ...event, subject, grants, ttlMs, evict, dryRun };
     }
-    if (reply instanceof Promise) reply.then(release, release);
-    else release();
-    return reply;
+    const isForced = hasSucceeded && operation.alwaysAudited;
+    this.record(AUDIT_CATEGORIES[operation.access], event, outcome, isForced);
+  }
+
+  /** Returns the options with which an authorized call runs. */
+  restrictOptions(options: Options): Options {
+    return this.#scopeIdempotencyKey(this.principal.jwt ? limitTimeout(options) : options);
   }
 
   /**

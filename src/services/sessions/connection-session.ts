@@ -1,5 +1,5 @@
 import type { SessionUpdate } from '../../contract/client-handshake.js';
-import type { Reply } from '../../contract/operation.js';
+import { type OperationSpec, type Reply, usesSession } from '../../contract/operation.js';
 import {
   formatWithin,
   MAX_WIRE_TOKEN_LENGTH,
@@ -59,6 +59,12 @@ export class ConnectionSession implements CallerSession {
   #forget(token: string): void {
     this.#state.remove(parseSession(token).rows.values());
     this.#requests.clear();
+  }
+
+  covers(operation: OperationSpec, options: unknown): boolean {
+    if (typeof options !== 'object' || options === null) return false;
+    // A call with this option belongs to an explicit session.
+    return !('session' in options) && usesSession(operation);
   }
 
   getRequest(bucket: string): SessionRequest {

@@ -1,4 +1,5 @@
 /** The option `session` inside a peer and between peers: a token, with a prefix if it is a plain client's. */
+import type { OperationSpec } from '../../contract/operation.js';
 import { getBucket, type Options } from '../../contract/shared-options.js';
 import { has } from '../../model/base/intervals.js';
 import { parseSession, type Session, type SessionRow } from '../../model/base/session-token.js';
@@ -13,6 +14,8 @@ export const CONNECTION_SESSION = 'connection';
 
 /** The session of a plain client's connection, as a call uses it. */
 export interface CallerSession {
+  /** Whether a client's call belongs to this session. The options need not be valid. */
+  covers(operation: OperationSpec, options: unknown): boolean;
   /** Returns what a call in a stored bucket must wait for. */
   getRequest(bucket: string): SessionRequest;
   /** Adds the writes that a call has made or read. */

@@ -113,27 +113,18 @@ export class SessionService implements EngineListener {
    * Runs the handler of an operation that accesses keys, in the session that `options.session` names.
    * @throws `SESSION_INVALID`, `SESSION_BEHIND`, `BUCKET_UNKNOWN`; the handler has not run in these cases
    */
-  run<C extends SessionCaller, R extends Reply>(
+  run<R extends Reply>(
     operation: OperationSpec,
-    caller: C,
+    caller: SessionCaller,
     args: readonly unknown[],
     options: Options,
-    handle: (caller: C, args: readonly unknown[], options: Options) => MaybePromise<R>,
+    handle: () => MaybePromise<R>,
   ): MaybePromise<R> {
     const callerSession = findCallerSession(caller, options);
     const request = callerSession?.getRequest(getBucket(options)) ?? this.#parse(options.session);
     const isRecognized = this.#recognizes(request.session);
     const bucket = this.#engine.bucket(getBucket(options));
-    const call: SessionCall<R> = {
-      operation,
-      args,
-      options,
-      caller,
-      callerSession,
-      request,
-      bucket,
-      handle: () => handle(caller, args, options),
-    };
+    const call: SessionCall<R> = { operation, args, options, caller, callerSession, request, bucket, handle };
     // A stale read gives up the guarantees, and a linearizable read has its own barrier.
     if (options.consistency !== undefined) return this.#execute(call);
     // A call must not overtake a waiting one.

@@ -47,7 +47,7 @@ export async function sendStep(
     runLocal: () =>
       options.session === undefined
         ? proposeStep(caller, args, options)
-        : sessions.run(TRANSACTION_STEP, caller, args, options, proposeStep),
+        : sessions.run(TRANSACTION_STEP, caller, args, options, () => proposeStep(caller, args, options)),
     runRemote: async (channel) => {
       const reply = await channel.call(caller, TRANSACTION_STEP.name, args, options);
       return { ...reply, value: RESPONSE.parse(reply.value) };

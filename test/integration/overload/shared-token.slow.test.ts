@@ -1,27 +1,28 @@
 /** A burst waits. It costs neither its client nor another with the same token a connection, a lock or a stream. */
-import { expect, jest, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 import { connect } from '../../../src/client/connect.js';
 import type { ConfigInput, Peer } from '../../../src/index.js';
-import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
-import { SecurePeers } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
 import { call, connect as connectSocket } from '../../tools/socket-client.js';
 
 const timeoutMs = 60_000;
 jest.setTimeout(timeoutMs);
-const track = closeAfterEach();
+const fixture = new PeerFixture(SECURE);
+afterEach(() => fixture.close());
 
 const repeatAtOnce = <T>(length: number, start: (index: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, index) => start(index)));
 
 async function shareToken(peer: Peer) {
   const { token } = await peer.createToken('app', { grants: ['read,write *:*'] });
-  const open = async () => track(await connect({ endpoints: [peer.url], discover: false, token, timeoutMs }));
+  const open = async () =>
+    fixture.track(await connect({ endpoints: [peer.url], discover: false, token, timeoutMs }));
   return { token, open };
 }
 
 async function start(limits: NonNullable<ConfigInput['limits']> = {}) {
-  const peer = await track(new SecurePeers()).open('a', { limits });
+  const peer = await fixture.open('a', { limits });
   await peer.createBucket('led', { policy: 'leader', voters: 1 });
   await eventuallyPasses('the bucket has a leader', () => peer.set('probe', 1, { bucket: 'led' }));
   return { peer, ...(await shareToken(peer)) };
@@ -73,9 +74,8 @@ test('large replies do not end a subscription of their connection', async () => 
 });
 
 test('large writes of many clients wait for room in the forwarding peer', async () => {
-  const peers = track(new SecurePeers());
-  const holder = await peers.open('holder', { labels: { site: 'a' } });
-  const front = await peers.openInvited('front', holder);
+  const holder = await fixture.open('holder', { labels: { site: 'a' } });
+  const front = await fixture.openInvited('front', holder);
   await holder.createBucket('pages', { on: ['site=a'], shards: 2, replicas: 1 });
   const write = (index: number) => front.set(`key${index}`, 1, { bucket: 'pages' });
   await eventuallyPasses('the shards accept writes', () => repeatAtOnce(8, write));

@@ -1,0 +1,172 @@
+/**
+ * The stages of a call at a peer, from top to bottom. Each function ends by calling the next one.
+ *
+ * 1. `dispatchCall` validates the options, selects the session, and measures the rest.
+ * 2. `authorizeCall` checks the grants, and audits the outcome.
+ * 3. `countCall` counts the call against the caller's pending requests.
+ * 4. `routeCall`, which is `Operation.run`, finds the copies of the bucket. The embedded library starts here.
+ * 5. `executeCall`, which is `Operation.execute`, parses the arguments and waits for the session. A call that
+ *    another peer has forwarded starts here.
+ * 6. `handleCall` applies the storage cap of a JWT, and runs the handler.
+ *
+ * Before that, the transport has applied the rate limit and its back-pressure. A stage stays synchronous unless it
+ * must wait, so that a read from memory needs no promise.
+ */
+import { describeType } from '../contract/json-validation.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
+import { createUsageError, type OperationSpec, type Reply, type Signature } from '../contract/operation.js';
+import { checkOption } from '../contract/parameter-builders.js';
+import { getBucket, OPTIONS, type Options } from '../contract/shared-options.js';
+import type { CallAuthorizer, Caller, CallRouter, FullCaller, Operation } from './caller.js';
+import { type Meter, timed } from './meter.js';
+import { CONNECTION_SESSION } from './sessions/session-request.js';
+
+/** What the last three stages need from the definition of an operation. */
+export interface Implementation<R> {
+  readonly spec: OperationSpec;
+  readonly needsLeader: boolean;
+  readonly usesKeys: boolean;
+  readonly route: CallRouter<R> | undefined;
+  /** Receives parsed arguments. */
+  readonly handler: Operation<R>['run'];
+}
+
+export function dispatchCall(
+  { observer }: Meter,
+  operation: Operation,
+  caller: FullCaller,
+  args: readonly unknown[],
+  rawOptions: unknown,
+): MaybePromise<Reply> {
+  let options = validateOptions(operation, rawOptions);
+  if (caller.session?.covers(operation, rawOptions)) options = { session: CONNECTION_SESSION, ...options };
+  if (!observer) return authorizeCall(operation, caller, args, options);
+  return timed(
+    () => authorizeCall(operation, caller, args, options),
+    (outcome, seconds) => observer(operation.name, outcome, seconds),
+  );
+}
+
+/** The arguments are not parsed yet, so the peer encodes no values for an unauthorized caller. */
+function authorizeCall(
+  operation: Operation,
+  caller: FullCaller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<Reply> {
+  const { authorizer } = caller.auth;
+  if (!authorizer) return operation.run(caller, args, options);
+  const request = { operation, subject: args[0], options };
+  const permissions = authorizer.authorize(request, args, caller.services);
+  const restricted = authorizer.restrictOptions(options);
+  if (!authorizer.isAudited(operation)) return countCall(authorizer, operation, caller, args, restricted);
+  return timed(
+    () => countCall(authorizer, operation, caller, args, restricted),
+    (outcome) => authorizer.auditCall(request, permissions, outcome),
+  );
+}
+
+/** The call counts until it ends, even if its client has disconnected. @throws `RATE_LIMITED` */
+function countCall(
+  authorizer: CallAuthorizer,
+  operation: Operation,
+  caller: FullCaller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<Reply> {
+  const { quota } = caller.auth;
+  if (!quota || operation.ignoresPendingLimit) return operation.run(caller, args, options);
+  const rejection = quota.acquire('pendingRequests', 1);
+  if (rejection) throw authorizer.reject({ act: operation.name }, rejection);
+  const release = (): void => quota.release('pendingRequests', 1);
+  let reply: MaybePromise<Reply>;
+  try {
+    reply = operation.run(caller, args, options);
+  } catch (error) {
+    release();
+    throw error;
+  }
+  if (reply instanceof Promise) reply.then(release, release);
+  else release();
+  return reply;
+}
+
+/** A router continues with `Operation.execute` for each shard, at this peer or at a holder. */
+export function routeCall<R extends Reply>(
+  implementation: Implementation<R>,
+  operation: Operation<R>,
+  caller: FullCaller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<R> {
+  const { needsLeader, route } = implementation;
+  const { placement, consensus } = caller.services;
+  const bucket = needsLeader ? (options.bucket ?? consensus.findDefaultName()) : getBucket(options);
+  // The handler reports that there is no default leader bucket.
+  if (bucket === undefined) return executeCall(implementation, caller, args, options);
+  if (placement.isPlain(bucket)) return executeCall(implementation, caller, args, options);
+  if (route) return route(operation, caller, args, options, bucket);
+  return caller.router.route(operation, caller, args, options, bucket);
+}
+
+/** The session service also adds what the handler has read or written to the session. */
+export function executeCall<R extends Reply>(
+  implementation: Implementation<R>,
+  caller: FullCaller,
+  rawArgs: readonly unknown[],
+  options: Options,
+): MaybePromise<R> {
+  const { spec, usesKeys } = implementation;
+  const args = parseArguments(spec, rawArgs, caller, options);
+  if (options.session === undefined || !usesKeys) return handleCall(implementation, caller, args, options);
+  const handle = (): MaybePromise<R> => handleCall(implementation, caller, args, options);
+  return caller.services.sessions.run(spec, caller, args, options, handle);
+}
+
+function handleCall<R extends Reply>(
+  { spec, usesKeys, handler }: Implementation<R>,
+  caller: FullCaller,
+  args: readonly unknown[],
+  options: Options,
+): MaybePromise<R> {
+  const { auth, services } = caller;
+  if (!auth.subjectGrants || !usesKeys) return handler(caller, args, options);
+  const call = { auth, operation: spec, args, options };
+  return services.subjectStorage.run(call, () => handler(caller, args, options));
+}
+
+const NO_OPTIONS: Options = Object.freeze({});
+
+/**
+ * Validates the options of a call and returns the same object. An option that is `undefined` counts as
+ * absent. Every operation accepts `session`, so that a client need not know which ones use it.
+ * @param signal the caller's abort signal. The options may contain this exact object as `signal`.
+ * @throws `ARGUMENT_INVALID`
+ */
+export function validateOptions(signature: Signature, rawOptions: unknown, signal?: AbortSignal): Options {
+  if (rawOptions === undefined) return NO_OPTIONS;
+  if (typeof rawOptions !== 'object' || rawOptions === null || Array.isArray(rawOptions)) {
+    const hint = 'only an options object may follow the arguments';
+    throw createUsageError(signature, `got ${describeType(rawOptions)} instead of an options object`, hint);
+  }
+  for (const name in rawOptions) {
+    const value = (rawOptions as Record<string, unknown>)[name];
+    if (value === undefined) continue;
+    if (name === 'signal' && value === signal) continue;
+    const declared = name === 'session' ? OPTIONS : signature.options;
+    checkOption(declared, name, value, (problem, hint) => createUsageError(signature, problem, hint));
+  }
+  return rawOptions;
+}
+
+/** Every call runs this. A callback for `map` would be allocated each time. */
+function parseArguments(
+  { args }: OperationSpec,
+  rawArgs: readonly unknown[],
+  caller: Caller,
+  options: Options,
+): unknown[] {
+  const parsed = new Array<unknown>(args.length);
+  for (let i = 0; i < args.length; i++) parsed[i] = args[i]?.parse(rawArgs[i], caller, options);
+  return parsed;
+}

@@ -1,0 +1,178 @@
+/** The parties of a call: its caller, its router and its operation. */
+import type { AccessRequest, Permission } from './auth/required-permissions.js';
+import type { RumeurError } from '../model/base/errors.js';
+import type { BucketName } from '../model/base/ids.js';
+import type { Access, Grant, Keys } from '../model/security/grant.js';
+import type { Identity } from '../contract/schemas/lock-and-admin-replies.js';
+import type { OperationSpec, Reply } from '../contract/operation.js';
+import type { Options } from '../contract/shared-options.js';
+import type { ParseContext } from '../contract/parameter-builders.js';
+import type { CallerQuota } from './auth/caller-quota.js';
+import type { LocalOwner } from './ephemeral/local-owner.js';
+import type { CallerSession } from './sessions/session-request.js';
+import type { ServiceName, Services } from './services.js';
+import type { MaybePromise } from '../contract/maybe-promise.js';
+import type { RawWriteOp } from '../model/write-op.js';
+import type { WriteResult } from '../contract/types/rows.js';
+
+/** The part of `Authorizer` that the stages of a call use. */
+export interface CallAuthorizer {
+  authorize(request: AccessRequest, args: readonly unknown[], services: Services): readonly Permission[];
+  restrictOptions(options: Options): Options;
+  isAudited(operation: Operation): boolean;
+  auditCall(
+    request: AccessRequest & { operation: Operation },
+    permissions: readonly Permission[],
+    outcome: string,
+  ): void;
+  reject(event: { act: string }, rejection: RumeurError): RumeurError;
+}
+
+/** The identity of a caller, and its permissions and quotas. */
+export interface AuthContext {
+  readonly identity: Identity;
+  /**
+   * The id used to track the caller's usage of shared resources. It is the token id, the id of a JWT's
+   * subject, or one common id for all anonymous clients. Absent if the caller has no limits.
+   */
+  readonly callerId?: string | undefined;
+  /** Present only for a JWT: its write grants, under each of which it may store a limited amount. */
+  readonly subjectGrants?: readonly Grant[] | undefined;
+  /** Checks and audits each call. Absent if the caller may do everything. */
+  readonly authorizer?: CallAuthorizer;
+  /** Absent if the caller has no limits. */
+  readonly quota?: CallerQuota | undefined;
+  /** Returns whether the caller has this access. All permission checks go through this method. */
+  isAllowed(access: Access, bucket: string, keys: Keys): boolean;
+  /** Counts one request against the rate limit. @throws `RATE_LIMITED` */
+  countRequest(): void;
+  /** Starts a watch within the caller's quota, and returns its stop function. @throws `RATE_LIMITED` */
+  watch(startWatch: () => () => void, since?: string): () => void;
+  /** Returns the error without any details that the caller is not allowed to see. */
+  redactError(error: RumeurError): RumeurError;
+}
+
+/**
+ * The watches and subscriptions of one connection. `start`, `follow` and `subscribe` return the id to pass to
+ * `stop`.
+ */
+export interface Subscriptions {
+  /** @param since the cursor from a holder, if this peer does not serve the bucket */
+  start(bucket: string, prefix: string, raw: boolean, since?: string): string;
+  follow(bucket: string, prefix: string, since: string, raw: boolean): string;
+  subscribe(pattern: string, raw: boolean): string;
+  /** Stops a watch or subscription, and returns whether its id existed. */
+  stop(id: string): boolean;
+}
+
+/**
+ * Carries the calls of one client connection to one holder. It closes with that connection or with the link,
+ * which aborts the `disconnectSignal` of its calls at the holder.
+ */
+export interface Channel {
+  readonly isClosed: boolean;
+  /**
+   * Runs an operation at the holder, and decodes the reply for `caller`. The values in `args` must be stored
+   * text, and `options.bucket` must be a stored name.
+   * @throws the holder's error; `PEER_UNREACHABLE` if the link closes first
+   */
+  call<R extends Reply>(caller: Caller, name: string, args: readonly unknown[], options: Options): Promise<R>;
+}
+
+/**
+ * A call that can run at any serving copy. A method that fails with `BUCKET_UNAVAILABLE` must have no effect.
+ */
+export interface RoutedCall<R = Reply> {
+  /** A write is not repeated after its reply is lost. It fails with `OUTCOME_UNKNOWN`. */
+  readonly isWrite: boolean;
+  /**
+   * Set for a call that may wait for a long time, such as a long poll. Later calls neither follow it nor wait
+   * for it.
+   */
+  readonly isUnordered?: true;
+  /** Shortens the wait for a holder. */
+  readonly timeoutMs?: number | undefined;
+  /** Returns the size of the call in bytes. */
+  measure?(): number;
+  runLocal(): MaybePromise<R>;
+  runRemote(channel: Channel): Promise<R>;
+}
+
+/** The services that every route may use. */
+type RoutingService = 'engine' | 'placement' | 'sessions';
+
+/** Sends a call to the shards that it concerns, and combines their replies. */
+export type CallRouter<R> = (
+  operation: Operation<R>,
+  caller: Caller<RoutingService>,
+  args: readonly unknown[],
+  options: Options,
+  bucket: string,
+) => MaybePromise<R>;
+
+/** Routes calls to a copy that serves their bucket. See docs/internals/placement.md. */
+export interface Router {
+  /** Runs an authorized call. @param bucket the user's name of a bucket that is not plain */
+  readonly route: <R extends Reply>(...call: Parameters<CallRouter<R>>) => MaybePromise<R>;
+  /** Runs an authorized call on one shard or unsharded bucket. `options.bucket` is its stored name. */
+  run<R extends Reply>(
+    operation: Operation<R>,
+    caller: Caller,
+    args: readonly unknown[],
+    options: Options,
+  ): MaybePromise<R>;
+  /**
+   * Runs a call at this peer or at a holder, after the caller's earlier calls for the stored bucket have
+   * started. If a copy refuses it, the router tries another.
+   * @throws `BUCKET_UNAVAILABLE`, `OUTCOME_UNKNOWN`, `OVERLOADED`, and the errors of the call
+   */
+  submit<R extends Reply>(caller: Caller, stored: BucketName, call: RoutedCall<R>): MaybePromise<R>;
+}
+
+/** The client or program that calls a handler. `S` names the services that the receiving code may use. */
+export interface Caller<S extends ServiceName = never> extends ParseContext {
+  readonly services: Pick<Services, S>;
+  readonly router: Router;
+  readonly auth: AuthContext;
+  /** Present only if the caller has a connection. */
+  readonly watches?: Subscriptions;
+  /** Present only for the connection of a library client. */
+  readonly session?: CallerSession | undefined;
+  /** Cancels the call. Only calls to the embedded library have a signal. */
+  readonly signal?: AbortSignal | undefined;
+  /** Whether the reply of `get` may hold a large value as its stored bytes. */
+  readonly attachesValues?: boolean;
+  /** The maximum size of a page of entries, in bytes. Defaults to `MAX_PAGE_BYTES`. */
+  readonly maxPageBytes?: number;
+  /**
+   * Writes the ops as one commit. The write counts against the caller's limit on bytes in flight.
+   * @throws `OVERLOADED`
+   */
+  write(bucket: string, ops: readonly RawWriteOp[], options?: Options): Promise<WriteResult[]>;
+  /**
+   * Runs a write that cannot use the `write` method. Like `write`, it counts `bytes` against the caller's
+   * limit on bytes in flight.
+   */
+  trackWrite<T>(bytes: number, write: () => Promise<T>): Promise<T>;
+  /** Returns the owner of the caller's ephemeral keys. Present only if the caller has a lasting connection. */
+  getOwner?(): LocalOwner;
+  /** Returns a signal that is aborted when the client can no longer receive the reply. */
+  disconnectSignal?(): AbortSignal;
+}
+
+/** A caller as a transport builds it, with all services. */
+export type FullCaller = Caller<ServiceName>;
+
+export interface Operation<R = Reply> extends OperationSpec {
+  /** Routes the call by the user's bucket name, and executes it. The options must be valid. */
+  readonly run: (caller: Caller, args: readonly unknown[], options: Options) => MaybePromise<R>;
+  /**
+   * Parses the arguments and calls the handler. `options.bucket` must be a stored name that this peer serves.
+   */
+  readonly execute: Operation<R>['run'];
+  /** Whether the resource belongs to one bucket, so that any holder of that bucket can execute the call. */
+  readonly isRouted: boolean;
+  /** Variants of this operation that use its `httpHandler`, or that return all pages as a `RowsReply`. */
+  readonly httpVariant?: Operation | undefined;
+  readonly ndjsonVariant?: Operation | undefined;
+}
