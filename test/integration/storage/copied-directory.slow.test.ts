@@ -3,14 +3,15 @@ import { join } from 'node:path';
 import { expect, jest, test } from '@jest/globals';
 import { closeAfterEach } from '../../tools/close-after-each.js';
 import { eventuallyPasses } from '../../tools/eventually.js';
-import { SecurePeers, waitUntilLinked } from '../../tools/secure-peers.js';
+import { PeerFixture, SECURE } from '../../tools/peer-fixture.js';
+import { waitUntilLinked } from '../../tools/wait-until-linked.js';
 
 jest.setTimeout(60_000);
 const track = closeAfterEach();
 
 /** The copy knows `production` as a stored address, as its inviter, as a voter and as a holder. */
 async function copyDirectory() {
-  const peers = track(new SecurePeers());
+  const peers = track(new PeerFixture(SECURE));
   const production = await peers.open('production', { labels: { site: 'hq' } });
   await production.createBucket('locks', { policy: 'leader', voters: 1 });
   await production.createBucket('placed', { on: ['site=hq'] });

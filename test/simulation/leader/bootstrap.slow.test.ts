@@ -69,6 +69,16 @@ test('the status names an unreachable seed, and removing that seed ends the wait
   expect(getRaftGroup(peer).role).toBe('leader');
 });
 
+test('a config needs voters only while all seeds answer, and are too few to vote', () => {
+  const peer = cluster.add(undefined, withSeeds(1));
+  const seed = cluster.add(undefined);
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(peer).bootstrapper.needsVoters).toBe(true);
+  seed.leave();
+  cluster.within(SETTLE_MS);
+  expect(getRaftGroup(peer).bootstrapper.needsVoters).toBe(false);
+});
+
 test('an unreachable IPv6 address of a dual-stack name does not block the bootstrap', () => {
   const peers = [0, 1].map(() => cluster.add(1, { settings: { usesDns: true } }));
   const urls = [buildPeerUrl(0), buildPeerUrl(1), 'http://[::2]:3001'];
